@@ -123,7 +123,7 @@ export interface Log {
   scan(partition: number, fromSequence: number): AsyncIterable<LogRecord>;
   /**
    * Reads byte ranges of stored frames and returns them in the order of `ranges`. The caller must not change
-   * the bytes.
+   * the bytes. Rejects with STORAGE_CORRUPT if the log does not have one of the frames.
    */
   readRanges(partition: number, ranges: readonly FrameRange[]): Promise<Uint8Array[]>;
   /**

@@ -9,6 +9,7 @@ import { CaxtonError } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import type { FrameRange, LogRecord } from "../../src/storage/index.ts";
+import { missingFrame } from "../../src/storage/missing-frame.ts";
 import type { Branch, Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import { FOLLOWER_LAG_MS_MAX } from "./sim-blobs.ts";
@@ -163,9 +164,7 @@ export class SimFrames {
   readRange(partition: number, { sequence, offset, length }: FrameRange): Buffer {
     const { frames, durable, trimmedBelow } = this.logs[partition]!;
     promise(sequence <= durable, () => `frame ${sequence} was read before it was durable`);
-    if (sequence < trimmedBelow) {
-      throw new CaxtonError("INTERNAL", `Partition ${partition} has no frame ${sequence}.`);
-    }
+    if (sequence < trimmedBelow) throw missingFrame(partition, sequence);
     return frames[sequence - 1]!.subarray(offset, offset + length);
   }
 }

@@ -1,6 +1,7 @@
 /** Reads frames and byte ranges of frames. Neighbouring ranges are combined into few large reads. */
 import { crc32 } from "node:zlib";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { missingFrame } from "../missing-frame.ts";
 import type { FrameRange, LogRecord } from "../port.ts";
 import type { FileSystem } from "./file-system.ts";
 import type { FrameKey, FrameLocation, LogIndex } from "./log-index.ts";
@@ -90,7 +91,7 @@ export class LogReader {
   #location(partition: number, sequence: number): FrameLocation {
     const location = this.#index.location(partition, sequence);
     if (location !== undefined) return location;
-    throw new CaxtonError("INTERNAL", `Partition ${partition} has no frame ${sequence}.`);
+    throw missingFrame(partition, sequence);
   }
 
   async #readFrames(locations: readonly FrameLocation[]): Promise<Uint8Array[]> {

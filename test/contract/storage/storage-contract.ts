@@ -192,12 +192,10 @@ function readContract(current: () => Storage): void {
   test("readRanges rejects what was never stored", async () => {
     await fill(2);
     const { log } = current();
-    for (const range of [
-      { sequence: 3, offset: 0, length: 1 },
-      { sequence: 2, offset: 15, length: 6 },
-    ]) {
-      expect(await codeOf(log.readRanges(0, [range]))).toBe("INTERNAL");
-    }
+    const missing = { sequence: 3, offset: 0, length: 1 };
+    expect(await codeOf(log.readRanges(0, [missing]))).toBe("STORAGE_CORRUPT");
+    const tooLong = { sequence: 2, offset: 15, length: 6 };
+    expect(await codeOf(log.readRanges(0, [tooLong]))).toBe("INTERNAL");
   });
 }
 

@@ -1,5 +1,6 @@
 /** Reads stored frames from the leader of their stream. */
 import { CaxtonError } from "../../../base/errors.ts";
+import { missingFrame } from "../../missing-frame.ts";
 import type { FrameRange, LogRecord } from "../../port.ts";
 import { FrameReads } from "./frame-reads.ts";
 import type { JetStreamApi, StoredMessage } from "../client/jetstream-api.ts";
@@ -62,7 +63,7 @@ export class LogScanner {
     return Promise.all(
       ranges.map(async ({ sequence, offset, length }) => {
         const frame = await frames.get(sequence);
-        if (frame === undefined) throw noSuchFrame(partition, sequence);
+        if (frame === undefined) throw missingFrame(partition.index.partition, sequence);
         return frame.subarray(offset, offset + length);
       }),
     );
@@ -112,14 +113,10 @@ async function locationOf(
   // Updates the index if it lacks the frame, because another node may have appended it.
   if (sequence > partition.index.last) await partition.newest();
   const location = partition.index.location(sequence);
-  if (location === undefined) throw noSuchFrame(partition, sequence);
+  if (location === undefined) throw missingFrame(partition.index.partition, sequence);
   if (offset < 0 || length < 0 || offset + length > location.bytes) {
     const what = `bytes ${offset} to ${offset + length} of a frame of ${location.bytes} bytes`;
     throw new CaxtonError("INTERNAL", `Asked for ${what}.`);
   }
   return location;
-}
-
-function noSuchFrame({ index }: LogPartition, sequence: number): CaxtonError {
-  return new CaxtonError("INTERNAL", `Partition ${index.partition} has no frame ${sequence}.`);
 }

@@ -90,7 +90,7 @@ describe("streams that are full", () => {
     const seen = (await collect(old.log.scan(0, 1))).map(({ sequence }) => sequence);
     expect(seen).toEqual([last - 3, last - 2, last - 1, last]);
     const gone = [{ sequence: 1, offset: 0, length: 1 }];
-    expect(await codeOf(old.log.readRanges(0, gone))).toBe("INTERNAL");
+    expect(await codeOf(old.log.readRanges(0, gone))).toBe("STORAGE_CORRUPT");
   });
 
   test("what another node wrote and trimmed is passed over", async () => {
