@@ -3,6 +3,18 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** Copies `length` bytes. For frames, which are in shared memory, `target.set` can take ten times as long. */
+export function copyBytes(
+  source: Uint8Array,
+  from: number,
+  length: number,
+  target: Uint8Array,
+  to: number,
+): void {
+  const buffer = Buffer.isBuffer(source) ? source : asBuffer(source);
+  buffer.copy(target, to, from, from + length);
+}
+
 /** Returns a copy of `length` bytes from `offset` on. A small copy can share its ArrayBuffer with other buffers. */
 export function copyOf(bytes: Buffer, offset: number, length: number): Buffer {
   const copy = Buffer.allocUnsafe(length);
@@ -18,4 +30,16 @@ export function ownCopyOf(bytes: Buffer, offset: number, length: number): Buffer
   const copy = Buffer.allocUnsafeSlow(length);
   bytes.copy(copy, 0, offset, offset + length);
   return copy;
+}
+
+/**
+ * Reads a little-endian number. Unlike the methods of Buffer, these two functions don't check their arguments, which makes
+ * them several times faster. The caller knows that the bytes exist.
+ */
+export function uint16At(bytes: Uint8Array, at: number): number {
+  return bytes[at]! | (bytes[at + 1]! << 8);
+}
+
+export function uint32At(bytes: Uint8Array, at: number): number {
+  return (uint16At(bytes, at) | (uint16At(bytes, at + 2) << 16)) >>> 0;
 }

@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 import { invariant } from "../base/assert.ts";
 import { CaxtonError } from "../base/errors.ts";
+import { joinCrc32 } from "./crc32-join.ts";
 
 const FRAME_MAGIC = 0x31465843; // "CXF1"
 /** Version 4 has short requests (see EFFECT_SHORT_REQUEST). Frames without them are version 3, which older nodes can read. */
@@ -397,6 +398,17 @@ export function readFrameHeader(frame: Buffer): FrameHeader {
   if (payload.length !== header.payloadBytes) throw corruptFrame("its length is wrong");
   if (crc32(payload) !== header.payloadCrc) throw corruptFrame("its checksum is wrong");
   return header;
+}
+
+/**
+ * Returns the CRC-32 of all bytes. If they are a frame, only its header is read, because it has the CRC of the payload.
+ */
+export function crcOfFrame(frame: Buffer): number {
+  const payloadBytes = frame.length - FRAME_HEADER_BYTES;
+  const isFrame = hasHeaderCrcAt(frame, HEADER_CRC_AT) && frame.readUInt32LE(64) === payloadBytes;
+  if (!isFrame) return crc32(frame);
+  const headerCrc = crc32(frame.subarray(0, FRAME_HEADER_BYTES));
+  return joinCrc32(headerCrc, frame.readUInt32LE(72), payloadBytes);
 }
 
 function hasHeaderCrcAt(frame: Buffer, at: number): boolean {

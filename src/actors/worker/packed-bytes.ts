@@ -1,4 +1,5 @@
 /** Packs bytes for another thread into one buffer, which is then transferred without copying. */
+import { copyBytes } from "../../base/bytes.ts";
 
 /** Copies pieces of bytes into one new buffer that can be transferred. */
 export class Packer {
@@ -16,7 +17,7 @@ export class Packer {
     const out = new Uint8Array(this.total);
     let at = 0;
     for (const { bytes, offset, length } of this.pieces) {
-      out.set(bytes.subarray(offset, offset + length), at);
+      copyBytes(bytes, offset, length, out, at);
       at += length;
     }
     return out;

@@ -10,9 +10,10 @@
  * 4. After a failed write or sync nothing is written any more. The content of the disk is then unknown, and a second
  *    sync may report success for data that the system has dropped.
  */
-import { crc32 } from "node:zlib";
 import { invariant } from "../../base/assert.ts";
+import { asBuffer, copyBytes } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import { crcOfFrame } from "../frame-codec.ts";
 import type {
   AppendOutcome,
   AppendReserve,
@@ -255,7 +256,7 @@ export class EmbeddedLog implements Log {
     }
     const sequence = copiedSequence ?? last + 1;
     if (!isCopy) group.lastSequences.set(partition, sequence);
-    const crc = crc32(frame);
+    const crc = crcOfFrame(asBuffer(frame));
     group.records.push({ partition, sequence, isCopy, length: frame.length, crc });
     group.frames.push(frame);
     group.bytes += COMMIT_RECORD_BYTES + frame.length;
@@ -299,7 +300,7 @@ export class EmbeddedLog implements Log {
     for (const part of parts) {
       for (let from = 0; from < part.length;) {
         const bytes = Math.min(part.length - from, STAGING_BYTES - used);
-        staging.set(part.subarray(from, from + bytes), used);
+        copyBytes(part, from, bytes, staging, used);
         from += bytes;
         used += bytes;
         if (used === STAGING_BYTES) await flush();

@@ -3,6 +3,7 @@
  * bytes is a new version of the format: docs/storage-format.md describes them.
  */
 import { crc32 } from "node:zlib";
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   EFFECT_ASK,
@@ -37,6 +38,7 @@ import {
   SOURCE_CLIENT,
   SOURCE_PARTITION,
   TURN_OVERHEAD_BYTES,
+  crcOfFrame,
   readFrameHeader,
 } from "../../../src/storage/frame-codec.ts";
 import { checkpointOf, readTurnEntry, visitEntries } from "../../../src/storage/frame-entries.ts";
@@ -304,5 +306,25 @@ describe("damage is detected", () => {
     other.writeUInt16LE(version, 4);
     other.writeUInt32LE(crc32(other.subarray(0, headerBytes - 4)), headerBytes - 4);
     expect(() => readFrameHeader(other)).toThrow(expect.objectContaining({ code }));
+  });
+});
+
+describe("the checksum of all bytes", () => {
+  test("is right for frames of any length, although their payload is not read", () => {
+    const writer = new FrameWriter(1024 * 1024);
+    fc.assert(
+      fc.property(fc.nat(1_000_000), fc.nat(255), (length, byte) => {
+        writer.start();
+        if (length > 0) writer.moved(1, Buffer.alloc(length, byte), 0, length);
+        const { frame } = writer.seal(HEADER);
+        expect(crcOfFrame(frame)).toBe(crc32(frame));
+      }),
+    );
+  });
+
+  test("is right for bytes that are no whole frame", () => {
+    for (const bytes of [golden.subarray(0, -1), golden.subarray(1), Buffer.alloc(0)]) {
+      expect(crcOfFrame(bytes)).toBe(crc32(bytes));
+    }
   });
 });
