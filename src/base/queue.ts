@@ -14,20 +14,11 @@ export class Queue<T> {
     this.count++;
   }
 
-  /** Adds an item at the front. */
-  unshift(item: T): void {
-    if (this.count === this.items.length) this.grow();
-    this.head = (this.head - 1) & (this.items.length - 1);
-    this.items[this.head] = item;
-    this.count++;
-  }
-
   peek(): T | undefined {
     return this.count === 0 ? undefined : this.items[this.head];
   }
 
-  at(index: number): T | undefined {
-    if (index >= this.count) return undefined;
+  private at(index: number): T | undefined {
     return this.items[(this.head + index) & (this.items.length - 1)];
   }
 

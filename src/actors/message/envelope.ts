@@ -2,6 +2,7 @@
  * Encodes and decodes messages in their binary form, the envelope. The log, other partitions and the agent's memory all
  * get the same bytes, so that a message is encoded only once. docs/agent-abi.md describes the format.
  */
+import { uint16At, uint32At } from "../../base/bytes.ts";
 import { hashAddress } from "./address.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import {
@@ -141,11 +142,11 @@ export interface EnvelopeParts {
 
 export function envelopeParts(bytes: Buffer, offset: number): EnvelopeParts {
   const id = offset + ENVELOPE_HEADER_BYTES;
-  const sender = id + bytes.readUInt16LE(offset + AT_ID_BYTES);
-  const receiver = sender + bytes.readUInt16LE(offset + AT_SENDER_BYTES);
-  const extensions = receiver + bytes.readUInt16LE(offset + AT_RECEIVER_BYTES);
-  const content = extensions + bytes.readUInt32LE(offset + AT_EXTENSION_BYTES);
-  const end = content + bytes.readUInt32LE(offset + AT_CONTENT_BYTES);
+  const sender = id + uint16At(bytes, offset + AT_ID_BYTES);
+  const receiver = sender + uint16At(bytes, offset + AT_SENDER_BYTES);
+  const extensions = receiver + uint16At(bytes, offset + AT_RECEIVER_BYTES);
+  const content = extensions + uint32At(bytes, offset + AT_EXTENSION_BYTES);
+  const end = content + uint32At(bytes, offset + AT_CONTENT_BYTES);
   return { id, sender, receiver, extensions, content, end };
 }
 
@@ -156,7 +157,7 @@ export function isClientAsk(flags: number): boolean {
 }
 
 export function envelopeFlags(bytes: Buffer, offset: number): number {
-  return bytes.readUInt16LE(offset + AT_FLAGS);
+  return uint16At(bytes, offset + AT_FLAGS);
 }
 
 /** Returns the value of the first extension with this tag, or undefined if there is none. */
@@ -190,7 +191,7 @@ export function extensionsAreValid(bytes: Uint8Array, from: number, to: number):
   while (at < to) {
     if (at + 4 > to) return false;
     const tag = bytes[at]!;
-    const length = bytes[at + 2]! | (bytes[at + 3]! << 8);
+    const length = uint16At(bytes, at + 2);
     if (!AGENT_TAGS.has(tag) || tag < previous) return false;
     if (tag === TAG_REPLY_BY && length !== 8) return false;
     previous = tag;

@@ -157,7 +157,7 @@ export class CrashSuspects {
   private together(actor: Actor, message: PendingMessage): readonly PendingMessage[] {
     // With a limit of one crash, a message that did not cause the crash would be abandoned too.
     const isAlone = this.processor.state.limits.crashesPerMessageMax === 1;
-    if (isAlone || actor.inbox.peek() !== message) return [message];
+    if (isAlone || actor.inbox.first !== message) return [message];
     const found: PendingMessage[] = [];
     for (const each of actor.inbox) {
       const isNew = each.crashMarkers === 0 && !this.requested.has(each) && this.isSuspected(each);

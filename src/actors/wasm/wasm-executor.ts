@@ -99,6 +99,8 @@ export class WasmExecutor implements TurnExecutor {
   private readonly liveInstances: LiveInstances;
   private readonly encoder = new DeltaEncoder();
   private readonly longTurnThread: LongTurnThread | undefined;
+  /** Fuel of the last turn. The next turn usually gets the same, and a conversion to a bigint is slow. */
+  private lastFuel = { amount: 0, bigint: 0n };
 
   constructor(batch: TurnBatch, clock: Clock, host: ExecutorHost, options: ExecutorOptions) {
     this.batch = batch;
@@ -123,7 +125,6 @@ export class WasmExecutor implements TurnExecutor {
     this.turn.replayState = undefined;
     this.runTurns(batch);
     this.mapTraces(batch);
-    for (let i = 0; i < batch.ran; i++) this.liveInstances.add(batch.actors[i]!);
   }
 
   /** Maps stack traces to the author's files. Runs after the turns, because reading a source map takes time. */
@@ -224,6 +225,8 @@ export class WasmExecutor implements TurnExecutor {
     }
     const left = (actor.live as WasmInstance | undefined)?.fuelLeft() ?? fuel;
     batch.fuel[i] = fuel - Math.max(0, left);
+    // The memory may have grown.
+    this.liveInstances.add(actor);
   }
 
   runLong(turn: LongTurn, ended: (result: LongTurnResult) => void): boolean {
@@ -250,7 +253,8 @@ export class WasmExecutor implements TurnExecutor {
     instance.isUsed = true;
     turn.idPrefix = counter.idPrefix;
     turn.sendNo = counter.nextSendNo;
-    instance.begin(BigInt(fuel));
+    if (fuel !== this.lastFuel.amount) this.lastFuel = { amount: fuel, bigint: BigInt(fuel) };
+    instance.begin(this.lastFuel.bigint);
     const result = instance.adapter.deliver(message.bytes, message.offset, message.length);
     if (result === 0) return false;
     if (result === 1) return true;

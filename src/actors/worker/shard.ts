@@ -25,6 +25,7 @@ import { FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts, PartitionProcessor } from "../partition/processor.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import type { Moment } from "../partition/state/pending-message.ts";
 import { PartitionState } from "../partition/state/partition-state.ts";
 import { suspectLock } from "../partition/crash-suspects.ts";
 import { answerQuery, type Query } from "../partition/queries.ts";
@@ -87,6 +88,8 @@ export class Shard {
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
   private rotation = 0;
+  /** Undefined if the clock was not read since the last input, round or batch. */
+  private moment: Moment | undefined;
 
   constructor(start: WorkerStart, ports: ShardPorts) {
     this.start = start;
@@ -124,6 +127,7 @@ export class Shard {
       shares: this.shares,
       mailboxLevels: new MailboxLevels(start.mailboxLevels, start.partitions),
       clock: ports.clock,
+      moment: () => (this.moment ??= { wallMs: ports.clock.wallMs() }),
       random: new SeededRandom(ports.seed),
       executor: this.executor,
       revision: (id) => this.revision(id),
@@ -198,6 +202,7 @@ export class Shard {
 
   /** Handles the messages that give the worker's loop something to do. */
   private process(message: Input): void {
+    this.moment = undefined;
     switch (message.kind) {
       case "open":
         this.open(this.partition(message.partition), message.wasClean, message.isLogFull);
@@ -452,6 +457,7 @@ export class Shard {
   }
 
   private pump(): void {
+    this.moment = undefined;
     this.steps.begin();
     for (const { processor, stream, phase } of this.partitions.values()) {
       if (phase !== "open") continue;
@@ -498,6 +504,7 @@ export class Shard {
     this.rotation++;
     if (batch.count === 0) return;
     this.executor.run(batch);
+    this.moment = undefined;
     this.output.slowTurns(batch, this.start.slowTurnMs);
     for (const [processor, from, to] of settled) processor.turns.settle(batch, from, to);
     this.traces?.record(batch, settled);

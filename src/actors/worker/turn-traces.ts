@@ -59,11 +59,11 @@ export class TurnTraces {
       "caxton.message.id": message.bytes.toString("utf8", id, sender),
     };
     const endMs = startMs + batch.tookMs[i]!;
-    const { acceptedMs } = message;
-    if (acceptedMs > 0) {
+    const { accepted } = message;
+    if (accepted !== undefined) {
       this.ports.span({
         ...internal(traceId, newSpanId(), parentId, "caxton.message.wait"),
-        startMs: Math.min(acceptedMs, startMs),
+        startMs: Math.min(accepted.wallMs, startMs),
         endMs: startMs,
         attributes,
       });

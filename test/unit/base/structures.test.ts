@@ -9,15 +9,14 @@ import {
   offsetOf,
   sequenceOf,
 } from "../../../src/actors/partition/state/turn-index.ts";
+import { MessageQueue } from "../../../src/actors/partition/state/message-queue.ts";
+import { PendingMessage } from "../../../src/actors/partition/state/pending-message.ts";
 import { MinHeap } from "../../../src/base/heap.ts";
 import { Queue } from "../../../src/base/queue.ts";
 
 describe("queue", () => {
   test("behaves like an array", () => {
-    const commands = fc.array(
-      fc.oneof(fc.constant("shift"), fc.constant("unshift"), fc.constant("push")),
-      { maxLength: 200 },
-    );
+    const commands = fc.array(fc.constantFrom("shift", "push", "push"), { maxLength: 200 });
     fc.assert(
       fc.property(commands, (steps) => {
         const queue = new Queue<number>();
@@ -26,9 +25,6 @@ describe("queue", () => {
           if (step === "push") {
             queue.push(i);
             model.push(i);
-          } else if (step === "unshift") {
-            queue.unshift(i);
-            model.unshift(i);
           } else {
             expect(queue.shift()).toBe(model.shift());
           }
@@ -39,6 +35,28 @@ describe("queue", () => {
       }),
     );
   });
+});
+
+test("a queue of messages behaves like an array", () => {
+  fc.assert(
+    fc.property(
+      fc.array(fc.constantFrom("shift", "unshift", "push"), { maxLength: 50 }),
+      (steps) => {
+        const queue = new MessageQueue();
+        const model: PendingMessage[] = [];
+        steps.forEach((step, seq) => {
+          if (step === "shift") expect(queue.shift()).toBe(model.shift());
+          else {
+            const message = new PendingMessage(seq, 0, Buffer.alloc(0), 0, 0, -1, 0);
+            queue[step](message);
+            model[step](message);
+          }
+          expect(queue.length).toBe(model.length);
+          expect([...queue].map(({ seq }) => seq)).toEqual(model.map(({ seq }) => seq));
+        });
+      },
+    ),
+  );
 });
 
 describe("heap", () => {

@@ -43,7 +43,7 @@ import { rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+import type { Moment, PendingMessage } from "../state/pending-message.ts";
 import type { Delivery, PartitionState, Undeliverable } from "../state/partition-state.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 
@@ -53,6 +53,8 @@ import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 export const SMALL_ENTRY_BYTES = 2048;
 
 export interface MailPorts {
+  /** Returns the time at which the worker began its present work. */
+  moment(): Moment;
   /** Whether the receiver of the message at `offset` is an ephemeral actor. */
   isForEphemeral(bytes: Buffer, offset: number): boolean;
   /** Delivers a message that is not logged, because its sender or its receiver is ephemeral. */
@@ -331,7 +333,7 @@ export class Mail {
    */
   delivered(delivery: Delivery): void {
     if (delivery.kind === "discarded") return;
-    delivery.message.acceptedMs = this.host.clock.nowMs();
+    delivery.message.accepted = this.ports.moment();
     const isLogged = delivery.message.logPosition >= 0;
     if (isLogged) this.frames.openFrame.messages.push(delivery.message);
     if (delivery.kind === "enqueued") this.host.turns.wake(delivery.actor);

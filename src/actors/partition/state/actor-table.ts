@@ -4,6 +4,7 @@ import type { AgentShare } from "./agent-share.ts";
 import { TurnLog } from "./turn-index.ts";
 
 export class ActorTable {
+  /** The keys are signed hashes. V8 would put half of the unsigned ones on the heap, which makes a look-up slower. */
   private readonly byHash = new Map<number, Actor>();
   private readonly turnLog = new TurnLog();
   private count = 0;
@@ -13,8 +14,8 @@ export class ActorTable {
   }
 
   find(hash: number, bytes: Buffer, offset: number, length: number): Actor | undefined {
-    let actor = this.byHash.get(hash);
-    while (actor !== undefined && !sameBytes(actor.addressBytes, bytes, offset, length)) {
+    let actor = this.byHash.get(hash | 0);
+    while (actor !== undefined && !actor.hasAddress(bytes, offset, offset + length)) {
       actor = actor.nextSameHash;
     }
     return actor;
@@ -22,8 +23,8 @@ export class ActorTable {
 
   create(address: string, hash: number, agent: AgentShare): Actor {
     const actor = new Actor(address, hash, agent, this.turnLog);
-    actor.nextSameHash = this.byHash.get(hash);
-    this.byHash.set(hash, actor);
+    actor.nextSameHash = this.byHash.get(hash | 0);
+    this.byHash.set(hash | 0, actor);
     agent.actors.add(actor);
     this.count++;
     return actor;
@@ -38,10 +39,10 @@ export class ActorTable {
   }
 
   remove(actor: Actor): void {
-    const first = this.byHash.get(actor.hash);
+    const first = this.byHash.get(actor.hash | 0);
     if (first === actor) {
-      if (actor.nextSameHash === undefined) this.byHash.delete(actor.hash);
-      else this.byHash.set(actor.hash, actor.nextSameHash);
+      if (actor.nextSameHash === undefined) this.byHash.delete(actor.hash | 0);
+      else this.byHash.set(actor.hash | 0, actor.nextSameHash);
     } else {
       let before = first;
       while (before !== undefined && before.nextSameHash !== actor) before = before.nextSameHash;
@@ -56,13 +57,4 @@ export class ActorTable {
       for (let actor: Actor | undefined = first; actor; actor = actor.nextSameHash) yield actor;
     }
   }
-}
-
-function sameBytes(address: Buffer, bytes: Buffer, offset: number, length: number): boolean {
-  if (address.length !== length) return false;
-  // Compares from the end, because the addresses of an agent's actors differ only in the keys, which come last.
-  for (let i = length - 1; i >= 0; i--) {
-    if (address[i] !== bytes[offset + i]) return false;
-  }
-  return true;
 }

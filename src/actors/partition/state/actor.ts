@@ -1,11 +1,11 @@
 /** The state of one actor in its partition. */
 import { copyOf } from "../../../base/bytes.ts";
-import { Queue } from "../../../base/queue.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { FLAG_CANCEL } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
+import { MessageQueue } from "./message-queue.ts";
 import type { PendingMessage } from "./pending-message.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
@@ -138,9 +138,11 @@ export interface LiveMemory {
   readonly memoryBytes: number;
 }
 
+/** Shared by all actors without open handlers, so that their turns need not read a map of their own. Never changed. */
+const NO_HANDLERS: ReadonlyMap<number, Handler> = new Map();
+
 export class Actor {
   readonly address: string;
-  readonly addressBytes: Buffer;
   readonly hash: number;
   readonly agent: AgentShare;
   /** Next actor whose address has the same hash. */
@@ -156,17 +158,17 @@ export class Actor {
    * Open handlers by the `seq` of the message that began them. There is at most one open handler unless the agent is
    * reentrant. Use `open` and `close` to change this map.
    */
-  readonly handlers = new Map<number, Handler>();
+  handlers = NO_HANDLERS;
   /**
    * Messages that wait for the actor, in the order of acceptance. Replies, failures, timers and cancel messages are in
    * `answers`.
    */
-  readonly inbox = new Queue<PendingMessage>();
+  readonly inbox = new MessageQueue();
   /**
    * Replies, failures, timers and cancel messages. The actor handles them even while a handler is open. Messages in
    * `inbox` must wait meanwhile.
    */
-  readonly answers = new Queue<PendingMessage>();
+  readonly answers = new MessageQueue();
 
   live: LiveMemory | undefined = undefined;
   /** Turns since the durable image was taken, or all turns if the actor has no durable image. */
@@ -237,24 +239,40 @@ export class Actor {
 
   constructor(address: string, hash: number, agent: AgentShare, turnLog: TurnLog) {
     this.address = address;
-    this.addressBytes = Buffer.from(address, "latin1");
     this.turns = new TurnIndex(turnLog);
     this.hash = hash;
     this.agent = agent;
     this.revision = agent.revision;
   }
 
+  get addressBytes(): Buffer {
+    return Buffer.from(this.address, "latin1");
+  }
+
+  /** Whether the bytes [from, to) are the actor's address. */
+  hasAddress(bytes: Buffer, from: number, to: number): boolean {
+    const { address } = this;
+    if (address.length !== to - from) return false;
+    // Compares from the end, because the addresses of an agent's actors differ only in the keys, which come last.
+    for (let i = address.length - 1; i >= 0; i--) {
+      if (address.charCodeAt(i) !== bytes[from + i]) return false;
+    }
+    return true;
+  }
+
   /** Stores an open handler and its message until `close` is called. */
   open(handler: Handler): void {
     if (this.handlers.has(handler.rootSeq)) return;
-    this.handlers.set(handler.rootSeq, handler.keep());
+    if (this.handlers === NO_HANDLERS) this.handlers = new Map();
+    (this.handlers as Map<number, Handler>).set(handler.rootSeq, handler.keep());
     this.agent.openBytes += handler.root.envelope.length;
   }
 
   close(handler: Handler): void {
-    if (this.handlers.delete(handler.rootSeq)) {
-      this.agent.openBytes -= handler.root.envelope.length;
-    }
+    if (this.handlers === NO_HANDLERS) return;
+    if (!(this.handlers as Map<number, Handler>).delete(handler.rootSeq)) return;
+    this.agent.openBytes -= handler.root.envelope.length;
+    if (this.handlers.size === 0) this.handlers = NO_HANDLERS;
   }
 
   /** Whether the actor's memory differs from its agent's initial memory. */
@@ -302,7 +320,7 @@ export class Actor {
    * unless the agent is reentrant.
    */
   next(): PendingMessage | undefined {
-    const answer = this.answers.peek();
+    const answer = this.answers.first;
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
     if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
@@ -311,8 +329,8 @@ export class Actor {
 
   /** Returns the oldest message in `inbox` and `answers`. */
   nextInOrder(): PendingMessage | undefined {
-    const answer = this.answers.peek();
-    const message = this.inbox.peek();
+    const answer = this.answers.first;
+    const message = this.inbox.first;
     if (answer === undefined) return message;
     if (message === undefined) return answer;
     return answer.seq < message.seq ? answer : message;

@@ -35,7 +35,8 @@ export class MailboxLevels {
 
   /** Returns the level of the mailbox of the actor with this address hash. 0 unless the mailbox is full. */
   of(hash: number): number {
-    return Atomics.load(this.levels, this.indexOf(hash));
+    // Atomics.load would be slow, and a level that is a moment old does no harm.
+    return this.levels[this.indexOf(hash)]!;
   }
 
   set(hash: number, level: number): void {

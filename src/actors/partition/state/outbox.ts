@@ -16,9 +16,8 @@ export interface OutboxEntry {
 const INITIAL = 64;
 
 export class Outbox {
-  /** Ring buffer of log positions. The message with number n is at index n modulo the size of the buffer. */
-  private positions = new Float64Array(INITIAL);
-  private lengths = new Uint32Array(INITIAL);
+  /** Ring buffer with the log position and then the length of each message. Its size is a power of two. */
+  private entries = new Float64Array(INITIAL);
   private acknowledgedN = 0;
   private lastN = 0;
   bytes = 0;
@@ -29,22 +28,21 @@ export class Outbox {
 
   /** Adds a message and returns its number. */
   add(position: number, length: number): number {
-    if (this.length === this.positions.length) this.grow();
+    if (2 * this.length === this.entries.length) this.grow();
     const n = ++this.lastN;
-    const at = n % this.positions.length;
-    this.positions[at] = position;
-    this.lengths[at] = length;
+    const at = indexOf(n, this.entries);
+    this.entries[at] = position;
+    this.entries[at + 1] = length;
     this.bytes += length;
     return n;
   }
 
   private grow(): void {
-    const { positions, lengths } = this;
-    this.positions = new Float64Array(positions.length * 2);
-    this.lengths = new Uint32Array(positions.length * 2);
+    const { entries } = this;
+    this.entries = new Float64Array(entries.length * 2);
     for (let n = this.firstN; n <= this.lastN; n++) {
-      this.positions[n % this.positions.length] = positions[n % positions.length]!;
-      this.lengths[n % this.positions.length] = lengths[n % positions.length]!;
+      const from = indexOf(n, entries);
+      this.entries.set(entries.subarray(from, from + 2), indexOf(n, this.entries));
     }
   }
 
@@ -62,7 +60,7 @@ export class Outbox {
     const upTo = Math.min(n, this.lastN);
     while (this.acknowledgedN < upTo) {
       this.acknowledgedN++;
-      this.bytes -= this.lengths[this.acknowledgedN % this.positions.length]!;
+      this.bytes -= this.entries[indexOf(this.acknowledgedN, this.entries) + 1]!;
     }
   }
 
@@ -84,11 +82,15 @@ export class Outbox {
     const found: OutboxEntry[] = [];
     const first = Math.max(n, this.firstN);
     for (let at = first; at <= this.lastN && found.length < max; at++) {
-      const index = at % this.positions.length;
-      found.push({ n: at, position: this.positions[index]!, length: this.lengths[index]! });
+      const index = indexOf(at, this.entries);
+      found.push({ n: at, position: this.entries[index]!, length: this.entries[index + 1]! | 0 });
     }
     return found;
   }
+}
+
+function indexOf(n: number, entries: Float64Array): number {
+  return (2 * n) & (entries.length - 1);
 }
 
 export interface SentTo {

@@ -13,7 +13,6 @@ import { copyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/heap.ts";
-import type { Queue } from "../../../base/queue.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
@@ -44,6 +43,7 @@ import type { ClientOutcome } from "./client-ids.ts";
 import { type ClientMessage, clientKeyOf } from "./client-message.ts";
 import { DeadLetterStore } from "./dead-letter-store.ts";
 import type { DeadLetterRecord } from "./dead-letter-store.ts";
+import type { MessageQueue } from "./message-queue.ts";
 import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
@@ -189,7 +189,7 @@ export class PartitionState {
     const ask = this.asks.get(Number(bytes.readBigUInt64LE(offset + AT_CORRELATION)));
     if (ask === undefined) return undefined;
     const { receiver, extensions } = envelopeParts(bytes, offset);
-    return ask.actor.addressBytes.equals(bytes.subarray(receiver, extensions)) ? ask : undefined;
+    return ask.actor.hasAddress(bytes, receiver, extensions) ? ask : undefined;
   }
 
   /**
@@ -250,7 +250,7 @@ export class PartitionState {
    * Restores a message from a checkpoint. `lane` is one of the actor's two queues, `inbox` or `answers`. The messages
    * of each queue are restored in order.
    */
-  restore(actor: Actor, lane: Queue<PendingMessage>, message: PendingMessage): void {
+  restore(actor: Actor, lane: MessageQueue, message: PendingMessage): void {
     lane.push(message);
     this.count(actor, message);
   }
@@ -336,7 +336,7 @@ export class PartitionState {
     if (chain === undefined) return false;
     for (let at = 0; at < chain.length;) {
       const length = chain.readUInt16LE(at + 8);
-      const isSelf = actor.addressBytes.equals(chain.subarray(at + 10, at + 10 + length));
+      const isSelf = actor.hasAddress(chain, at + 10, at + 10 + length);
       if (isSelf && actor.handlers.has(chain.readDoubleLE(at))) return true;
       at += 10 + length;
     }
@@ -361,7 +361,7 @@ export class PartitionState {
       return orphan.message;
     }
     invariant(actor !== undefined, "a consumed message is somewhere");
-    const queue = actor.answers.peek()?.seq === seq ? actor.answers : actor.inbox;
+    const queue = actor.answers.first?.seq === seq ? actor.answers : actor.inbox;
     const message = queue.shift();
     invariant(message !== undefined && message.seq === seq, "messages are consumed in order");
     actor.agent.pendingBytes -= message.length;

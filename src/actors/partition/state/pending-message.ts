@@ -1,5 +1,10 @@
 import { copyOf } from "../../../base/bytes.ts";
 
+/** A reading of the wall clock. Many messages share one, because reading the clock for each of them is slow. */
+export interface Moment {
+  readonly wallMs: number;
+}
+
 /**
  * A message in a mailbox. The message's bytes are in the buffer of its frame, and are copied before this buffer is
  * reused.
@@ -16,8 +21,10 @@ export class PendingMessage {
   logPosition: number;
   /** `seq` of the message whose open handler waits for this reply, failure or timer. 0 for all other messages. */
   readonly rootSeq: number;
-  /** Time of acceptance, or 0 if an earlier owner of the partition accepted the message. */
-  acceptedMs = 0;
+  /** Time of acceptance. Undefined if an earlier owner of the partition accepted the message. */
+  accepted: Moment | undefined = undefined;
+  /** The following message in the same MessageQueue. */
+  next: PendingMessage | undefined = undefined;
   attempts = 0;
   consumed = false;
   /** Number of attempts that crashed the server. A running attempt counts too (see crash-suspects.ts). */

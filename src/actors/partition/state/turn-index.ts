@@ -19,15 +19,15 @@ export function offsetOf(position: number): number {
   return position % OFFSET_SPAN;
 }
 
-/** Number of turns in a chunk. The index grows by adding chunks, without copying existing ones. */
+/** Number of turns in a chunk, a power of two. The index grows by adding chunks, without copying existing ones. */
 const CHUNK = 0x1000;
 
-interface Chunk {
-  readonly previous: Float64Array;
-  readonly turns: Float64Array;
-  readonly messages: Float64Array;
-  readonly lengths: Uint32Array;
-}
+/** A chunk has these four numbers for each turn, next to each other. */
+const PREVIOUS = 0;
+const TURN = 1;
+const MESSAGE = 2;
+const MESSAGE_BYTES = 3;
+const FIELDS = 4;
 
 /**
  * Positions of all turns of a partition's actors, in log order. Each turn also has the number of the same actor's
@@ -35,26 +35,23 @@ interface Chunk {
  */
 export class TurnLog {
   /** Chunks by the number of their first turn. Chunks that no actor needs are deleted. */
-  private readonly chunks = new Map<number, Chunk>();
+  private readonly chunks = new Map<number, Float64Array>();
+  private newestChunk = new Float64Array(0);
   private count = 0;
 
   /** Adds a turn and returns its number. `previous` is the number of the same actor's previous turn. */
   add(previous: number, turn: number, message: number, messageBytes: number): number {
     const number = this.count++;
-    const at = number % CHUNK;
+    const at = (number & (CHUNK - 1)) * FIELDS;
     if (at === 0) {
-      this.chunks.set(number, {
-        previous: new Float64Array(CHUNK),
-        turns: new Float64Array(CHUNK),
-        messages: new Float64Array(CHUNK),
-        lengths: new Uint32Array(CHUNK),
-      });
+      this.newestChunk = new Float64Array(CHUNK * FIELDS);
+      this.chunks.set(number, this.newestChunk);
     }
-    const chunk = this.chunkOf(number);
-    chunk.previous[at] = previous;
-    chunk.turns[at] = turn;
-    chunk.messages[at] = message;
-    chunk.lengths[at] = messageBytes;
+    const chunk = this.newestChunk;
+    chunk[at + PREVIOUS] = previous;
+    chunk[at + TURN] = turn;
+    chunk[at + MESSAGE] = message;
+    chunk[at + MESSAGE_BYTES] = messageBytes;
     return number;
   }
 
@@ -65,26 +62,27 @@ export class TurnLog {
     }
   }
 
-  private chunkOf(number: number): Chunk {
-    const chunk = this.chunks.get(number - (number % CHUNK));
+  private read(number: number, field: number): number {
+    const index = number & (CHUNK - 1);
+    const chunk = this.chunks.get(number - index);
     invariant(chunk !== undefined, "a turn that is asked for is still known");
-    return chunk;
+    return chunk[index * FIELDS + field]!;
   }
 
   previousOf(number: number): number {
-    return this.chunkOf(number).previous[number % CHUNK]!;
+    return this.read(number, PREVIOUS);
   }
 
   turnOf(number: number): number {
-    return this.chunkOf(number).turns[number % CHUNK]!;
+    return this.read(number, TURN);
   }
 
   messageOf(number: number): number {
-    return this.chunkOf(number).messages[number % CHUNK]!;
+    return this.read(number, MESSAGE);
   }
 
   messageBytesOf(number: number): number {
-    return this.chunkOf(number).lengths[number % CHUNK]!;
+    return this.read(number, MESSAGE_BYTES);
   }
 }
 

@@ -5,6 +5,7 @@
  * mailbox. After WAIT_MAX_MS, the actor gets a turn in any case, because the receiver may be waiting for the actor.
  * Replies, failures and timers for the actor are always handled.
  */
+import { uint32At } from "../../../base/bytes.ts";
 import {
   EFFECT_ASK,
   EFFECT_AT_KIND,
@@ -54,10 +55,10 @@ export class BackPressure {
    * waits because it has sent a reply.
    */
   sent(actor: Actor, effects: Buffer, from: number, to: number): void {
-    for (let at = from; at < to; at += effects.readUInt32LE(at)) {
+    for (let at = from; at < to; at += uint32At(effects, at)) {
       const kind = effects[at + EFFECT_AT_KIND];
       if (kind !== EFFECT_SEND && kind !== EFFECT_ASK) continue;
-      const hash = effects.readUInt32LE(at + EFFECT_AT_NUMBER);
+      const hash = uint32At(effects, at + EFFECT_AT_NUMBER);
       if (this.levels.of(hash) <= actor.mailboxLevel) continue;
       actor.waitsFor = { hash, untilMs: this.clock.servedMs() + WAIT_MAX_MS };
       return;

@@ -1,6 +1,6 @@
 /** Applies the effects of a turn to the partition's state, in live processing and in recovery. */
 import type { SendRouter } from "../mail/mail.ts";
-import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
+import { copyOf, ownCopyOf, uint16At, uint32At } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import {
   EFFECT_ASK,
@@ -61,7 +61,7 @@ export function applyEffects(
   let sends = 0;
   let events = 0;
   let broken = NONE;
-  for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
+  for (let at = from; at < to; at += uint32At(bytes, at)) {
     switch (bytes[at + EFFECT_AT_KIND]) {
       case EFFECT_SEND:
         sends++;
@@ -110,8 +110,8 @@ export function applyEffects(
 
 function routeSend(bytes: Buffer, at: number, header: number, router: SendRouter): void {
   const envelope = at + header;
-  const hash = bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
-  router.route(bytes, at, envelope, bytes.readUInt32LE(envelope), hash);
+  const hash = uint32At(bytes, at + EFFECT_AT_NUMBER);
+  router.route(bytes, at, envelope, uint32At(bytes, envelope), hash);
 }
 
 function applyAsk(
@@ -127,7 +127,7 @@ function applyAsk(
   const deadlineMs = state.servedMs + bytes.readDoubleLE(at + EFFECT_ASK_AT_TIMEOUT);
   const service = servedByNode(bytes, envelope);
   if (service === "http") {
-    const copy = ownCopyOf(bytes, envelope, bytes.readUInt32LE(envelope));
+    const copy = ownCopyOf(bytes, envelope, uint32At(bytes, envelope));
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
     const request = { envelope: copy, isShort, mayHaveLeft: false };
     router.request(state.addAsk(number, actor, rootSeq, deadlineMs, request));
@@ -149,17 +149,17 @@ function applyReply(
     routeSend(bytes, at, EFFECT_SEND_HEADER_BYTES, router);
     return;
   }
-  const end = envelope + bytes.readUInt32LE(envelope);
+  const end = envelope + uint32At(bytes, envelope);
   const copy = copyOf(bytes, envelope, end - envelope);
   state.completeClient(handler.root, { kind: "reply", envelope: copy });
 }
 
 function applyState(state: PartitionState, actor: Actor, bytes: Buffer, at: number): void {
   const keyAt = at + EFFECT_KEYED_HEADER_BYTES;
-  const valueAt = keyAt + bytes.readUInt16LE(at + EFFECT_AT_SHORT);
+  const valueAt = keyAt + uint16At(bytes, at + EFFECT_AT_SHORT);
   const key = bytes.toString("latin1", keyAt, valueAt);
   const isPut = bytes[at + EFFECT_AT_KIND] === EFFECT_STATE_PUT;
-  const valueEnd = valueAt + bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
+  const valueEnd = valueAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
   const value = isPut ? copyOf(bytes, valueAt, valueEnd - valueAt) : undefined;
   state.putState(actor, key, value);
 }
@@ -173,10 +173,10 @@ function applyEnd(
   at: number,
 ): BrokenPromise | undefined {
   const handler = handlerAt(actor.handlers, own, bytes, at);
-  const how = bytes.readUInt16LE(at + EFFECT_AT_SHORT);
+  const how = uint16At(bytes, at + EFFECT_AT_SHORT);
   if (how === HANDLER_DONE) return endHandler(state, actor, handler);
   const reasonAt = at + EFFECT_HANDLER_HEADER_BYTES;
-  const reasonEnd = reasonAt + bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
+  const reasonEnd = reasonAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
   const reason = state.mapTrace(actor.revision, bytes.toString("utf8", reasonAt, reasonEnd));
   const code = how === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED";
   return failHandler(state, actor, handler, { code, reason }, 1, nowMs);
@@ -190,11 +190,11 @@ function applyTimer(
   at: number,
 ): void {
   const payloadAt = at + EFFECT_TIMER_HEADER_BYTES;
-  const payloadEnd = payloadAt + bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
+  const payloadEnd = payloadAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
   state.setTimer({
     id: bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID),
     actor,
-    rootSeq: bytes.readUInt16LE(at + EFFECT_AT_SHORT) === 1 ? 0 : rootSeq,
+    rootSeq: uint16At(bytes, at + EFFECT_AT_SHORT) === 1 ? 0 : rootSeq,
     dueMs: state.time.entryMs + bytes.readDoubleLE(at + EFFECT_TIMER_AT_DELAY),
     everyMs: bytes.readDoubleLE(at + EFFECT_TIMER_AT_EVERY),
     payload: copyOf(bytes, payloadAt, payloadEnd - payloadAt),

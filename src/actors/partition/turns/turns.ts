@@ -177,13 +177,14 @@ export class Turns {
     }
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
-    const most = single ? 1 : Math.min(QUANTUM, actor.inbox.length);
-    for (let k = 0; k < most && !batch.isFull; k++) {
-      const message = single ? next : actor.inbox.at(k)!;
+    const most = single ? 1 : QUANTUM;
+    let message: PendingMessage | undefined = next;
+    for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
       if (k > 0 && !this.host.crashSuspects.mayRun(message)) return;
       const handler = actor.handlers.get(message.rootSeq);
       batch.plan(actor, message, handler, this.host.ports.random.nextUint32(), this.counter);
       this.planned++;
+      message = message.next;
     }
   }
 
@@ -206,7 +207,7 @@ export class Turns {
     // batch has used.
     this.state.nextSendNo = Math.max(this.state.nextSendNo, this.counter.nextSendNo);
     const { shares } = this.host.ports;
-    const nowMs = this.host.clock.nowMs();
+    const { wallMs } = this.host.ports.moment();
     for (let i = from; i < ran; i++) {
       const status = batch.status[i];
       if (batch.isTooLong(i)) this.startAgain(batch, i);
@@ -218,9 +219,9 @@ export class Turns {
       shares.charge(agent.name, batch.tookMs[i]!, batch.fuel[i]!, writtenBytes, written);
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
-      const { acceptedMs } = batch.messages[i]!;
+      const { accepted } = batch.messages[i]!;
       if (status === TURN_FAILED) metrics.countFailure();
-      else if (acceptedMs > 0) metrics.countLatency(nowMs - acceptedMs);
+      else if (accepted !== undefined) metrics.countLatency(wallMs - accepted.wallMs);
       if (status === TURN_DONE || status === TURN_LEFT_OPEN) this.settleDone(batch, i);
       else if (status === TURN_FAILED) this.settleFailed(batch, i);
     }

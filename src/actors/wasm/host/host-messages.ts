@@ -2,6 +2,7 @@
  * Host calls that send messages. They convert a draft in the guest's memory to a complete envelope in the ring buffer
  * of effects.
  */
+import { uint16At, uint32At } from "../../../base/bytes.ts";
 import { ensureError } from "../../../base/errors.ts";
 import { ADDRESS_BYTES_MAX, hashAddress, unescapeAddress } from "../../message/address.ts";
 import {
@@ -100,13 +101,13 @@ export class HostMessages {
     const { root, actor } = this.turn;
     const parts = envelopeParts(root.envelope, 0);
     const before = findExtension(root.envelope, parts.extensions, parts.content, TAG_CHAIN);
-    const own = Buffer.allocUnsafe(10 + actor.addressBytes.length);
+    const own = Buffer.allocUnsafe(10 + actor.address.length);
     own.writeDoubleLE(root.seq, 0);
-    own.writeUInt16LE(actor.addressBytes.length, 8);
-    own.set(actor.addressBytes, 10);
+    own.writeUInt16LE(actor.address.length, 8);
+    own.write(actor.address, 10, "latin1");
     const chain = before === undefined ? own : Buffer.concat([before, own]);
     let links = 0;
-    for (let at = 0; at < chain.length; at += 10 + chain.readUInt16LE(at + 8)) links++;
+    for (let at = 0; at < chain.length; at += 10 + uint16At(chain, at + 8)) links++;
     // Ignores the limit in a replay, because the node's limit may have changed since the turn ran.
     if (turn.replayState === undefined && links > turn.askChainMax) {
       trap("ASK_CHAIN_TOO_LONG", `${String(links)} asks wait for each other`);
@@ -183,9 +184,9 @@ export class HostMessages {
   private checkDraft(bytes: Buffer, start: number, length: number, isReply: boolean): void {
     if (length < DRAFT_HEADER_BYTES)
       trap("HOST_CALL_INVALID", "the draft is shorter than its header");
-    const receiverBytes = bytes[start + 4]! | (bytes[start + 5]! << 8);
-    const extensionBytes = bytes.readUInt32LE(start + 8);
-    const contentBytes = bytes.readUInt32LE(start + 12);
+    const receiverBytes = uint16At(bytes, start + 4);
+    const extensionBytes = uint32At(bytes, start + 8);
+    const contentBytes = uint32At(bytes, start + 12);
     if (DRAFT_HEADER_BYTES + receiverBytes + extensionBytes + contentBytes !== length) {
       trap("HOST_CALL_INVALID", "the draft's length is not the sum of its parts");
     }
@@ -224,7 +225,7 @@ export class HostMessages {
     const { turn } = this;
     this.checkDraft(bytes, start, length, false);
     const at = start + DRAFT_HEADER_BYTES;
-    const receiverBytes = bytes[start + 4]! | (bytes[start + 5]! << 8);
+    const receiverBytes = uint16At(bytes, start + 4);
     let receiver: Buffer | undefined;
     let hash = hashAddress(bytes, at, receiverBytes);
     if (hash < 0) {
@@ -244,8 +245,8 @@ export class HostMessages {
   private withTrace(added: Buffer, bytes: Buffer, draft: number): Buffer {
     const { trace } = this.turn;
     if (trace === null) return added;
-    const from = draft + DRAFT_HEADER_BYTES + (bytes[draft + 4]! | (bytes[draft + 5]! << 8));
-    const own = traceparentIn(bytes, from, from + bytes.readUInt32LE(draft + 8));
+    const from = draft + DRAFT_HEADER_BYTES + uint16At(bytes, draft + 4);
+    const own = traceparentIn(bytes, from, from + uint32At(bytes, draft + 8));
     return own === undefined ? Buffer.concat([added, trace]) : added;
   }
 
@@ -280,11 +281,11 @@ export class HostMessages {
   ): number {
     const { turn } = this;
     const { ring, actor } = this.turn;
-    const draftReceiver = bytes[draft + 4]! | (bytes[draft + 5]! << 8);
-    const draftExtensions = bytes.readUInt32LE(draft + 8);
-    const contentBytes = bytes.readUInt32LE(draft + 12);
+    const draftReceiver = uint16At(bytes, draft + 4);
+    const draftExtensions = uint32At(bytes, draft + 8);
+    const contentBytes = uint32At(bytes, draft + 12);
     const receiverBytes = receiver === undefined ? draftReceiver : receiver.length;
-    const sender = actor.addressBytes;
+    const sender = actor.address;
     const bodyBytes = draftExtensions + contentBytes;
     const total =
       ENVELOPE_HEADER_BYTES +
@@ -297,7 +298,7 @@ export class HostMessages {
     let at = entry + headerBytes;
     const { view, bytes: out } = ring;
     view.setUint32(at, total, true);
-    view.setUint32(at + AT_FLAGS, (bytes[draft + 2]! | (bytes[draft + 3]! << 8)) << 16, true);
+    view.setUint32(at + AT_FLAGS, uint16At(bytes, draft + 2) << 16, true);
     view.setUint32(at + AT_ID_BYTES, ACTOR_MESSAGE_ID_BYTES | (sender.length << 16), true);
     view.setUint32(at + AT_RECEIVER_BYTES, receiverBytes, true);
     view.setUint32(at + AT_EXTENSION_BYTES, draftExtensions + added.length, true);
@@ -307,7 +308,7 @@ export class HostMessages {
     at += ENVELOPE_HEADER_BYTES;
     writeMessageId(out, at, turn.idPrefix, turn.sendNo++);
     at += ACTOR_MESSAGE_ID_BYTES;
-    for (let i = 0; i < sender.length; i++) out[at + i] = sender[i]!;
+    for (let i = 0; i < sender.length; i++) out[at + i] = sender.charCodeAt(i);
     at += sender.length;
     const body = draft + DRAFT_HEADER_BYTES;
     if (receiver === undefined && added.length === 0) {

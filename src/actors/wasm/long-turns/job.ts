@@ -9,6 +9,8 @@ import type { LongTurn, LongTurnResult, TurnBatch } from "../../partition/turns/
 import type { LoadedModule } from "../loaded-module.ts";
 import type { MemoryImage } from "../memory-delta.ts";
 
+const NO_BYTES = Buffer.alloc(0);
+
 export interface LongTurnJob extends Pick<LongTurn, "nowMs" | "seed" | "sendNo" | "revision"> {
   readonly idPrefix: Uint8Array;
   readonly message: Pick<PendingMessage, "seq" | "flags" | "bytes" | "logPosition" | "rootSeq">;
@@ -63,7 +65,7 @@ export function jobOf(
 /** Plans the turn as the only one of a batch. Returns its actor, which has no live memory yet. */
 export function planAlone(batch: TurnBatch, job: LongTurnJob): Actor {
   const message = messageOf(job);
-  const actor = actorOf(job, message);
+  const actor = actorOf(job);
   const idPrefix = asBuffer(job.idPrefix);
   const counter = { idPrefix, nextSendNo: job.sendNo, freeBytes: Infinity };
   batch.start(job.nowMs);
@@ -90,7 +92,7 @@ function messageOf({ message }: LongTurnJob): PendingMessage {
 }
 
 /** Creates an actor that is like the original one for the code of its turn. */
-function actorOf({ actor: data, revision }: LongTurnJob, message: PendingMessage): Actor {
+function actorOf({ actor: data, revision }: LongTurnJob): Actor {
   const share = new AgentShare(revision.agent, revision);
   share.pendingBytes = data.pendingBytes;
   const actor = new Actor(data.address, data.hash, share, new TurnLog());
@@ -99,16 +101,17 @@ function actorOf({ actor: data, revision }: LongTurnJob, message: PendingMessage
   for (const [key, value] of data.state) actor.state.set(key, asBuffer(value));
   for (const { root, replied } of data.handlers) {
     const envelope = asBuffer(root.envelope);
-    actor.handlers.set(root.seq, Handler.restored({ ...root, envelope }, replied));
+    actor.open(Handler.restored({ ...root, envelope }, replied));
   }
   // Host calls only count the asks, timers and messages, and compare them with the agent's limits.
   for (const number of data.asks) {
     actor.asks.set(number, { number, actor, rootSeq: 0, deadlineMs: Infinity });
   }
   for (const id of data.timers) {
-    const payload = Buffer.alloc(0);
-    actor.timers.set(id, { id, actor, rootSeq: 0, dueMs: Infinity, everyMs: 0, payload });
+    actor.timers.set(id, { id, actor, rootSeq: 0, dueMs: Infinity, everyMs: 0, payload: NO_BYTES });
   }
-  for (let i = 0; i < data.inboxMessages; i++) actor.inbox.push(message);
+  for (let i = 0; i < data.inboxMessages; i++) {
+    actor.inbox.push(new PendingMessage(0, 0, NO_BYTES, 0, 0, -1, 0));
+  }
   return actor;
 }

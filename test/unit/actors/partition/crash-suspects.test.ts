@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { Queue } from "../../../../src/base/queue.ts";
+import { MessageQueue } from "../../../../src/actors/partition/state/message-queue.ts";
 import type { Actor } from "../../../../src/actors/partition/state/actor.ts";
 import { FramePipeline } from "../../../../src/actors/partition/frames/frame-pipeline.ts";
 import { PartitionClock } from "../../../../src/actors/partition/state/partition-clock.ts";
@@ -15,7 +15,7 @@ let crashSuspects: CrashSuspects;
 let actor: {
   phase: { kind: string };
   agent: { suspended: string | undefined };
-  inbox: Queue<PendingMessage>;
+  inbox: MessageQueue;
 };
 let message: PendingMessage;
 
@@ -42,7 +42,7 @@ beforeEach(() => {
   const processor = { id: 0, state, frames, turns: { wake: () => undefined }, clock };
   const lock = { tryAcquire: () => true, release: () => undefined };
   crashSuspects = new CrashSuspects(processor as unknown as PartitionProcessor, lock);
-  actor = { phase: { kind: "idle" }, agent: { suspended: undefined }, inbox: new Queue() };
+  actor = { phase: { kind: "idle" }, agent: { suspended: undefined }, inbox: new MessageQueue() };
   message = pending(8, 0);
 });
 

@@ -95,7 +95,7 @@ function stateWithEverything(): PartitionState {
     logPosition: logPosition(31, 8),
     envelope: Buffer.from("root"),
   };
-  actor.handlers.set(70, Handler.restored(root, true));
+  actor.open(Handler.restored(root, true));
   state.restore(actor, actor.inbox, message(75));
   state.restore(actor, actor.answers, message(76, 70));
   const payload = Buffer.from("tick");
