@@ -20,6 +20,8 @@ const AGENT = join(import.meta.dirname, "../agents/caller-ts");
 const ANSWER = "yes";
 const ACTORS = 64;
 const CALLS_PER_ROUND = 50;
+/** Calls before the measurement, for each of its seconds. V8 needs about 3,000 to compile the code on their way. */
+const WARM_UP_CALLS_PER_SECOND = 400;
 const CONCURRENCY = 64;
 /** Time in which idle actors leave memory and their garbage is collected. V8 then keeps the freed memory for 8 s. */
 const FREED_MS = 20_000;
@@ -177,6 +179,8 @@ async function callLatency(
     bare,
   };
   const samples: Record<string, number[]> = { call: [], ask: [], bare: [] };
+  for (const call of Object.values(calls))
+    await inTurn(WARM_UP_CALLS_PER_SECOND * Math.min(seconds, 10), call);
   for (const end = performance.now() + seconds * 1000; performance.now() < end;) {
     for (const [name, call] of Object.entries(calls)) {
       samples[name]!.push(...(await inTurn(CALLS_PER_ROUND, call)));

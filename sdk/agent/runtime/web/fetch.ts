@@ -22,7 +22,7 @@ import { type Handler, HandlerEnded, numberedAsk, running } from "../handlers.ts
 import { host } from "../host.ts";
 import { Blob, FormData, bytesOf, joined, newStream, streamOf } from "./blob.ts";
 import { define } from "./define.ts";
-import { Headers, headersOf } from "./headers.ts";
+import { type HeaderValues, Headers, valuesOf } from "./headers.ts";
 import { EMPTY_LINE_BYTES, endOfHead, formOf, multipart } from "./multipart.ts";
 import { hrefOf } from "./url.ts";
 import { URLSearchParams } from "./url-search-params.ts";
@@ -34,27 +34,43 @@ type Write = (text: string) => void;
 
 const FORM = "application/x-www-form-urlencoded";
 
+const METHODS: ReadonlySet<string> = new Set("GET HEAD POST PUT PATCH DELETE OPTIONS".split(" "));
+const STATUS_AT = "HTTP/1.1 ".length;
+const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
+
 interface HttpMessage {
   readonly status: number;
   readonly statusText: string;
-  readonly headers: Headers;
+  readonly headers: HeaderValues;
   /** Headers that the node has added (see src/actors/message/http-parts.ts). */
-  readonly own: Headers;
+  readonly own: Readonly<Partial<Record<string, string>>>;
+  /** View of the message's bytes. */
   readonly body: Bytes;
 }
 
-/** Parses an HTTP/1.1 message. */
+/**
+ * Parses an HTTP/1.1 message without checking it. The node has written it, each header as `name: value` with a lower-case
+ * name.
+ */
 function parse(message: Uint8Array): HttpMessage {
   const headEnd = endOfHead(message);
-  const [first = "", ...lines] = host.decode(message.subarray(0, headEnd)).split("\r\n");
-  const [, status, statusText = ""] = /^\S+ (\d+) ?(.*)$/.exec(first) ?? [];
-  const isOwn = (line: string): boolean => line.startsWith(OWN_HEADERS);
+  const lines = host.decode(message.subarray(0, headEnd)).split("\r\n");
+  const headers: HeaderValues = new Map();
+  const own: Record<string, string> = {};
+  for (let i = 1; i < lines.length; i++) {
+    const line = lines[i]!;
+    const colon = line.indexOf(":");
+    const name = line.slice(0, colon);
+    const value = line.slice(colon + 2);
+    if (name.startsWith(OWN_HEADERS)) own[name] = value;
+    else headers.set(name, headers.get(name)?.concat(value) ?? [value]);
+  }
   return {
-    status: Number(status),
-    statusText,
-    headers: headersOf(lines.filter((line) => !isOwn(line))),
-    own: headersOf(lines.filter(isOwn)),
-    body: message.slice(headEnd + EMPTY_LINE_BYTES),
+    status: Number(lines[0]!.slice(STATUS_AT, STATUS_TEXT_AT)),
+    statusText: lines[0]!.slice(STATUS_TEXT_AT),
+    headers,
+    own,
+    body: message.subarray(headEnd + EMPTY_LINE_BYTES) as Bytes,
   };
 }
 
@@ -72,8 +88,8 @@ class LongBody {
     send: (request: string) => Promise<HttpMessage>,
     signal: AbortSignal | null,
   ) {
-    this.#part = body;
-    this.#rest = own.get(REST_HEADER) ?? undefined;
+    this.#part = body.slice();
+    this.#rest = own[REST_HEADER];
     this.#send = send;
     signal?.addEventListener("abort", () => this.#end());
   }
@@ -105,8 +121,8 @@ class LongBody {
   async #next(headers: string): Promise<Bytes> {
     while (this.#part.length === 0 && this.#rest !== undefined) {
       const answer = await this.#send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`);
-      this.#part = answer.body;
-      this.#rest = answer.own.get(REST_HEADER) ?? undefined;
+      this.#part = answer.body.slice();
+      this.#rest = answer.own[REST_HEADER];
     }
     const part = this.#part;
     this.#part = new Uint8Array();
@@ -129,7 +145,7 @@ class Body {
   #isUsed = false;
 
   constructor(source: unknown, headers: unknown) {
-    this.headers = new Headers(headers ?? {});
+    this.headers = new Headers(headers ?? undefined);
     if (source === undefined || source === null) return;
     const content = source instanceof FormData ? multipart(source) : source;
     const type = typeOf(content);
@@ -238,7 +254,7 @@ function typeOf(content: unknown): string {
 
 /** Joins parts. Copies a single part only if it is a view of a longer buffer, because it may be large. */
 function whole(parts: readonly Bytes[]): Bytes {
-  const [first] = parts;
+  const first = parts[0];
   const isWhole = parts.length === 1 && first!.length === first!.buffer.byteLength;
   return isWhole ? first! : joined(parts);
 }
@@ -262,16 +278,15 @@ class Request extends Body {
 
   constructor(input: unknown, options: RequestOptions = {}) {
     const from = input instanceof Request ? input : undefined;
-    const method = options.method ?? from?.method ?? "GET";
+    const given = options.method ?? from?.method ?? "GET";
+    const method = METHODS.has(given.toUpperCase()) ? given.toUpperCase() : given;
     const body = options.body ?? from?.copy();
-    if (body !== undefined && body !== null && /^(get|head)$/i.test(method)) {
+    if (body !== undefined && body !== null && (method === "GET" || method === "HEAD")) {
       throw new TypeError("Request with GET/HEAD method cannot have body.");
     }
     super(body, options.headers ?? from?.headers);
     this.url = from?.url ?? hrefOf(input);
-    this.method = /^(get|head|post|put|patch|delete|options)$/i.test(method)
-      ? method.toUpperCase()
-      : method;
+    this.method = method;
     this.signal = options.signal ?? from?.signal ?? null;
     this.redirect = options.redirect ?? from?.redirect ?? "follow";
   }
@@ -335,10 +350,12 @@ class Answer extends Response {
   override readonly status: number;
 
   constructor(message: HttpMessage, body: unknown, url: string) {
-    super(WITHOUT_BODY.has(message.status) ? null : body, { ...message, status: 200 });
+    super(WITHOUT_BODY.has(message.status) ? null : body, { statusText: message.statusText });
+    const values = valuesOf(this.headers);
+    message.headers.forEach((value, name) => values.set(name, value));
     this.status = message.status;
-    this.url = message.own.get(URL_HEADER) ?? url;
-    this.redirected = message.own.has(URL_HEADER);
+    this.url = message.own[URL_HEADER] ?? url;
+    this.redirected = URL_HEADER in message.own;
   }
 }
 
@@ -354,9 +371,9 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   const request = new Request(input, options);
   const { signal, method, redirect } = request;
   signal?.throwIfAborted();
-  const [url] = request.url.split("#", 1) as [string];
+  const url = request.url.split("#", 1)[0]!;
   // A longer name is no host, and no address either, which would end the whole turn.
-  const [, server] = /^https?:\/\/([^/?@]{1,256})([/?]|$)/.exec(url) ?? [];
+  const server = /^https?:\/\/([^/?@]{1,256})(?:[/?]|$)/.exec(url)?.[1];
   if (server === undefined) throw new TypeError(`fetch can't call ${JSON.stringify(request.url)}`);
   const send = async (content: string | Uint8Array): Promise<HttpMessage> => {
     const draft = draftOf(content, REQUEST);
@@ -381,16 +398,19 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
     ? { parts: body, bodyUrl: BODY_URL }
     : sendStart(body, send, signal));
   signal?.throwIfAborted();
-  const headers = [...request.headers, [PARTS_HEADER, "yes"]];
-  if (bodyUrl !== BODY_URL) headers.unshift([BODY_HEADER, bodyUrl]);
-  if (redirect !== "follow") headers.push([REDIRECT_HEADER, redirect]);
-  const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`);
-  const head = host.encode(`${method} ${url} HTTP/1.1\r\n${lines.join("")}\r\n`);
-  const answer = await send(joined([head, ...parts]));
-  if (redirect === "error" && answer.headers.has("location") && /^3/.test(String(answer.status))) {
-    throw new TypeError(`${url} redirects to ${answer.headers.get("location")!}`);
+  let lines = bodyUrl === BODY_URL ? "" : `${BODY_HEADER}: ${bodyUrl}\r\n`;
+  if (valuesOf(request.headers).size > 0) {
+    for (const [name, value] of request.headers) lines += `${name}: ${value}\r\n`;
   }
-  const isLong = answer.own.has(REST_HEADER);
+  lines += `${PARTS_HEADER}: yes\r\n`;
+  if (redirect !== "follow") lines += `${REDIRECT_HEADER}: ${redirect}\r\n`;
+  const head = host.encode(`${method} ${url} HTTP/1.1\r\n${lines}\r\n`);
+  const answer = await send(parts.length === 0 ? head : joined([head, ...parts]));
+  const location = answer.headers.get("location");
+  if (redirect === "error" && location !== undefined && /^3/.test(String(answer.status))) {
+    throw new TypeError(`${url} redirects to ${location.join(", ")}`);
+  }
+  const isLong = REST_HEADER in answer.own;
   return new Answer(answer, isLong ? new LongBody(answer, send, signal) : answer.body, url);
 }
 
@@ -412,7 +432,7 @@ async function sendStart(
       signal?.throwIfAborted();
       const head = host.encode(`POST ${bodyUrl} HTTP/1.1\r\n\r\n`);
       const stored = await send(joined([head, rest.subarray(0, BODY_BYTES_MAX)]));
-      bodyUrl = stored.own.get(BODY_HEADER)!;
+      bodyUrl = stored.own[BODY_HEADER]!;
     }
     parts = [rest];
     ({ length } = rest);

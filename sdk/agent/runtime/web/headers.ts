@@ -4,19 +4,18 @@ import { define } from "./define.ts";
 const NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
 const COOKIE = "set-cookie";
 
-/**
- * Returns the headers in the lines of a response's head. Does not check them again, because regular expressions are slow here:
- * the node has parsed the headers, and writes each as `name: value` with a lower-case name.
- */
-export let headersOf: (lines: readonly string[]) => Headers;
+/** Values by lower-case name. No list ever changes. */
+export type HeaderValues = Map<string, readonly string[]>;
+
+/** Returns the values that headers keep. `fetch` uses them directly, because iterators and checks of names are slow here. */
+export let valuesOf: (headers: Headers) => HeaderValues;
 
 export class Headers {
-  readonly #values: Map<string, string[]>;
+  readonly #values: HeaderValues;
 
-  constructor(init: unknown = {}) {
-    // A copy can share the lists, because no list ever changes.
-    this.#values = new Map(init instanceof Headers ? init.#values : []);
-    if (init instanceof Headers) return;
+  constructor(init?: unknown) {
+    this.#values = init instanceof Headers ? new Map(init.#values) : new Map();
+    if (init === undefined || init instanceof Headers) return;
     if (typeof init !== "object" || init === null) throw new TypeError("Headers need an object");
     const isIterable = Symbol.iterator in init;
     const pairs = isIterable ? (init as Iterable<[string, string]>) : Object.entries(init);
@@ -77,17 +76,7 @@ export class Headers {
   }
 
   static {
-    headersOf = (lines) => {
-      const headers = new Headers();
-      for (const line of lines) {
-        const colon = line.indexOf(":");
-        const name = line.slice(0, colon);
-        const value = line.slice(colon + 2);
-        const before = headers.#values.get(name);
-        headers.#values.set(name, before === undefined ? [value] : [...before, value]);
-      }
-      return headers;
-    };
+    valuesOf = (headers) => headers.#values;
   }
 }
 

@@ -75,12 +75,17 @@ export class URL {
 
 /** Returns the whole URL in its standard form. Throws if it is invalid. */
 export function hrefOf(url: unknown): string {
-  return parse(url)[HREF]!;
+  const lines = linesOf(url);
+  return lines.slice(0, lines.indexOf("\n"));
 }
 
 function parse(url: unknown, base?: unknown): string[] {
-  const parts = host.parseUrl(String(url), textOf(base));
-  if (parts !== undefined) return parts.split("\n");
+  return linesOf(url, base).split("\n");
+}
+
+function linesOf(url: unknown, base?: unknown): string {
+  const lines = host.parseUrl(String(url), textOf(base));
+  if (lines !== undefined) return lines;
   throw Object.assign(new TypeError("Invalid URL"), {
     code: "ERR_INVALID_URL",
     input: String(url),
