@@ -150,10 +150,9 @@ export class PartitionProcessor {
     if (this.crashSuspects.isWaiting) return 0;
     const { timerQueue, askDeadlines, time } = this.state;
     const { upgrades, backoff } = this;
-    const elapsedMs = this.clock.elapsedMs();
-    const servedMs = elapsedMs - time.pausedMs;
-    const nextMs = Math.min(askDeadlines.minKey, backoff.minKey, upgrades.nextTickMs);
-    return Math.min(timerQueue.minKey - elapsedMs, this.quietEndMs - elapsedMs, nextMs - servedMs);
+    const servedMs = Math.min(askDeadlines.minKey, backoff.minKey, upgrades.nextTickMs);
+    const dueMs = Math.min(timerQueue.minKey, this.quietEndMs, servedMs + time.pausedMs);
+    return dueMs === Infinity ? Infinity : dueMs - this.clock.elapsedMs();
   }
 
   /**

@@ -123,7 +123,8 @@ export class StreamIntake {
 
   /** Time in milliseconds until the waiting messages are tried again. Infinity if no message waits. */
   get tickInMs(): number {
-    return this.retryAtMs - this.processor.clock.servedMs();
+    const { retryAtMs } = this;
+    return retryAtMs === Infinity ? Infinity : retryAtMs - this.processor.clock.servedMs();
   }
 
   /** Lets the next step try the waiting messages again, because mailboxes may have space now. Called after a commit. */
