@@ -43,6 +43,7 @@ import { rest } from "./scenarios/rest.ts";
 import { soak } from "./scenarios/soak.ts";
 import { tellDurable } from "./scenarios/tell-durable.ts";
 import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
+import { tellHalfLoad } from "./scenarios/tell-half-load.ts";
 import { throughputCores } from "./scenarios/throughput-cores.ts";
 
 type Measured = Pick<Report, "figures" | "ratios"> & Partial<Pick<Report, "environment">>;
@@ -97,15 +98,16 @@ const ringOptions = {
   ...loadOptions,
 } as const;
 
+const halfLoadOptions = { actors: { type: "number", default: 1000 }, ...loadOptions } as const;
+
 const coresOptions = {
-  actors: { type: "number", default: 1000 },
+  ...halfLoadOptions,
   durability: {
     array: true,
     choices: ["durable", "ephemeral"],
     default: ["durable", "ephemeral"],
     describe: "durability of the actors",
   },
-  ...loadOptions,
 } as const;
 
 const counterOptions = (small: number, js: number) =>
@@ -205,6 +207,15 @@ await yargs(hideBin(process.argv))
   )
   .command("tell-durable", "durable messages between actors", ringOptions, (args) =>
     runRing("tell-durable", args as unknown as RingArguments, tellDurable),
+  )
+  .command(
+    "tell-half-load",
+    "latency of durable messages at half load",
+    halfLoadOptions,
+    (args) => {
+      const { actors, ...load } = args as unknown as LoadArguments & { readonly actors: number };
+      return runLoad("tell-half-load", load, (options) => tellHalfLoad({ ...options, actors }));
+    },
   )
   .command("tell-ephemeral", "messages between actors without a log", ringOptions, (args) =>
     runRing("tell-ephemeral", args as unknown as RingArguments, tellEphemeral),

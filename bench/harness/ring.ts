@@ -12,6 +12,7 @@ const AGENTS = join(import.meta.dirname, "../agents");
 const CONTENT_BYTES = 256;
 /** Maximum number of ring messages that one request starts. So a few requests are enough to start all messages. */
 const FAN_OUT_MAX = 1000;
+const SENDS_MAX = 0xffffffff;
 const CONCURRENT_ASKS = 64;
 /**
  * Number of buckets with a width of 1 ms in the agents' histogram. The other buckets have a width of COARSE_MS. The
@@ -42,6 +43,8 @@ export interface RingCounts {
    */
   readonly kept: number;
   readonly keptTurns: number;
+  /** Histogram of the time between sending and handling, for the messages in `measured`. */
+  readonly hops: readonly number[];
   /** Number of messages that were handled between fromMs and stopMs. */
   readonly measured: number;
   readonly p50Ms: number;
@@ -84,13 +87,22 @@ export async function startRing(wire: Wire, options: RingOptions, agent = AGENT)
   const starts = Math.ceil(inFlight / fanOut);
   await eachConcurrently(starts, CONCURRENT_ASKS, async (i) => {
     const copies = Math.min(fanOut, inFlight - i * fanOut);
-    const content = Buffer.alloc(CONTENT_BYTES, 7);
-    [Date.now(), fromMs, stopMs].forEach((ms, at) => content.writeDoubleLE(ms, at * 8));
-    content.writeUInt32LE(actors, 24);
-    content.writeUInt32LE(copies, 28);
-    content.writeBigUInt64LE(0n, 32);
+    const content = ringMessage({ actors, fromMs, stopMs, copies, sendsLeft: SENDS_MAX });
     await wire.send(ringAddress(i % actors, agent), content);
   });
+}
+
+/** Returns the content of a message that becomes `copies` messages, each of which is sent up to `sendsLeft` times. */
+export function ringMessage(
+  fields: Omit<RingOptions, "inFlight"> & { readonly copies: number; readonly sendsLeft: number },
+): Buffer {
+  const content = Buffer.alloc(CONTENT_BYTES, 7);
+  [Date.now(), fields.fromMs, fields.stopMs].forEach((ms, at) => content.writeDoubleLE(ms, at * 8));
+  content.writeUInt32LE(fields.actors, 24);
+  content.writeUInt32LE(fields.copies, 28);
+  content.writeBigUInt64LE(0n, 32);
+  content.writeUInt32LE(fields.sendsLeft, 40);
+  return content;
 }
 
 export async function askRing(wire: Wire, actors: number, agent = AGENT): Promise<RingCounts> {
@@ -106,8 +118,14 @@ export async function askRing(wire: Wire, actors: number, agent = AGENT): Promis
       buckets[bucket] = (buckets[bucket] ?? 0) + messages;
     });
   });
+  return { ...counts, hops: buckets, ...latencyOf(buckets) };
+}
+
+/** Evaluates a histogram of the time between sending and handling. */
+export function latencyOf(
+  buckets: readonly number[],
+): Pick<RingCounts, "measured" | "p50Ms" | "p99Ms"> {
   return {
-    ...counts,
     measured: buckets.reduce((a, b) => a + b, 0),
     p50Ms: percentileOfCounts(buckets, 0.5, bucketEndMs),
     p99Ms: percentileOfCounts(buckets, 0.99, bucketEndMs),

@@ -25,7 +25,7 @@ const WARM_UP_MESSAGES_MAX = 20_000;
 /** Number of messages that are acknowledged one by one, as a share of the number of plain messages. */
 const ACKED_SHARE = 1 / 4;
 /** Minimum size of a message that the agent accepts. */
-const PAYLOAD_BYTES_MIN = 40;
+const PAYLOAD_BYTES_MIN = 44;
 /** Maximum total size of the waiting messages. The stream stores at most 256 MiB. */
 const WAITING_BYTES_MAX = 200 * 1024 * 1024;
 const ENVELOPE_BYTES = 100;

@@ -32,6 +32,10 @@ export interface RingScenarioOptions extends RingLoadOptions {
   readonly actors: readonly number[];
 }
 
+export interface HalfLoadOptions extends RingLoadOptions {
+  readonly actors: number;
+}
+
 export interface CoresOptions extends RingLoadOptions {
   readonly actors: number;
   readonly durability: readonly Durability[];

@@ -20,16 +20,18 @@ interface RingMessage {
   readonly stopMs?: number;
   readonly copies?: number;
   readonly turns?: bigint;
+  readonly sendsLeft?: number;
 }
 
 function ringMessage(fields: RingMessage = {}): Buffer {
   const { sentMs = NOW_MS, fromMs = 0, stopMs = Infinity } = fields;
-  const { copies = 1, turns = 0n } = fields;
+  const { copies = 1, turns = 0n, sendsLeft = 9 } = fields;
   const content = Buffer.alloc(256, 7);
   [sentMs, fromMs, stopMs].forEach((ms, i) => content.writeDoubleLE(ms, i * 8));
   content.writeUInt32LE(ACTORS, 24);
   content.writeUInt32LE(copies, 28);
   content.writeBigUInt64LE(turns, 32);
+  content.writeUInt32LE(sendsLeft, 40);
   return content;
 }
 
@@ -56,13 +58,19 @@ describe.each(Object.entries(modules))("the %s agent", (_, wasm) => {
     const { sends } = deliver(actor(), { sentMs: NOW_MS - 3, fromMs: 5, stopMs: NOW_MS + 1 });
     expect(sends).toHaveLength(1);
     expect(sends[0]!.receiver).toMatch(/^default\/bench\/\d{1,3}$/);
-    const next = ringMessage({ sentMs: NOW_MS, fromMs: 5, stopMs: NOW_MS + 1, turns: 1n });
+    const next = ringMessage({
+      sentMs: NOW_MS,
+      fromMs: 5,
+      stopMs: NOW_MS + 1,
+      turns: 1n,
+      sendsLeft: 8,
+    });
     expect(sends[0]!.content.equals(next)).toBe(true);
   });
 
   test("makes as many of a message as it says, each of them one from then on", () => {
     const { sends } = deliver(actor(), { copies: 3, turns: 7n });
-    const made = [{ turns: 8n }, {}, {}].map((fields) => ringMessage(fields));
+    const made = [{ turns: 8n }, {}, {}].map((fields) => ringMessage({ ...fields, sendsLeft: 8 }));
     expect(sends.map(({ content }, i) => content.equals(made[i]!))).toEqual([true, true, true]);
   });
 
@@ -72,6 +80,12 @@ describe.each(Object.entries(modules))("the %s agent", (_, wasm) => {
       expect(deliver(guest, { stopMs: NOW_MS, turns }).sends).toEqual([]);
     }
     expect(summary(guest)).toEqual({ count: 2, kept: 2, keptTurns: 6, hops: new Map() });
+  });
+
+  test("keeps a message that has no sends left, and notes its time", () => {
+    const guest = actor();
+    expect(deliver(guest, { sendsLeft: 0 }).sends).toEqual([]);
+    expect(summary(guest)).toEqual({ count: 1, kept: 1, keptTurns: 1, hops: new Map([[0, 1]]) });
   });
 
   test("tells how long messages took, in steps that widen", () => {

@@ -38,6 +38,11 @@ test("a ring is killed, reopened and found complete", async () => {
   expect(report.environment["fsync_4kb_p50_ms"]).toBeGreaterThan(0);
 });
 
+test("chains of messages at half load all end", async () => {
+  const report = await bench("tell-half-load", ...RING, "--actors", "20");
+  expectFigures(report, ["capacity_messages_per_second", "messages_per_second", "p99_ms"]);
+});
+
 test("what a plain NATS client publishes is counted when it is handled", async () => {
   const sizes = ["--messages", "2000", "--payload-bytes", "100", "--seconds", "0.2"];
   const report = await bench("native", ...sizes, "--storage", "jetstream");

@@ -4,7 +4,7 @@
 #include <caxton.h>
 
 enum { FINE_BUCKETS = 512, BUCKETS = 1024, COARSE_MS = 16 };
-enum { HEADER_BYTES = 40 };
+enum { HEADER_BYTES = 44 };
 
 static uint64_t count, kept, kept_turns;
 static uint32_t buckets[BUCKETS];
@@ -78,7 +78,7 @@ static void pass_on(const caxton_message *message) {
   caxton_slice content = caxton_content(message);
   if (content.bytes < HEADER_BYTES) caxton_fail("the content is not a ring message", 33);
   double sent_ms, from_ms, stop_ms, now_ms = caxton_now();
-  uint32_t actors, copies, one = 1;
+  uint32_t actors, copies, sends_left, one = 1;
   uint64_t turns, none = 0;
   memcpy(&sent_ms, content.at, sizeof sent_ms);
   memcpy(&from_ms, content.at + 8, sizeof from_ms);
@@ -86,10 +86,11 @@ static void pass_on(const caxton_message *message) {
   memcpy(&actors, content.at + 24, sizeof actors);
   memcpy(&copies, content.at + 28, sizeof copies);
   memcpy(&turns, content.at + 32, sizeof turns);
+  memcpy(&sends_left, content.at + 40, sizeof sends_left);
   count++;
   turns++;
   if (now_ms >= from_ms && now_ms < stop_ms) note(now_ms - sent_ms);
-  if (now_ms >= stop_ms || actors == 0) {
+  if (now_ms >= stop_ms || actors == 0 || sends_left-- == 0) {
     kept++;
     kept_turns += turns;
     return;
@@ -99,6 +100,7 @@ static void pass_on(const caxton_message *message) {
   memcpy(next, &now_ms, sizeof now_ms);
   memcpy(next + 28, &one, sizeof one);
   memcpy(next + 32, &turns, sizeof turns);
+  memcpy(next + 40, &sends_left, sizeof sends_left);
   for (; copies > 0; copies--) {
     send_on(message, actors, next, content.bytes);
     memcpy(next + 32, &none, sizeof none);

@@ -2,12 +2,12 @@ import { Draft, Message, fail, now } from "caxton";
 
 /**
  * An actor of the ring benchmark. It counts each message, records the time since the message was sent, and sends the
- * message on to a random actor. Content of a message (at least 40 bytes, little-endian, times in ms since 1970):
+ * message on to a random actor. Content of a message (at least 44 bytes, little-endian, times in ms since 1970):
  *   0 f64 time of the last send
  *   8 f64 start of the measurement                 16 f64 end of the measurement
  *   24 u32 number of actors in the ring            28 u32 number of messages to send on
- *   32 u64 number of turns that handled the message
- * After the end of the measurement, the actor keeps each message that it gets. If the actor sends several messages on,
+ *   32 u64 number of turns that handled the message   40 u32 number of sends that are left
+ * The actor keeps a message after the end of the measurement, or if no sends are left. If the actor sends several messages on,
  * only the first of them has the number of turns; the others start at 0.
  *
  * The reply to `query-ref` is JSON: {"count":n,"kept":n,"keptTurns":n,"hops":[...]}. `count` is the number of handled
@@ -15,7 +15,7 @@ import { Draft, Message, fail, now } from "caxton";
  * `hops` is a histogram of the time between sending and handling. It has 512 buckets of 1 ms and 512 buckets of 16 ms;
  * the last bucket has no upper end. The reply to a `request` has the same content as the request.
  */
-const CONTENT_BYTES_MIN = 40;
+const CONTENT_BYTES_MIN = 44;
 const FINE_BUCKETS = 512;
 const BUCKETS = 1024;
 const COARSE_MS = 16;
@@ -54,9 +54,10 @@ function passOn(message: Message): void {
   const actors = load<u32>(content, 24);
   const copies = load<u32>(content, 28);
   const turns = load<u64>(content, 32) + 1;
+  const sendsLeft = load<u32>(content, 40);
   count++;
   if (nowMs >= load<f64>(content, 8) && nowMs < stopMs) note(nowMs - load<f64>(content));
-  if (nowMs >= stopMs || actors == 0) {
+  if (nowMs >= stopMs || actors == 0 || sendsLeft == 0) {
     kept++;
     keptTurns += turns;
     return;
@@ -65,6 +66,7 @@ function passOn(message: Message): void {
   store<f64>(content, nowMs);
   store<u32>(content, 1, 28);
   store<u64>(content, turns, 32);
+  store<u32>(content, sendsLeft - 1, 40);
   for (let i: u32 = 0; i < copies; i++) {
     draft
       .to(agent + (draw() % actors).toString())
