@@ -62,8 +62,8 @@ export class LogAppender {
   private readonly epochs = new OpenedEpochs();
   /** Number of the newest durable frame of each partition. Updated for all frames of a group at the same time. */
   private readonly newest = new Map<number, number>();
-  /** Newest group of each partition that has a group in flight. */
-  private readonly groups = new Map<number, Promise<LostPartition[]>>();
+  /** Newest group in flight, by partition. */
+  private readonly groups: (Promise<LostPartition[]> | undefined)[] = [];
   private waitingForSpace = 0;
   private waitingForAnswer = 0;
   private unreachableSinceMs: number | undefined;
@@ -144,15 +144,15 @@ export class LogAppender {
    * those of the returned partitions. Rejects if the log has failed.
    */
   appendGroup(frames: readonly PostedFrame[]): Promise<LostPartition[]> {
-    const earlier = frames.flatMap(({ partition }) => this.groups.get(partition) ?? []);
+    const earlier = frames.flatMap(({ partition }) => this.groups[partition] ?? []);
     const appended =
       earlier.length === 0
         ? this.appendNow(frames)
         : Promise.all(earlier).then(() => this.appendNow(frames));
-    for (const { partition } of frames) this.groups.set(partition, appended);
+    for (const { partition } of frames) this.groups[partition] = appended;
     const ended = (): void => {
       for (const { partition } of frames)
-        if (this.groups.get(partition) === appended) this.groups.delete(partition);
+        if (this.groups[partition] === appended) this.groups[partition] = undefined;
     };
     appended.then(ended, ended);
     return appended;

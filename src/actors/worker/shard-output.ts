@@ -126,7 +126,7 @@ export class ShardOutput {
       const bytes = packer.finish();
       this.post({ kind: "relay", source, relays, bytes }, [bytes.buffer]);
     }
-    this.relays.clear();
+    if (this.relays.size > 0) this.relays.clear();
   }
 
   private flushResults(): void {

@@ -36,7 +36,7 @@ export class OpenFrame {
   /** Requests to HTTP servers that begin or end with this frame. They are also passed to the main thread with the frame. */
   requests: PendingAsk[] = [];
   /** Number of the newest message that this frame accepts from each source partition. */
-  readonly accepted = new Map<number, number>();
+  accepted = new Map<number, number>();
   /** Total size of the messages from other partitions in this frame. */
   relayedBytes = 0;
   hasEvents = false;
@@ -56,7 +56,8 @@ export class OpenFrame {
     this.afterCommit.length = 0;
     this.results = [];
     this.requests = [];
-    this.accepted.clear();
+    // V8 puts the new table of a cleared map into its old generation, where only a full collection frees it.
+    this.accepted = new Map();
     this.relayedBytes = 0;
     this.hasEvents = false;
     this.written = [];

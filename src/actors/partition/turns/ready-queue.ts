@@ -15,7 +15,7 @@ interface Lane {
 export class ReadyQueue {
   private readonly shares: FairShares;
   /** Queues of the agents with ready actors, by agent name. */
-  private readonly lanes = new Map<string, Lane>();
+  private lanes = new Map<string, Lane>();
   private readonly order = new Queue<Lane>();
   length = 0;
 
@@ -58,6 +58,8 @@ export class ReadyQueue {
       const actor = lane.actors.shift()!;
       this.length--;
       if (lane.actors.length > 0) this.order.push(lane);
+      // A new map is cheap. A long-lived one that shrinks and grows would fill the old generation of V8 with tables.
+      else if (this.length === 0) this.lanes = new Map();
       else this.lanes.delete(lane.agent);
       return actor;
     }

@@ -159,7 +159,7 @@ export class TurnBatch {
     this.count = 0;
     this.ran = 0;
     this.ring.cursor = 0;
-    this.failures.clear();
+    if (this.failures.size > 0) this.failures.clear();
     this.logs.length = 0;
   }
 
