@@ -259,6 +259,13 @@ function whole(parts: readonly Bytes[]): Bytes {
   return isWhole ? first! : joined(parts);
 }
 
+/** Writes the usual methods in upper case. `toUpperCase` alone would also turn letters such as "ſ" into ASCII. */
+function methodOf(given: unknown): string {
+  const method = String(given);
+  if (METHODS.has(method)) return method;
+  return /^\w+$/.test(method) && METHODS.has(method.toUpperCase()) ? method.toUpperCase() : method;
+}
+
 interface RequestOptions {
   readonly method?: string;
   readonly headers?: unknown;
@@ -278,8 +285,7 @@ class Request extends Body {
 
   constructor(input: unknown, options: RequestOptions = {}) {
     const from = input instanceof Request ? input : undefined;
-    const given = options.method ?? from?.method ?? "GET";
-    const method = METHODS.has(given.toUpperCase()) ? given.toUpperCase() : given;
+    const method = methodOf(options.method ?? from?.method ?? "GET");
     const body = options.body ?? from?.copy();
     if (body !== undefined && body !== null && (method === "GET" || method === "HEAD")) {
       throw new TypeError("Request with GET/HEAD method cannot have body.");

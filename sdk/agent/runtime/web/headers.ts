@@ -3,6 +3,7 @@ import { define } from "./define.ts";
 
 const NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
 const COOKIE = "set-cookie";
+const NONE = {};
 
 /** Values by lower-case name. No list ever changes. */
 export type HeaderValues = Map<string, readonly string[]>;
@@ -13,9 +14,9 @@ export let valuesOf: (headers: Headers) => HeaderValues;
 export class Headers {
   readonly #values: HeaderValues;
 
-  constructor(init?: unknown) {
+  constructor(init: unknown = NONE) {
     this.#values = init instanceof Headers ? new Map(init.#values) : new Map();
-    if (init === undefined || init instanceof Headers) return;
+    if (init === NONE || init instanceof Headers) return;
     if (typeof init !== "object" || init === null) throw new TypeError("Headers need an object");
     const isIterable = Symbol.iterator in init;
     const pairs = isIterable ? (init as Iterable<[string, string]>) : Object.entries(init);
