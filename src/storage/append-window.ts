@@ -1,5 +1,7 @@
+import { crc32 } from "node:zlib";
+import { asBuffer } from "../base/bytes.ts";
 import { CaxtonError } from "../base/errors.ts";
-import { epochOfFrame } from "./frame-codec.ts";
+import { corruptFrame, crcOfFrame, epochOfFrame } from "./frame-codec.ts";
 import type { Storage } from "./port.ts";
 
 /** Maximum number of appends in flight. NATS servers process frames one by one, so more than 64 would not be faster. */
@@ -19,8 +21,15 @@ export class AppendWindow {
     this.#to = to;
   }
 
-  /** Starts to append the frame. Resolves when the caller may add the next frame. */
+  /**
+   * Starts to append the frame. Resolves when the caller may add the next frame. Rejects with STORAGE_CORRUPT if the frame
+   * does not match the checksum in its header.
+   */
   async add(partition: number, sequence: number, frame: Uint8Array): Promise<void> {
+    if (crcOfFrame(asBuffer(frame)) !== crc32(frame)) {
+      await this.written();
+      throw corruptFrame(`the checksum of frame ${sequence} of partition ${partition} is wrong`);
+    }
     this.#inFlight.push(this.#append(partition, sequence, frame));
     this.#bytes += frame.length;
     const isFull = this.#inFlight.length >= FRAMES_MAX[this.#to.engine] || this.#bytes > BYTES_MAX;

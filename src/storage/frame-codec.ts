@@ -401,7 +401,8 @@ export function readFrameHeader(frame: Buffer): FrameHeader {
 }
 
 /**
- * Returns the CRC-32 of all bytes. If they are a frame, only its header is read, because it has the CRC of the payload.
+ * Returns the CRC-32 of all bytes. If they are a frame, only its header is read, because it has the CRC of the payload. For
+ * a damaged payload, the result is then the CRC that the frame had before the damage.
  */
 export function crcOfFrame(frame: Buffer): number {
   const payloadBytes = frame.length - FRAME_HEADER_BYTES;

@@ -84,7 +84,7 @@ export interface Log {
   /** Size in bytes of the largest frame that can be appended. */
   readonly frameBytesMax: number;
   /**
-   * Appends one frame.
+   * Appends one frame. An engine may rely on the checksums in the frame's header, so the frame must be intact.
    *
    * `expectedSequence` is the sequence of the newest frame in the partition, 0 if there is none. The engine compares
    * this number with the log and writes the frame in one step, so that only one of two concurrent writers succeeds.

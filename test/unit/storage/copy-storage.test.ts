@@ -1,7 +1,8 @@
 /** A copy holds what the original holds, at the same numbers, or it is no copy. */
 import { expect, test } from "vitest";
 import { copyStorage, NODE_RECORD, type Storage } from "../../../src/storage/index.ts";
-import { FRAME_HEADER_BYTES } from "../../../src/storage/frame-codec.ts";
+import { AppendWindow } from "../../../src/storage/append-window.ts";
+import { FRAME_HEADER_BYTES, FrameWriter } from "../../../src/storage/frame-codec.ts";
 import { frameOf } from "./frames.ts";
 import { acked, codeOf, collect, messageOf, openSmall, temporaryDirectory } from "./support.ts";
 
@@ -79,4 +80,16 @@ test("a target that gives back something else is found out", async () => {
   };
   const copying = copyStorage({ from, to: forgetful });
   expect(await messageOf(copying)).toBe("The copy is wrong: partition 0 differs from the source.");
+});
+
+test("a frame with a damaged payload is refused before it reaches the log", async () => {
+  const writer = new FrameWriter(1024);
+  writer.control("{}");
+  const numbers = { flags: 0, partition: 0, epoch: 1, incarnation: 7, frameNo: 1, previousCrc: 0 };
+  const times = { timeMs: 0, elapsedMs: 0, wallMs: 0, checkpointFrameNo: 0 };
+  const { frame } = writer.seal({ ...numbers, ...times });
+  frame[frame.length - 1]! ^= 1;
+  const to = await openSmall(await temporaryDirectory());
+  expect(await codeOf(new AppendWindow(to).add(0, 1, frame))).toBe("STORAGE_CORRUPT");
+  expect(await to.log.lastSequence(0)).toBe(0);
 });
