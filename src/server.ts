@@ -91,6 +91,7 @@ export async function startServer(
     },
   );
   if (nats !== undefined) await startNats(nats, api, lifecycle);
+  nats?.started();
   readiness.serving(kernel);
   return {
     grpcPort: grpc.port,
@@ -173,15 +174,12 @@ function startCluster(cluster: ClusterNode, lifecycle: Lifecycle): Promise<void>
 }
 
 /** Starts the gateway for NATS clients. Called only if the storage engine is JetStream. */
-async function startNats(
-  { connection }: OpenedNats,
-  api: ApiContext,
-  lifecycle: Lifecycle,
-): Promise<void> {
+async function startNats(nats: OpenedNats, api: ApiContext, lifecycle: Lifecycle): Promise<void> {
+  const { connection, whenReady } = nats;
   const { cluster, replicas } = api.config.current.storage.nats;
   await lifecycle.start(
     "nats",
-    () => startNatsGateway({ connection, api, cluster, replicas }),
+    () => whenReady(() => startNatsGateway({ connection, api, cluster, replicas })),
     (gateway) => gateway.stop(),
   );
 }

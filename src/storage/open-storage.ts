@@ -13,6 +13,7 @@ import { openJetStreamStorage } from "./jetstream/open-jetstream-storage.ts";
 import type { NatsObserver } from "./jetstream/client/connect.ts";
 import { type ConnectedServers, connectServers } from "./jetstream/connect-servers.ts";
 import type { Storage } from "./port.ts";
+import { type Repeat, withRepeatedCalls } from "./retrying-storage.ts";
 import { StorageAvailability } from "./storage-availability.ts";
 
 export interface StorageOptions {
@@ -36,6 +37,13 @@ export interface OpenedNats {
   readonly connection: NatsConnection;
   /** Addresses for NATS clients: the node's own nats-server, or the configured ones. */
   readonly servers: readonly string[];
+  /**
+   * Runs a step of the node's start. If the servers belong to several nodes, the step is repeated until enough of them run.
+   * So are the calls for records and blobs.
+   */
+  readonly whenReady: Repeat;
+  /** Called when the node has started. From then on, calls fail while the servers are unreachable. */
+  started(): void;
 }
 
 export async function openStorage(options: StorageOptions): Promise<OpenedStorage> {
@@ -159,7 +167,15 @@ async function openParts(
     }),
   );
   opened.push(() => storage.close());
-  return { storage, availability, nats: { connection, servers: addresses } };
+  let isStarting = true;
+  const started = (): void => {
+    isStarting = false;
+  };
+  return {
+    storage: withRepeatedCalls(storage, (call) => (isStarting ? whenReady(call) : call())),
+    availability,
+    nats: { connection, servers: addresses, whenReady, started },
+  };
 }
 
 function observerOf({ onFailed }: StorageOptions, availability: StorageAvailability): NatsObserver {

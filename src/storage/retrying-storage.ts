@@ -2,8 +2,8 @@
  * Retries reads, blob calls and trims until the storage servers answer, or until `isOver` returns true because the node
  * is stopping.
  *
- * Appends and record calls are not retried here. The kernel decides after each append what to do next, and callers of
- * the record methods get the error.
+ * `withRetries` does not retry appends and record calls. The kernel decides after each append what to do next, and callers of
+ * the record methods get the error, except during a start (`withRepeatedCalls`).
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { hasCode } from "../base/errors.ts";
@@ -20,10 +20,31 @@ export function withRetries(storage: Storage, isOver: () => boolean): Storage {
     opening: storage.opening,
     records: storage.records,
     log: retryingLog(storage.log, retries),
-    blobs: retryingBlobs(storage.blobs, retries),
+    blobs: retryingBlobs(storage.blobs, (work) => retries.until(work)),
     bytesFree: () => storage.bytesFree(),
     incompleteCopies: () => storage.incompleteCopies(),
     close: () => storage.close(),
+  };
+}
+
+/** Calls `work`, and perhaps again while it rejects with STORAGE_UNAVAILABLE. */
+export type Repeat = <T>(work: () => Promise<T>) => Promise<T>;
+
+/**
+ * Returns a storage whose calls for records and blobs pass through `repeat`. A repeated write of a record may get a conflict
+ * with its own first attempt. Its caller then reads the record again, as after a write of another node.
+ */
+export function withRepeatedCalls(storage: Storage, repeat: Repeat): Storage {
+  const { records, blobs } = storage;
+  return {
+    ...storage,
+    records: {
+      get: (key) => repeat(() => records.get(key)),
+      list: (prefix) => repeat(() => records.list(prefix)),
+      put: (key, value, revision) => repeat(() => records.put(key, value, revision)),
+      delete: (key, revision) => repeat(() => records.delete(key, revision)),
+    },
+    blobs: retryingBlobs(blobs, repeat),
   };
 }
 
@@ -92,14 +113,13 @@ async function* resumingScan(
   }
 }
 
-function retryingBlobs(blobs: Blobs, retries: Retries): Blobs {
+function retryingBlobs(blobs: Blobs, repeat: Repeat): Blobs {
   return {
-    put: (content) => retries.until(() => blobs.put(content)),
-    get: (sha256) => retries.until(() => blobs.get(sha256)),
-    readRange: (sha256, offset, length) =>
-      retries.until(() => blobs.readRange(sha256, offset, length)),
-    list: () => retries.until(() => blobs.list()),
-    position: () => retries.until(() => blobs.position()),
-    delete: (sha256, position) => retries.until(() => blobs.delete(sha256, position)),
+    put: (content) => repeat(() => blobs.put(content)),
+    get: (sha256) => repeat(() => blobs.get(sha256)),
+    readRange: (sha256, offset, length) => repeat(() => blobs.readRange(sha256, offset, length)),
+    list: () => repeat(() => blobs.list()),
+    position: () => repeat(() => blobs.position()),
+    delete: (sha256, position) => repeat(() => blobs.delete(sha256, position)),
   };
 }

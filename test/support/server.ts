@@ -25,6 +25,8 @@ export interface ServerOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** A command that gets the command line of the server as its arguments and runs it. */
   readonly via?: readonly string[];
+  /** Called with each line of the server's log, also before the server is ready. */
+  readonly logged?: (line: string, server: ChildProcess) => void;
 }
 
 interface Ports {
@@ -118,9 +120,11 @@ export async function runServerToItsEnd(
   options: ServerOptions,
   stopAt?: RegExp,
 ): Promise<{ code: number | null; stderr: string }> {
-  const started = spawnServer(options);
-  createInterface(started.child.stderr!).on("line", (line) => {
-    if (stopAt?.test(line) === true) started.child.kill("SIGTERM");
+  const started = spawnServer({
+    ...options,
+    logged: (line, server) => {
+      if (stopAt?.test(line) === true) server.kill("SIGTERM");
+    },
   });
   const { code } = await started.ended;
   if (started.ownsDirectory) rmSync(started.directory, { recursive: true, force: true });
@@ -148,7 +152,10 @@ function spawnServer(options: ServerOptions): StartedProcess {
     env: { ...process.env, CAXTON_ENCRYPTION_KEY: ENCRYPTION_KEY, ...env },
   });
   const lines: string[] = [];
-  createInterface(child.stderr).on("line", (line) => lines.push(line));
+  createInterface(child.stderr).on("line", (line) => {
+    lines.push(line);
+    options.logged?.(line, child);
+  });
   const ended = new Promise<Ended>((resolve) => {
     child.once("close", (code, signal) => resolve({ code, signal }));
   });

@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import {
   jetstream,
+  JetStreamApiError,
   type JetStreamClient,
   type JetStreamManager,
   jetstreamManager,
@@ -62,6 +63,8 @@ const API_TIMEOUT_MS = 2000;
 const USER_INFO_TIMEOUT_MS = 2000;
 /** Maximum number of times that a request is sent to the JetStream API while the gateway starts. */
 const REQUESTS_MAX = 15;
+/** Status with which JetStream answers while it has no leader. */
+const UNAVAILABLE = 503;
 
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
@@ -124,15 +127,16 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
 
 /**
  * Repeats a request until it is answered, because servers that create streams with replicas can be slow. Rejects with
- * STORAGE_UNAVAILABLE if there is no answer for long.
+ * STORAGE_UNAVAILABLE if there is no answer for long, or if the servers have no leader.
  */
 async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
   for (let requests = 1; ; requests++) {
     try {
       return await request();
     } catch (error) {
-      if (!(error instanceof TimeoutError)) throw error;
-      if (requests === REQUESTS_MAX) {
+      const hasNoLeader = error instanceof JetStreamApiError && error.status === UNAVAILABLE;
+      if (!hasNoLeader && !(error instanceof TimeoutError)) throw error;
+      if (hasNoLeader || requests === REQUESTS_MAX) {
         const text = "The NATS servers did not answer while the gateway started.";
         throw new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
       }

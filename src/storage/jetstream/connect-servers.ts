@@ -7,6 +7,7 @@ import { itemsOf } from "../../base/config/setting-types.ts";
 import { invalidConfig, unreadableFile } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { stopRequest } from "../../base/stop-request.ts";
+import type { Repeat } from "../retrying-storage.ts";
 import { connectNats, type NatsObserver, type NatsTarget } from "./client/connect.ts";
 import type { DiskSpace } from "./client/disk-space.ts";
 import { passwordLogin, readLogin } from "./client/nats-login.ts";
@@ -38,7 +39,7 @@ export interface ConnectedServers {
    * Calls a function that needs a majority of the servers. If the servers belong to several nodes, calls it again until
    * enough nodes run.
    */
-  readonly whenReady: <T>(open: () => Promise<T>) => Promise<T>;
+  readonly whenReady: Repeat;
 }
 
 export async function connectServers(options: ServersOptions): Promise<ConnectedServers> {
@@ -86,8 +87,7 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   certificate?.onChange(() => server.reloadCertificate());
   // The files may have changed while no node was running.
   if (certificate !== undefined && server.isAdopted) server.reloadCertificate();
-  const whenReady = <T>(open: () => Promise<T>): Promise<T> =>
-    whenClusterRuns(open, cluster, log, stopRequest.signal);
+  const whenReady: Repeat = (open) => whenClusterRuns(open, cluster, log, stopRequest.signal);
   // Prefers the node's own server. The others are used while it does not run.
   const servers = [...new Set([server.address, ...clientAddresses])];
   const target = { servers, isOrdered: true, login, firstConnectMs: 0 };

@@ -1,5 +1,5 @@
 /** The nats-servers of three nodes form a cluster by themselves. */
-import { execFile, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -19,6 +19,7 @@ import { type Certificate, makeCertificate } from "../../support/certificates.ts
 import {
   LAUNCHER,
   runServerToItsEnd,
+  type ServerOptions,
   type ServerProcess,
   startServerProcess,
 } from "../../support/server.ts";
@@ -98,11 +99,8 @@ async function startServer({ sets }: Machine, secret = ""): Promise<LoneServer> 
   return { server, joined };
 }
 
-async function startNode({
-  directory,
-  sets,
-}: Machine): Promise<{ node: ServerProcess; wire: Wire }> {
-  const node = await startServerProcess({ directory, sets });
+async function startNode(options: ServerOptions): Promise<{ node: ServerProcess; wire: Wire }> {
+  const node = await startServerProcess(options);
   const wire = new Wire(node.endpoint);
   const stop = async (): Promise<void> => {
     wire.close();
@@ -258,4 +256,34 @@ test("a node waits for the servers of the others, says what they lack, and can b
   );
   const { pid } = log.find(({ msg }) => msg === "started the node's nats-server")!;
   expect(commandOf(pid as number)).toEqual([]);
+});
+
+test("a node that loses the other servers in the middle of its start waits for them", async () => {
+  const machines = await threeMachines();
+  const [first, ...others] = HOSTS;
+  const paused = Promise.withResolvers<ChildProcess>();
+  const waiting = Promise.withResolvers<void>();
+  let isPaused = false;
+  const starting = startNode({
+    ...machines[first],
+    logged: (line, node) => {
+      if (isPaused && line.includes("waiting for 2 of 3")) waiting.resolve();
+      if (!/"name":"storage".*stage started/.test(line)) return;
+      isPaused = node.kill("SIGSTOP");
+      paused.resolve(node);
+    },
+  });
+  const servers = await Promise.all(others.map((host) => startServer(machines[host])));
+  const node = await paused.promise;
+  for (const { server, joined } of servers) {
+    joined();
+    await server.stop();
+  }
+  node.kill("SIGCONT");
+  await Promise.race([waiting.promise, starting]);
+  await startServer(machines[others[0]]);
+  await startServer(machines[others[1]]);
+  const { wire } = await starting;
+  await wire.deploy(manifest("adder"), fixtureModule("adder"));
+  expect(await wire.askText(RECEIVER, "5")).toMatch(/^5 /);
 });
