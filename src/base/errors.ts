@@ -517,7 +517,7 @@ export const ERRORS = define({
     http: 409,
     retryable: false,
     text: "The actor is quarantined and handles no messages; other actors of its agent do.",
-    hint: "Read the reason in the details. 'caxton actor release' lets the actor continue, 'caxton actor reset' also drops its memory. Accepted messages are kept until then.",
+    hint: "Read the reason in the details. After a failed upgrade, deploy corrected code. Otherwise 'caxton actor release' lets the actor continue, 'caxton actor reset' also drops its memory. Accepted messages are kept until then.",
   },
   AGENT_TRAPPED: {
     grpc: "ABORTED",
@@ -573,7 +573,7 @@ export const ERRORS = define({
     http: 409,
     retryable: false,
     text: "An actor could not be upgraded to the new version of its agent; the actor is quarantined.",
-    hint: "Deploy a version that exports and imports the state without failing, then release the actor. Or drop its memory with 'caxton actor reset'.",
+    hint: "Deploy a version that exports and imports the state without failing; the actor then continues. Or drop its memory with 'caxton actor reset'.",
   },
   SNAPSHOT_DAMAGED: {
     grpc: "DATA_LOSS",

@@ -91,6 +91,10 @@ test("an actor that can't be upgraded says where the new version failed", async 
   expect((await node.kernel.actors.get("default/importer/a")).reason).toMatch(
     /^UPGRADE_FAILED: AGENT_FAILED: Error: odd state\n +at importState \(index\.ts:4:\d+\)$/,
   );
+  const filter = { namespace: "default", name: "importer", level: "error" } as const;
+  expect(node.kernel.agentLogs.read(filter, 10)).toMatchObject([
+    { text: expect.stringMatching(/^quarantined the actor: UPGRADE_FAILED: .*odd state/) },
+  ]);
 });
 
 test("the state keeps types that JSON lacks, whatever texts it contains", async () => {

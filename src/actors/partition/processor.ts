@@ -50,6 +50,8 @@ export interface PartitionPorts extends TurnPorts {
   isEventToken(actor: string, token: string): boolean;
   /** Called when an agent has crashed the server too often. The node then suspends the agent in all partitions. */
   escalate(agent: string, reason: string): void;
+  /** Writes an error about an actor to the log of its agent. */
+  logError(actor: string, text: string): void;
 }
 
 /** Maximum time between two frames while an actor waits for a reply. */
@@ -246,6 +248,7 @@ export class PartitionProcessor {
   // --- Control ------------------------------------------------------------------------------------------
 
   quarantine({ address }: Actor, code: string, reason: string): void {
+    this.ports.logError(address, `quarantined the actor: ${code}: ${reason}`);
     this.control({ kind: "hold", actor: address, code, reason });
   }
 

@@ -6,6 +6,7 @@
 import { copyOf } from "../../base/bytes.ts";
 import type { Span } from "../../base/trace.ts";
 import type { FrameRange } from "../../storage/index.ts";
+import { LOG_LEVELS } from "../contract/watch.ts";
 import { LogQuota } from "./log-quota.ts";
 import { committedMessages } from "../message/frame-messages.ts";
 import type { BlobPart } from "../partition/checkpoint/actor-images.ts";
@@ -24,6 +25,7 @@ import type {
   HttpRequested,
   PackedRelay,
   PackedResult,
+  PostedLogLine,
   PostedRefused,
   PostedSettled,
   PostedSlowTurn,
@@ -170,6 +172,16 @@ export class ShardOutput {
       rolledBack: turn >= batch.ran || batch.status[turn] === TURN_FAILED,
       ...traceIdIn(batch, turn),
     }));
+    this.postLines(lines, nowMs);
+  }
+
+  /** Logs an error of an actor that does not come from one of its turns. */
+  logError(address: string, text: string, nowMs: number): void {
+    const level = LOG_LEVELS.indexOf("error");
+    this.postLines([{ address, level, text, rolledBack: false }], nowMs);
+  }
+
+  private postLines(lines: readonly PostedLogLine[], nowMs: number): void {
     const passed = this.logQuota.pass(lines, nowMs);
     if (passed.length > 0) this.post({ kind: "logs", lines: passed }, []);
   }

@@ -149,6 +149,9 @@ export class Shard {
       escalate: (agent, reason) => {
         ports.post({ kind: "escalate", agent, reason }, []);
       },
+      logError: (actor, text) => {
+        output.logError(actor, text, ports.clock.monotonicMs());
+      },
     };
     this.scheduleSweep();
   }
