@@ -15,7 +15,7 @@ export function copyBytes(
   buffer.copy(target, to, from, from + length);
 }
 
-/** Returns a copy of `length` bytes from `offset` on. A small copy can share its ArrayBuffer with other buffers. */
+/** Returns a copy of `length` bytes from `offset` on. A small copy shares 64 KB with other buffers, and keeps them all in memory. */
 export function copyOf(bytes: Buffer, offset: number, length: number): Buffer {
   const copy = Buffer.allocUnsafe(length);
   bytes.copy(copy, 0, offset, offset + length);

@@ -262,12 +262,12 @@ test("a node that loses the other servers in the middle of its start waits for t
   const machines = await threeMachines();
   const [first, ...others] = HOSTS;
   const paused = Promise.withResolvers<ChildProcess>();
-  const waiting = Promise.withResolvers<void>();
+  const waiting = Promise.withResolvers<undefined>();
   let isPaused = false;
   const starting = startNode({
     ...machines[first],
     logged: (line, node) => {
-      if (isPaused && line.includes("waiting for 2 of 3")) waiting.resolve();
+      if (isPaused && line.includes("waiting for 2 of 3")) waiting.resolve(undefined);
       if (!/"name":"storage".*stage started/.test(line)) return;
       isPaused = node.kill("SIGSTOP");
       paused.resolve(node);

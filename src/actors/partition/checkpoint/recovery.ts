@@ -11,6 +11,7 @@
 import { decodeControl } from "../control.ts";
 import type { RecoveredPartition } from "../processor.ts";
 import { invariant } from "../../../base/assert.ts";
+import { copyOf } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
   ACCEPTED_DISCARDED,
@@ -103,7 +104,8 @@ export class PartitionRecovery implements EntryVisitor {
     // Log entries without a time of their own get the time of their frame, which is slightly later.
     Object.assign(time, { elapsedMs, wallMs, entryMs: elapsedMs });
     visitEntries(frame, header, this);
-    for (const message of this.ofFrame) if (!message.consumed) message.evacuate();
+    // Most of these messages are consumed in the next frame. `finish` gives the others buffers of their own.
+    for (const message of this.ofFrame) if (!message.consumed) message.evacuate(copyOf);
     this.ofFrame = [];
   }
 
@@ -124,6 +126,7 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   finish(): RecoveredPartition {
+    for (const { message } of this.located.values()) message.evacuate();
     const { lastFrameNo, lastCrc, epoch } = this;
     const { checkpointFrameNo, checkpointSha256, turnsBefore } = this;
     const log = { lastFrameNo, lastCrc, epoch };

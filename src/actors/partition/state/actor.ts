@@ -1,5 +1,5 @@
 /** The state of one actor in its partition. */
-import { copyOf } from "../../../base/bytes.ts";
+import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { FLAG_CANCEL } from "../../message/envelope-codes.ts";
@@ -351,5 +351,5 @@ export function rootOf(message: PendingMessage): RootMessage {
 }
 
 function wholeOf({ seq, flags, logPosition, bytes, offset, length }: PendingMessage): RootMessage {
-  return { seq, flags, logPosition, envelope: copyOf(bytes, offset, length) };
+  return { seq, flags, logPosition, envelope: ownCopyOf(bytes, offset, length) };
 }

@@ -9,7 +9,7 @@
  * 3. The cursor of a source partition is the number of the last accepted message from this partition. It advances by
  *    exactly one for each accepted message.
  */
-import { copyOf } from "../../../base/bytes.ts";
+import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/heap.ts";
@@ -483,7 +483,7 @@ export class PartitionState {
     reason: string,
   ): void {
     const { seq, logPosition, bytes, offset, length } = message;
-    const envelope = copyOf(bytes, offset, length);
+    const envelope = ownCopyOf(bytes, offset, length);
     this.keepDeadLetter({ seq, logPosition, envelope, code, reason, attempts, atMs });
     this.completeClient(rootOf(message), { kind: "failure", code, reason });
   }

@@ -1,4 +1,4 @@
-import { copyOf } from "../../../base/bytes.ts";
+import { ownCopyOf } from "../../../base/bytes.ts";
 
 /** A reading of the wall clock. Many messages share one, because reading the clock for each of them is slow. */
 export interface Moment {
@@ -53,9 +53,9 @@ export class PendingMessage {
     this.rootSeq = rootSeq;
   }
 
-  /** Copies the message's bytes out of a buffer that is about to be reused. */
-  evacuate(): void {
-    this.bytes = copyOf(this.bytes, this.offset, this.length);
+  /** Copies the message's bytes out of a buffer that is about to be reused. By default, the copy may be kept for long. */
+  evacuate(copy = ownCopyOf): void {
+    this.bytes = copy(this.bytes, this.offset, this.length);
     this.offset = 0;
   }
 }

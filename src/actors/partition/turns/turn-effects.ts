@@ -1,6 +1,6 @@
 /** Applies the effects of a turn to the partition's state, in live processing and in recovery. */
 import type { SendRouter } from "../mail/mail.ts";
-import { copyOf, ownCopyOf, uint16At, uint32At } from "../../../base/bytes.ts";
+import { ownCopyOf, uint16At, uint32At } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import {
   EFFECT_ASK,
@@ -150,7 +150,7 @@ function applyReply(
     return;
   }
   const end = envelope + uint32At(bytes, envelope);
-  const copy = copyOf(bytes, envelope, end - envelope);
+  const copy = ownCopyOf(bytes, envelope, end - envelope);
   state.completeClient(handler.root, { kind: "reply", envelope: copy });
 }
 
@@ -160,7 +160,7 @@ function applyState(state: PartitionState, actor: Actor, bytes: Buffer, at: numb
   const key = bytes.toString("latin1", keyAt, valueAt);
   const isPut = bytes[at + EFFECT_AT_KIND] === EFFECT_STATE_PUT;
   const valueEnd = valueAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
-  const value = isPut ? copyOf(bytes, valueAt, valueEnd - valueAt) : undefined;
+  const value = isPut ? ownCopyOf(bytes, valueAt, valueEnd - valueAt) : undefined;
   state.putState(actor, key, value);
 }
 
@@ -197,6 +197,6 @@ function applyTimer(
     rootSeq: uint16At(bytes, at + EFFECT_AT_SHORT) === 1 ? 0 : rootSeq,
     dueMs: state.time.entryMs + bytes.readDoubleLE(at + EFFECT_TIMER_AT_DELAY),
     everyMs: bytes.readDoubleLE(at + EFFECT_TIMER_AT_EVERY),
-    payload: copyOf(bytes, payloadAt, payloadEnd - payloadAt),
+    payload: ownCopyOf(bytes, payloadAt, payloadEnd - payloadAt),
   });
 }
