@@ -261,8 +261,14 @@ await yargs(hideBin(process.argv))
   .command(
     "failover",
     "how long a cluster needs to replace a killed node",
-    clusterLoadOptions("kills, in turn of the leader and of another node"),
-    (args) => runClusterLoad("failover", args as unknown as ClusterLoadArguments, failover),
+    {
+      ...clusterLoadOptions("kills, in turn of the leader and of another node"),
+      killNats: { type: "boolean", default: false, describe: "also kill the node's nats-server" },
+    },
+    ({ killNats, ...args }) =>
+      runClusterLoad("failover", args as unknown as ClusterLoadArguments, (options) =>
+        failover({ ...options, killNats }),
+      ),
   )
   .command(
     "handover",

@@ -1,4 +1,5 @@
 /** A nats-server on the core of this process. It keeps its ports and its data when it is killed and started again. */
+import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -123,4 +124,24 @@ async function freePortsOf(servers: number): Promise<Ports[]> {
     const [clients, routes, monitor] = ports.slice(i * 3);
     return { clients: clients!, routes: routes!, monitor: monitor! };
   });
+}
+
+/** Returns the nats-server that a node is connected to. Without an id, any node counts. */
+export async function serverOfNode(servers: readonly NatsServer[], id = ""): Promise<NatsServer> {
+  for (const server of servers) {
+    if ((await server.clientNames()).some((name) => name.startsWith(`caxton ${id}`))) return server;
+  }
+  throw new Error("the node is connected to none of the nats-servers");
+}
+
+export async function withConnection<T>(
+  servers: readonly NatsServer[],
+  work: (connection: NatsConnection) => Promise<T>,
+): Promise<T> {
+  const connection = await connect({ servers: servers.map(({ url }) => url) });
+  try {
+    return await work(connection);
+  } finally {
+    await connection.close();
+  }
 }

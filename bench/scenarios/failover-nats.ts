@@ -4,9 +4,8 @@
  * same leader. At the end, every acknowledged message must have arrived exactly once.
  */
 import { join } from "node:path";
-import { connect } from "@nats-io/transport-node";
 import { counterAddress, deployCounter, expectCounts } from "../harness/counter.ts";
-import type { NatsServer } from "../harness/nats-server.ts";
+import { serverOfNode, withConnection } from "../harness/nats-server.ts";
 import { allCurrent, lead, leaderAnswers, messagesIn } from "../harness/nats-streams.ts";
 import { median } from "../harness/percentile.ts";
 import { makePlainStream, PLAIN_STREAM, startPlainPublisher } from "../harness/plain-publisher.ts";
@@ -19,7 +18,6 @@ import type { FailoverOptions } from "./options.ts";
 
 /** Name of the only log stream that a node with the default number of partitions has. */
 const LOG_STREAM = "CAXTON_default_LOG_0";
-const NODE_NAME = /^caxton /;
 const SERVERS = 3;
 const ACTORS = 64;
 
@@ -113,14 +111,6 @@ async function killLeader(
   return { round, published };
 }
 
-/** Returns the nats-server that the node is connected to. */
-async function serverOfNode(nats: readonly NatsServer[]): Promise<NatsServer> {
-  for (const server of nats) {
-    if ((await server.clientNames()).some((name) => NODE_NAME.test(name))) return server;
-  }
-  throw new Error("the node is connected to none of the nats-servers");
-}
-
 async function verify(
   { nats }: FailoverOptions,
   wire: Wire,
@@ -134,18 +124,6 @@ async function verify(
     return messagesIn(observer, PLAIN_STREAM);
   });
   if (stored !== published) throw new Error(`${stored} of ${published} plain messages are stored`);
-}
-
-async function withConnection<T>(
-  servers: readonly NatsServer[],
-  work: (connection: Awaited<ReturnType<typeof connect>>) => Promise<T>,
-): Promise<T> {
-  const connection = await connect({ servers: servers.map(({ url }) => url) });
-  try {
-    return await work(connection);
-  } finally {
-    await connection.close();
-  }
 }
 
 /**

@@ -1,13 +1,15 @@
 /**
  * Kills a node of a cluster with SIGKILL, in turn the leader and the owner of most partitions. Measures the time until a
- * client of the other nodes has an acknowledged message in every partition. The nats-servers keep running. At the end,
- * every acknowledged message must have arrived exactly once.
+ * client of the other nodes has an acknowledged message in every partition. The nats-servers keep running, unless the node's
+ * server is killed with it, as if their machine were lost. At the end, every acknowledged message must have arrived exactly once.
  */
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { BenchCluster } from "../harness/cluster.ts";
 import { count, counterAddress, deployCounter, expectCounts } from "../harness/counter.ts";
+import { type NatsServer, serverOfNode, withConnection } from "../harness/nats-server.ts";
+import { allCurrent } from "../harness/nats-streams.ts";
 import { percentile } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { SteadyLoad } from "../harness/steady-load.ts";
@@ -38,9 +40,12 @@ interface Round {
 }
 
 export async function failover(
-  options: ClusterLoadOptions,
+  options: ClusterLoadOptions & { readonly killNats: boolean },
 ): Promise<Pick<Report, "figures" | "ratios">> {
   const { actors, directory, perSecond, rounds, say } = options;
+  if (options.killNats && options.nats.length < NODES)
+    throw new Error("--kill-nats needs --replicas 3");
+  const mortal = options.killNats ? options.nats : undefined;
   const cluster = await BenchCluster.start(join(directory, "nodes"), NODES);
   try {
     const { wire } = cluster.nodes[0]!;
@@ -53,7 +58,12 @@ export async function failover(
     });
     const measured: Round[] = [];
     for (let round = 0; round < rounds; round++) {
-      const killed = await killNode(cluster, ROLES[round % ROLES.length]!, `probe-${round}`);
+      const killed = await killNode(
+        cluster,
+        ROLES[round % ROLES.length]!,
+        `probe-${round}`,
+        mortal,
+      );
       say(`${killed.role}: placed ${shown(killed.placedMs)}, all answer ${shown(killed.tookMs)}`);
       measured.push(killed);
     }
@@ -68,8 +78,13 @@ export async function failover(
   }
 }
 
-/** Kills a node, measures the times, and starts the node again. */
-async function killNode(cluster: BenchCluster, role: Role, probe: string): Promise<Round> {
+/** Kills a node, and its server among `nats` if these are given. Measures the times, and starts both again. */
+async function killNode(
+  cluster: BenchCluster,
+  role: Role,
+  probe: string,
+  nats: readonly NatsServer[] | undefined,
+): Promise<Round> {
   await cluster.settled();
   await wait(QUIET_MS_MIN + Math.random() * QUIET_MS_SPAN);
   const { leader, nodes, partitions } = await cluster.settled();
@@ -77,8 +92,9 @@ async function killNode(cluster: BenchCluster, role: Role, probe: string): Promi
     .filter(({ id }) => (id === leader) === (role === "leader"))
     .sort((a, b) => b.partitions - a.partitions);
   const { id } = victim!;
+  const server = nats && (await serverOfNode(nats, id));
   const start = performance.now();
-  const ended = cluster.kill(id);
+  const ended = Promise.all([cluster.kill(id), server?.kill()]);
   const placed = cluster.until(
     "all partitions have living owners",
     (status) => status.partitions.every(({ owner }) => owner !== id && owner !== ""),
@@ -92,6 +108,8 @@ async function killNode(cluster: BenchCluster, role: Role, probe: string): Promi
     [placed, Promise.all(probes)].map((event) => event.then(() => performance.now() - start)),
   );
   await ended;
+  await server?.start();
+  if (nats !== undefined) await withConnection(nats, allCurrent);
   await cluster.startNode(id);
   return { role, placedMs: placedMs!, tookMs: tookMs! };
 }
