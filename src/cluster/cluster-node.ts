@@ -23,7 +23,7 @@ import type { ClusterOptions } from "./cluster-options.ts";
 import { Hosting } from "./hosting.ts";
 import { Leadership } from "./leadership.ts";
 import { MessageWatch } from "./message-watch.ts";
-import { Members, type NodeReport, REPORT_MS } from "./membership/members.ts";
+import { mayHaveLostRequests, Members, type NodeReport, REPORT_MS } from "./membership/members.ts";
 import { canElect, type Electorate } from "./membership/next-voters.ts";
 import {
   type ClusterOperations,
@@ -91,6 +91,7 @@ export class ClusterNode implements Cluster, ClusterOperations {
   private isStopped = false;
   private tickedAtMs: number;
   private reportAtMs = 0;
+  private reportNumber = 0;
   private probeAtMs = 0;
   /** Nodes that lived at the last tick. */
   private living: ReadonlySet<string> = new Set();
@@ -110,6 +111,9 @@ export class ClusterNode implements Cluster, ClusterOperations {
       {
         received: (from, message) => {
           this.received(from, message);
+        },
+        reconnected: () => {
+          this.reportNumber++;
         },
         answer: (kind, request) => this.answer(kind, request),
       },
@@ -335,6 +339,7 @@ export class ClusterNode implements Cluster, ClusterOperations {
     const report: NodeReport = {
       id: this.self,
       processId: this.processId,
+      number: ++this.reportNumber,
       version: VERSION,
       wallMs: clock.wallMs(),
       zone: config.cluster.zone,
@@ -428,8 +433,7 @@ export class ClusterNode implements Cluster, ClusterOperations {
   private reported(report: NodeReport): void {
     const { clock } = this.options;
     const before = this.members.heard(report, clock.monotonicMs(), clock.wallMs());
-    // A node that was started again knows nothing of earlier requests.
-    if (before !== undefined && before.processId !== report.processId) {
+    if (before !== undefined && mayHaveLostRequests(before, report)) {
       this.transport.failRequests(report.id);
     }
     const isSame =

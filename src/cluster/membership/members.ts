@@ -23,6 +23,11 @@ export interface NodeReport {
   readonly id: string;
   /** Random number of the node's process. */
   readonly processId: number;
+  /**
+   * Counts the reports of the process, and skips one after each reconnect. So a gap shows that messages from or to the node
+   * may be lost. Earlier versions do not report it.
+   */
+  readonly number?: number;
   readonly version: string;
   /** Time of the node's wall clock. Earlier versions do not report it. */
   readonly wallMs?: number;
@@ -50,6 +55,13 @@ interface Member {
   readonly deadMs: number;
   /** When the node last reported after it had counted as dead. */
   readonly slowAtMs: number;
+}
+
+/** Whether requests to a node, or their answers, may have got lost between two of its reports. */
+export function mayHaveLostRequests(before: NodeReport, report: NodeReport): boolean {
+  // A node that was started again knows nothing of earlier requests.
+  if (before.processId !== report.processId) return true;
+  return before.number !== undefined && report.number !== before.number + 1;
 }
 
 export class Members {

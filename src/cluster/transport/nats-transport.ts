@@ -88,7 +88,9 @@ export class NatsTransport implements Transport {
   /** Fails all requests after each reconnect, because their answers may be lost. Returns when the connection is closed. */
   private async failAfterReconnects(): Promise<void> {
     for await (const { type } of this.options.connection.status()) {
-      if (type === "reconnect") this.failAll();
+      if (type !== "reconnect") continue;
+      this.failAll();
+      this.handler.reconnected();
     }
   }
 

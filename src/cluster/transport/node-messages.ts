@@ -93,6 +93,8 @@ export interface Transport {
 /** Handles what other nodes send. */
 export interface TransportHandler {
   received(from: string, message: NodeMessage): void;
+  /** Called when the connection works again. Messages that were sent to this node meanwhile are lost. */
+  reconnected(): void;
   answer<K extends NodeRequestKind>(
     kind: K,
     request: NodeRequests[K]["request"],
