@@ -93,7 +93,12 @@ class Bench {
     turn.replayState = new Map();
     turn.nowMs = 1_000_000 + number;
     turn.random.reseed(number);
-    const actor = { addressBytes: Buffer.from(ADDRESS), timers: new Map(), state: new Map() };
+    const actor = {
+      address: ADDRESS,
+      addressBytes: Buffer.from(ADDRESS),
+      timers: new Map(),
+      state: new Map(),
+    };
     const revision = { manifest: MANIFEST } as typeof turn.revision;
     const { handlers } = this;
     turn.begin(
