@@ -39,7 +39,7 @@ export interface OpenedNats {
   readonly servers: readonly string[];
   /**
    * Runs a step of the node's start. If the servers belong to several nodes, the step is repeated until enough of them run.
-   * So are the calls for records and blobs.
+   * So are the calls to the storage.
    */
   readonly whenReady: Repeat;
   /** Called when the node has started. From then on, calls fail while the servers are unreachable. */

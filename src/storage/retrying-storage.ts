@@ -14,13 +14,21 @@ const RETRY_MS_MAX = 1000;
 
 export function withRetries(storage: Storage, isOver: () => boolean): Storage {
   const retries = new Retries(isOver);
+  const repeat: Repeat = (work) => retries.until(work);
+  const { log } = storage;
   return {
     engine: storage.engine,
     durability: storage.durability,
     opening: storage.opening,
     records: storage.records,
-    log: retryingLog(storage.log, retries),
-    blobs: retryingBlobs(storage.blobs, (work) => retries.until(work)),
+    log: {
+      ...retryingLog(log, repeat),
+      // Starts the first scan at once, not at the first iteration, because a scan ends at the frame that was the newest
+      // when it started.
+      scan: (partition, from) =>
+        resumingScan(log, retries, partition, from, log.scan(partition, from)),
+    },
+    blobs: retryingBlobs(storage.blobs, repeat),
     bytesFree: () => storage.bytesFree(),
     incompleteCopies: () => storage.incompleteCopies(),
     close: () => storage.close(),
@@ -31,11 +39,11 @@ export function withRetries(storage: Storage, isOver: () => boolean): Storage {
 export type Repeat = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
- * Returns a storage whose calls for records and blobs pass through `repeat`. A repeated write of a record may get a conflict
+ * Returns a storage whose calls, except appends and scans, pass through `repeat`. A repeated write of a record may get a conflict
  * with its own first attempt. Its caller then reads the record again, as after a write of another node.
  */
 export function withRepeatedCalls(storage: Storage, repeat: Repeat): Storage {
-  const { records, blobs } = storage;
+  const { records, blobs, log } = storage;
   return {
     ...storage,
     records: {
@@ -45,6 +53,7 @@ export function withRepeatedCalls(storage: Storage, repeat: Repeat): Storage {
       delete: (key, revision) => repeat(() => records.delete(key, revision)),
     },
     blobs: retryingBlobs(blobs, repeat),
+    log: retryingLog(log, repeat),
   };
 }
 
@@ -71,19 +80,16 @@ class Retries {
   }
 }
 
-function retryingLog(log: Log, retries: Retries): Log {
+function retryingLog(log: Log, repeat: Repeat): Log {
   return {
     frameBytesMax: log.frameBytesMax,
     append: (partition, expectedSequence, frame, epoch, reserve) =>
       log.append(partition, expectedSequence, frame, epoch, reserve),
     setFirstSequence: (partition, firstSequence) => log.setFirstSequence(partition, firstSequence),
-    lastSequence: (partition) => retries.until(() => log.lastSequence(partition)),
-    // Starts the first scan at once, not at the first iteration, because a scan ends at the frame that was the newest
-    // when it started.
-    scan: (partition, from) =>
-      resumingScan(log, retries, partition, from, log.scan(partition, from)),
-    readRanges: (partition, ranges) => retries.until(() => log.readRanges(partition, ranges)),
-    trim: (partition, below) => retries.until(() => log.trim(partition, below)),
+    lastSequence: (partition) => repeat(() => log.lastSequence(partition)),
+    scan: (partition, from) => log.scan(partition, from),
+    readRanges: (partition, ranges) => repeat(() => log.readRanges(partition, ranges)),
+    trim: (partition, below) => repeat(() => log.trim(partition, below)),
     usage: (partitions) => log.usage(partitions),
   };
 }

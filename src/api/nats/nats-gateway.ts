@@ -16,6 +16,7 @@ import {
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { CaxtonError } from "../../base/errors.ts";
+import { STATUS_UNAVAILABLE } from "../../base/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats-subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -63,8 +64,6 @@ const API_TIMEOUT_MS = 2000;
 const USER_INFO_TIMEOUT_MS = 2000;
 /** Maximum number of times that a request is sent to the JetStream API while the gateway starts. */
 const REQUESTS_MAX = 15;
-/** Status with which JetStream answers while it has no leader. */
-const UNAVAILABLE = 503;
 
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
@@ -134,7 +133,7 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
     try {
       return await request();
     } catch (error) {
-      const hasNoLeader = error instanceof JetStreamApiError && error.status === UNAVAILABLE;
+      const hasNoLeader = error instanceof JetStreamApiError && error.status === STATUS_UNAVAILABLE;
       if (!hasNoLeader && !(error instanceof TimeoutError)) throw error;
       if (hasNoLeader || requests === REQUESTS_MAX) {
         const text = "The NATS servers did not answer while the gateway started.";

@@ -12,7 +12,9 @@ import {
 import { nanos } from "@nats-io/transport-node";
 import { CaxtonError } from "../../base/errors.ts";
 import {
-  INSUFFICIENT_STORAGE,
+  lacksSpace,
+  NO_SUITABLE_PEERS,
+  STATUS_UNAVAILABLE,
   STREAM_NOT_FOUND,
   STREAMS_MAX_REACHED,
   SUBJECTS_OVERLAP,
@@ -163,11 +165,15 @@ function explained(error: unknown, { name, subjects = [], max_bytes = 0 }: Wante
     return layoutError(`Another stream already has the subjects ${subjects.join(", ")}.`, error);
   }
   const why = `${error.message} (JetStream error ${String(error.code)})`;
-  if (INSUFFICIENT_STORAGE.includes(error.code)) {
+  if (lacksSpace(error.code, error.message)) {
     const text =
       `The NATS servers have no space for stream ${name} of ${String(max_bytes)} bytes: ${why}. ` +
       "Raise max_file_store of the servers or the account's limit.";
     return new CaxtonError("STORAGE_FULL", text, { cause: error });
+  }
+  if (error.status === STATUS_UNAVAILABLE || error.code === NO_SUITABLE_PEERS) {
+    const text = `Too few NATS servers run to set up stream ${name}: ${why}.`;
+    return new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
   }
   const hint =
     error.code === STREAMS_MAX_REACHED

@@ -8,7 +8,7 @@
  */
 import { CaxtonError } from "../../base/errors.ts";
 import {
-  INSUFFICIENT_STORAGE,
+  lacksSpace,
   NO_SUITABLE_PEERS,
   STREAM_NAME_IN_USE,
   STREAMS_MAX_REACHED,
@@ -176,7 +176,8 @@ async function create(api: JetStreamApi, config: StreamConfig): Promise<boolean>
     if (!(error instanceof JetStreamRefusal)) throw error;
     if (error.number === STREAM_NAME_IN_USE) return false;
     // While another node creates the stream, the servers count its size twice.
-    if (lacksSpace(error) && (await api.streamInfoIfAny(config.name)) !== undefined) return false;
+    const isFull = lacksSpace(error.number, error.message);
+    if (isFull && (await api.streamInfoIfAny(config.name)) !== undefined) return false;
     throw await explain(api, config, error);
   }
 }
@@ -193,7 +194,7 @@ async function explain(
     const text = `Stream ${[...owners].join(", ")} already takes subjects of ${name} (${subjects[0]}, ...).`;
     return layoutError(text, "Remove that stream, or set another storage.nats.cluster.");
   }
-  if (lacksSpace(refusal)) {
+  if (lacksSpace(refusal.number, refusal.message)) {
     const text =
       `The NATS servers have no space for ${name} of ${max_bytes} bytes: ${refusal.message}. ` +
       "Lower storage.sizeBytesMax, or raise max_file_store of the servers or the account's limit.";
@@ -208,15 +209,6 @@ async function explain(
     return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
   }
   return layoutError(text, "Check storage.nats.replicas: 3 needs a cluster of three servers.");
-}
-
-/** Returns true if the servers are there, but have no space for the stream. A cluster says so in its text only. */
-function lacksSpace({ number, message }: JetStreamRefusal): boolean {
-  const isPlacement = number === NO_SUITABLE_PEERS && !message.includes("offline");
-  return (
-    INSUFFICIENT_STORAGE.includes(number) ||
-    (isPlacement && message.includes("insufficient storage"))
-  );
 }
 
 /** Changes the maximum size of a stream to the configured one. All other settings must stay the same. */

@@ -284,6 +284,7 @@ test("a node that loses the other servers in the middle of its start waits for t
   await startServer(machines[others[0]]);
   await startServer(machines[others[1]]);
   const { wire } = await starting;
-  await wire.deploy(manifest("adder"), fixtureModule("adder"));
+  // On a slow machine, the node may have started before it was paused. It then refuses calls until the servers are back.
+  await expect.poll(() => wire.deploy(manifest("adder"), fixtureModule("adder"))).toBeDefined();
   expect(await wire.askText(RECEIVER, "5")).toMatch(/^5 /);
 });

@@ -7,10 +7,13 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
-import { MESSAGE_NOT_FOUND, STREAM_NOT_FOUND } from "../../../base/jetstream-errors.ts";
+import {
+  MESSAGE_NOT_FOUND,
+  STATUS_UNAVAILABLE,
+  STREAM_NOT_FOUND,
+} from "../../../base/jetstream-errors.ts";
 import type { NatsLink } from "./nats-link.ts";
 
-const UNAVAILABLE = 503;
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 400;
 
@@ -176,7 +179,7 @@ export class JetStreamApi {
         const value = parse<T>(response.data);
         if (value.error === undefined) return value;
         const { code, err_code = 0, description = "refused" } = value.error;
-        if (code !== UNAVAILABLE) throw new JetStreamRefusal(err_code, description);
+        if (code !== STATUS_UNAVAILABLE) throw new JetStreamRefusal(err_code, description);
         cause = description;
       }
       const isLastTry = performance.now() >= ends || this.link.isClosing;
