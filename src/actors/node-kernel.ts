@@ -136,6 +136,8 @@ export class LocalKernel implements RunningKernel {
       refusal: (partition) => this.refusal(partition),
       changeRefusal: () => this.failure ?? this.full(),
       stuck: () => this.failure ?? this.stuck(),
+      findTakeover: async (partition) =>
+        this.cluster && this.appender.findTakeover(storage.log, partition),
       refreshAgents: () => this.refreshAgents(),
       agentChanged: (partition) => this.scheduleRunner.check(partition),
     });

@@ -116,7 +116,8 @@ export class LogAppender {
       (this.newest.get(partition) ?? 0) + 1,
     )) {
       const epoch = epochOfFrame(frame);
-      return epoch > this.epochs.newestOf(partition) ? fenced(partition, epoch) : undefined;
+      // Frames of this node that are still in flight may come first.
+      if (epoch > this.epochs.newestOf(partition)) return fenced(partition, epoch);
     }
     return undefined;
   }

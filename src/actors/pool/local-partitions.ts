@@ -75,6 +75,8 @@ export interface LocalPartitionsPorts {
    * frame that can't be written.
    */
   stuck(): CaxtonError | undefined;
+  /** Asks the storage whether another node of the cluster has taken over the partition, and resolves with an error if so. */
+  findTakeover(partition: number): Promise<CaxtonError | undefined>;
   /** Reads the records of the agents again. In a cluster, another node may have changed them. */
   refreshAgents(): Promise<void>;
   /** Called when a change of an agent or of a schedule is durable. */
@@ -143,11 +145,16 @@ export class LocalPartitions implements PartitionCalls {
     const stuck = this.ports.stuck();
     if (stuck !== undefined) throw stuck;
     const { partition } = query;
-    return this.ports.pool.request<T>(partition, (requestId) => ({
+    const answer = await this.ports.pool.request<T>(partition, (requestId) => ({
       kind: "query",
       requestId,
       query,
     }));
+    if (query.kind !== "state" && query.kind !== "states") return answer;
+    // A read writes no frame, so it would not notice a new owner that has already changed the state.
+    const takeover = await this.ports.findTakeover(partition);
+    if (takeover !== undefined) throw takeover;
+    return answer;
   }
 
   async control(partition: number, control: Control): Promise<void> {

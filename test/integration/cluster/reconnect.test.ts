@@ -7,7 +7,8 @@ import { fixtureModule, manifest } from "../../support/wire.ts";
 
 const ACTORS = 12;
 
-test("calls that were lost while their owner reconnected are repeated", async () => {
+/** Starts two nodes that share the partitions. Node b reaches NATS through the proxy. */
+async function twoNodes(): Promise<{ cluster: TestCluster; proxy: TcpProxy }> {
   const server = await startNatsServer({ storeBytesMax: 8 * 1024 ** 3 });
   const proxy = await TcpProxy.start(server.port);
   const cluster = await TestCluster.start(["a", "b"], [], {
@@ -20,7 +21,12 @@ test("calls that were lost while their owner reconnected are repeated", async ()
   await wire.deploy(manifest("adder"), fixtureModule("adder"));
   const env = { CAXTON_ENDPOINT: node.endpoint };
   expect((await runCommand(["cluster", "rebalance", "--wait"], env)).stdout).toContain("b 2");
+  return { cluster, proxy };
+}
 
+test("calls that were lost while their owner reconnected are repeated", async () => {
+  const { cluster, proxy } = await twoNodes();
+  const { wire } = cluster.node("a");
   proxy.swallowAnswers();
   const sums = Array.from({ length: ACTORS }, (_, actor) =>
     wire.askText(`default/adder/${actor}`, "1"),
@@ -30,4 +36,27 @@ test("calls that were lost while their owner reconnected are repeated", async ()
   proxy.cut();
 
   expect(await Promise.all(sums)).toEqual(sums.map(() => "1 1"));
+});
+
+test("a node that has lost its partitions without noticing does not answer with their old state", async () => {
+  const { cluster, proxy } = await twoNodes();
+  const [a, b] = [cluster.node("a"), cluster.node("b")];
+  const keys = Array.from({ length: ACTORS }, (_, actor) => `default/adder/${actor}`);
+  const addAll = (): Promise<string[]> => Promise.all(keys.map((key) => a.wire.askText(key, "1")));
+  await addAll();
+  proxy.disturb({ held: ["requests", "answers"] });
+  expect(await addAll()).toEqual(keys.map(() => "2 2"));
+
+  const reads = keys.map(async (key) => {
+    const url = `http://127.0.0.1:${b.server.restPort}/api/v1/actors/${key}/state/total`;
+    const response = await fetch(url);
+    return response.ok
+      ? ((await response.json()) as { entry: { value: string } }).entry.value
+      : "refused";
+  });
+  // Node b has got the reads when it answers a later request.
+  await fetch(`http://127.0.0.1:${b.server.httpPort}/metrics`);
+  proxy.heal();
+
+  for (const total of await Promise.all(reads)) expect(total).toMatch(/^(2 2|refused)$/);
 });
