@@ -11,6 +11,7 @@ const SPECIAL = {
   agents: ["agents"],
   integration: ["integration", "api", "cli"],
   bench: ["bench"],
+  upgrade: ["upgrade"],
   crash: ["crash"],
   proxies: ["proxies"],
 } as const;
@@ -78,6 +79,7 @@ export default defineConfig({
         maxWorkers: 5,
         isolate: false,
       }),
+      project("upgrade", { include: globs(SPECIAL.upgrade), testTimeout: 600_000, maxWorkers: 1 }),
       project("bench", { include: globs(SPECIAL.bench), testTimeout: 120_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
       project("crash", { include: globs(SPECIAL.crash), testTimeout: 300_000, maxWorkers: 1 }),

@@ -113,6 +113,8 @@ const ALL: readonly Suite[] = [
 
 /** Run by name only. */
 const SPECIAL: readonly Suite[] = [
+  // Installs earlier versions from the history of the repository.
+  { name: "upgrade", budgetS: 240, cores: 2, command: vitest("upgrade") },
   // Tests the benchmarks, not the product.
   { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
   // Downloads HAProxy and nginx if the machine has none.

@@ -1,6 +1,6 @@
 /** Starts several nodes that form one server. */
 import { type NatsServer, startNatsServer } from "./nats-servers.ts";
-import { runServerToItsEnd, type ServerProcess, startServerProcess } from "./server.ts";
+import { LAUNCHER, runServerToItsEnd, type ServerProcess, startServerProcess } from "./server.ts";
 import { Wire } from "./wire.ts";
 
 export interface TestNode {
@@ -45,9 +45,10 @@ export class TestCluster {
     return this.#network.servers[0]!;
   }
 
-  /** Starts a node. Its folder is new, unless `directory` is given. */
-  async add(id: string, directory?: string): Promise<TestNode> {
+  /** Starts a node. Its folder is new, unless `directory` is given. `launcher` chooses another version. */
+  async add(id: string, directory?: string, launcher = LAUNCHER): Promise<TestNode> {
     const server = await startServerProcess({
+      launcher,
       ...(directory !== undefined && { directory }),
       sets: await this.#setsOf(id),
     });

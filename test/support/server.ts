@@ -18,6 +18,8 @@ export interface Ended {
 }
 
 export interface ServerOptions {
+  /** The `bin/caxton` of another version. */
+  readonly launcher?: string;
   /** Data directory. Default: a new folder, which is deleted with the server. */
   readonly directory?: string;
   readonly sets?: readonly string[];
@@ -132,7 +134,7 @@ export async function runServerToItsEnd(
 }
 
 function spawnServer(options: ServerOptions): StartedProcess {
-  const { directory, sets = [], args = [], env = {}, via = [] } = options;
+  const { directory, sets = [], args = [], env = {}, via = [], launcher = LAUNCHER } = options;
   const folder = directory ?? mkdtempSync(join(tmpdir(), "caxton-server-"));
   const own = [
     "api.grpc.port=0",
@@ -146,7 +148,7 @@ function spawnServer(options: ServerOptions): StartedProcess {
   ];
   const setArgs = [...own, ...sets].flatMap((set) => ["--set", set]);
   // Makes the server stop when its standard input is closed. So the server ends when the tests end for any reason.
-  const [program, ...words] = [...via, LAUNCHER, "server", "--stop-on-eof", ...setArgs, ...args];
+  const [program, ...words] = [...via, launcher, "server", "--stop-on-eof", ...setArgs, ...args];
   const child = spawn(program!, words, {
     stdio: ["pipe", "pipe", "pipe"],
     env: { ...process.env, CAXTON_ENCRYPTION_KEY: ENCRYPTION_KEY, ...env },

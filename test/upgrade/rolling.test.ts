@@ -1,0 +1,66 @@
+/** A cluster of the previous version is upgraded one node at a time, while clients use it. */
+import { expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../support/cluster.ts";
+import { runCommand } from "../support/command-line.ts";
+import { LAUNCHER } from "../support/server.ts";
+import { bytes } from "../support/wire.ts";
+import { askKeeper, deployKeeper } from "./keeper.ts";
+import { launcherOf, PREVIOUS } from "./versions.ts";
+
+const NODES = ["a", "b", "c"];
+const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
+
+test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
+  const previous = launcherOf(PREVIOUS);
+  const cluster = await TestCluster.start([], ["partitions.count=8", "snapshots.turnsMax=100"]);
+  onTestFinished(() => cluster.dispose());
+  await Promise.all(NODES.map((id) => cluster.add(id, undefined, previous)));
+  const wireOf = (id: string) => cluster.node(id).wire;
+  /** Number of messages that each actor has counted, by its address. */
+  const counts = new Map<string, number>();
+
+  const deploy = async (via: string, agent: string): Promise<void> => {
+    await deployKeeper(wireOf(via), agent);
+    for (const key of KEYS) {
+      const receiver = `default/${agent}/${key}`;
+      counts.set(receiver, 0);
+      await wireOf(via).send({ receiver, content: bytes("wait") });
+    }
+  };
+
+  /** Replaces a node, while all actors are asked through the two others. */
+  const replace = async (id: string, signal: NodeJS.Signals, launcher: string): Promise<void> => {
+    const others = NODES.filter((other) => other !== id);
+    let isOver = false;
+    const callers = [...counts].map(async ([address, before]) => {
+      for (let count = before + 1; !isOver; count++) {
+        const memory = await askKeeper(wireOf(others[count % 2]!), address, "add");
+        expect(memory.count).toBe(count);
+        counts.set(address, count);
+      }
+    });
+    const restart = async (): Promise<void> => {
+      await cluster.add(id, await cluster.stop(id, signal), launcher);
+      const env = { CAXTON_ENDPOINT: cluster.node(id).server.endpoint };
+      const moved = await runCommand(["cluster", "rebalance", "--wait"], env);
+      expect(moved.stdout).toMatch(new RegExp(`${id} [23]`));
+    };
+    await Promise.all([restart().finally(() => (isOver = true)), ...callers]);
+  };
+
+  await deploy("a", "early");
+  await replace("a", "SIGTERM", LAUNCHER);
+  await deploy("a", "late");
+  // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
+  await replace("b", "SIGTERM", LAUNCHER);
+  await replace("a", "SIGKILL", previous);
+  await replace("b", "SIGKILL", previous);
+  for (const id of NODES) await replace(id, "SIGTERM", LAUNCHER);
+
+  for (const agent of ["early", "late"])
+    await askKeeper(wireOf("c"), `default/${agent}/gate`, "open");
+  for (const [address, count] of counts) {
+    const memory = () => askKeeper(wireOf("b"), address, "show");
+    await expect.poll(memory).toMatchObject({ count, waiting: 0, woken: 1 });
+  }
+});
