@@ -32,12 +32,12 @@ export interface RingScenarioOptions extends RingLoadOptions {
   readonly actors: readonly number[];
 }
 
-export interface HalfLoadOptions extends RingLoadOptions {
+/** Options of a scenario that measures one number of actors. */
+export interface OneRingOptions extends RingLoadOptions {
   readonly actors: number;
 }
 
-export interface CoresOptions extends RingLoadOptions {
-  readonly actors: number;
+export interface CoresOptions extends OneRingOptions {
   readonly durability: readonly Durability[];
 }
 

@@ -6,7 +6,7 @@ import { openLoop } from "../harness/open-loop.ts";
 import type { Report } from "../harness/report.ts";
 import { askRing, latencyOf, ringAddress, ringMessage, verifyRing } from "../harness/ring.ts";
 import { turnsAtRest } from "../harness/turns.ts";
-import type { HalfLoadOptions } from "./options.ts";
+import type { OneRingOptions } from "./options.ts";
 import { type RunningRing, waitUntil, withRing } from "./ring-run.ts";
 
 const LOAD_SHARE = 0.5;
@@ -17,7 +17,7 @@ const TURNS_PER_REQUEST = 1 + CHAINS * CHAIN_SENDS;
 const WARM_UP_MS = 1000;
 
 export async function tellHalfLoad(
-  options: HalfLoadOptions,
+  options: OneRingOptions,
 ): Promise<Pick<Report, "figures" | "ratios">> {
   const { actors, say } = options;
   say("what the server can do");
@@ -29,7 +29,7 @@ export async function tellHalfLoad(
 
 async function measure(
   { wire, actors, ...full }: RunningRing,
-  { inFlight, say, seconds }: HalfLoadOptions,
+  { inFlight, say, seconds }: OneRingOptions,
 ): Promise<Record<string, number>> {
   await waitUntil(full.stopMs);
   await turnsAtRest(wire);

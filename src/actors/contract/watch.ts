@@ -40,6 +40,9 @@ export type MessageSubscriber = Subscriber<MessageFilter, MessageEvent>;
 /** Log levels in ascending order of severity. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
+/** Levels as guests and workers write them: as positions in `LOG_LEVELS`. */
+export const LOG_WARN = LOG_LEVELS.indexOf("warn");
+export const LOG_ERROR = LOG_LEVELS.indexOf("error");
 
 export interface AgentLogFilter {
   readonly namespace: string;

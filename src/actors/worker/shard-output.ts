@@ -6,7 +6,7 @@
 import { copyOf } from "../../base/bytes.ts";
 import type { Span } from "../../base/trace.ts";
 import type { FrameRange } from "../../storage/index.ts";
-import { LOG_LEVELS } from "../contract/watch.ts";
+import { LOG_ERROR } from "../contract/watch.ts";
 import { LogQuota } from "./log-quota.ts";
 import { committedMessages } from "../message/frame-messages.ts";
 import type { BlobPart } from "../partition/checkpoint/actor-images.ts";
@@ -177,8 +177,7 @@ export class ShardOutput {
 
   /** Logs an error of an actor that does not come from one of its turns. */
   logError(address: string, text: string, nowMs: number): void {
-    const level = LOG_LEVELS.indexOf("error");
-    this.postLines([{ address, level, text, rolledBack: false }], nowMs);
+    this.postLines([{ address, level: LOG_ERROR, text, rolledBack: false }], nowMs);
   }
 
   private postLines(lines: readonly PostedLogLine[], nowMs: number): void {

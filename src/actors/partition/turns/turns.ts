@@ -16,7 +16,7 @@ import type { SendCounter, TurnBatch } from "./turn-batch.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
-import { LOG_LEVELS } from "../../contract/watch.ts";
+import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
 import { shortReason } from "../state/availability.ts";
 import { IDLE, READY, RECOVERING, backOffMs } from "../state/actor.ts";
 import type { Actor, Handler } from "../state/actor.ts";
@@ -44,8 +44,6 @@ import { sequenceOf } from "../state/turn-index.ts";
 /** Maximum number of messages that an actor handles before the next actor runs. */
 const QUANTUM = 16;
 const PLANNED_PER_BATCH_MAX = 1024;
-const LOG_WARN = LOG_LEVELS.indexOf("warn");
-const LOG_ERROR = LOG_LEVELS.indexOf("error");
 const NEVER_SETTLES_REASON = "the handler awaits something that no reply and no timer can settle";
 
 /** A turn that ran and did not fail. */

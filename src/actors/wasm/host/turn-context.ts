@@ -24,6 +24,7 @@ import {
   HANDLER_REFUSED,
 } from "../../message/effects.ts";
 import type { EffectRing } from "../../message/effects.ts";
+import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
 import type { GuestAdapter } from "./guest-adapter.ts";
 import { traceExtension, traceOf, turnSpanId } from "../../partition/turns/message-trace.ts";
 
@@ -31,8 +32,6 @@ const KEY_BYTES_MAX = 1024;
 const LOG_BYTES_MAX = 8192;
 const REASON_BYTES_MAX = 2048;
 const LOG_LINES_PER_TURN_MAX = 256;
-const LOG_WARN = 2;
-const LOG_ERROR = 3;
 
 /**
  * Fuel that host calls cost. It is similar to the fuel of guest code that runs for the same time. These costs may
