@@ -1,11 +1,13 @@
-/** Numbers of JetStream's errors. */
+/** Numbers of JetStream's errors, and their meaning for the operator. */
+import { CaxtonError } from "./errors.ts";
+
 export const MESSAGE_NOT_FOUND = 10037;
 /** Too few servers are there for the replicas. This can be temporary, while servers join the cluster. */
-export const NO_SUITABLE_PEERS = 10005;
+const NO_SUITABLE_PEERS = 10005;
 export const STORE_FAILED = 10077;
 export const STREAM_NAME_IN_USE = 10058;
 export const STREAM_NOT_FOUND = 10059;
-export const STREAMS_MAX_REACHED = 10027;
+const STREAMS_MAX_REACHED = 10027;
 export const SUBJECTS_OVERLAP = 10065;
 export const WRONG_LAST_SEQUENCE = 10071;
 /** A limit of the server, the cluster or the account leaves no space. */
@@ -20,4 +22,37 @@ export function lacksSpace(number: number, message: string): boolean {
     INSUFFICIENT_STORAGE.includes(number) ||
     (isPlacement && message.includes("insufficient storage"))
   );
+}
+
+interface WantedStream {
+  readonly name: string;
+  readonly num_replicas: number;
+  readonly max_bytes: number;
+}
+
+/** Returns the error for a stream that the servers have refused to create or to update. */
+export function streamRefused(
+  { name, num_replicas, max_bytes }: WantedStream,
+  refusal: { readonly number: number; readonly message: string },
+): CaxtonError {
+  const { number, message } = refusal;
+  if (lacksSpace(number, message)) {
+    const text =
+      `The NATS servers have no space for ${name} of ${max_bytes} bytes: ${message}. ` +
+      "Lower storage.sizeBytesMax, or raise max_file_store of the servers or the account's limit.";
+    return new CaxtonError("STORAGE_FULL", text, { cause: refusal });
+  }
+  if (number === STREAMS_MAX_REACHED) {
+    const text = `The NATS servers can't have another stream (${name}): ${message}.`;
+    return layoutError(text, "Raise max_streams of the account or of the servers.");
+  }
+  const text = `Stream ${name} with ${num_replicas} replicas can't be created: ${message}.`;
+  if (number === NO_SUITABLE_PEERS) {
+    return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
+  }
+  return layoutError(text, "Check storage.nats.replicas: 3 needs a cluster of three servers.");
+}
+
+export function layoutError(text: string, fix: string): CaxtonError {
+  return new CaxtonError("STORAGE_LAYOUT", `${text} ${fix}`);
 }

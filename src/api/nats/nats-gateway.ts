@@ -136,7 +136,7 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
       const hasNoLeader = error instanceof JetStreamApiError && error.status === STATUS_UNAVAILABLE;
       if (!hasNoLeader && !(error instanceof TimeoutError)) throw error;
       if (hasNoLeader || requests === REQUESTS_MAX) {
-        const text = "The NATS servers did not answer while the gateway started.";
+        const text = `The NATS servers did not answer while the gateway started: ${error.message}.`;
         throw new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
       }
     }

@@ -10,13 +10,12 @@ import {
   type StreamConfig,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import { CaxtonError } from "../../base/errors.ts";
 import {
   lacksSpace,
-  NO_SUITABLE_PEERS,
+  layoutError,
   STATUS_UNAVAILABLE,
   STREAM_NOT_FOUND,
-  STREAMS_MAX_REACHED,
+  streamRefused,
   SUBJECTS_OVERLAP,
 } from "../../base/jetstream-errors.ts";
 import {
@@ -62,7 +61,8 @@ export interface GatewayStreamOptions extends StreamSizes {
 const OWNER_KEY = "caxton.door";
 const DUPLICATE_WINDOW_MS = 120_000;
 
-type Wanted = Partial<StreamConfig> & { readonly name: string };
+type Wanted = Partial<StreamConfig> &
+  Pick<StreamConfig, "name" | "subjects" | "num_replicas" | "max_bytes">;
 
 export async function setUpStreams(
   jsm: JetStreamManager,
@@ -134,10 +134,14 @@ async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boole
   if (found.metadata?.[OWNER_KEY] !== wanted.metadata?.[OWNER_KEY]) {
     throw layoutError(
       `Stream ${wanted.name} exists, but not as a stream of this cluster's gateway.`,
+      "Set another storage.nats.cluster, or remove the stream.",
     );
   }
   if (found.retention !== wanted.retention || found.storage !== wanted.storage) {
-    throw layoutError(`Stream ${wanted.name} was changed: its retention is ${found.retention}.`);
+    throw layoutError(
+      `Stream ${wanted.name} was changed: its retention is ${found.retention}.`,
+      "Remove the stream. The node creates it again.",
+    );
   }
   await jsm.streams
     .update(wanted.name, {
@@ -159,29 +163,15 @@ async function configOf(jsm: JetStreamManager, name: string): Promise<StreamConf
   }
 }
 
-function explained(error: unknown, { name, subjects = [], max_bytes = 0 }: Wanted): unknown {
+/** Explains a refusal of the stream. Other errors are returned unchanged, such as that of servers without a leader. */
+function explained(error: unknown, wanted: Wanted): unknown {
   if (!(error instanceof JetStreamApiError)) return error;
-  if (error.code === SUBJECTS_OVERLAP) {
-    return layoutError(`Another stream already has the subjects ${subjects.join(", ")}.`, error);
+  const { code: number, status } = error;
+  // A lack of space can have the same status as a missing leader.
+  if (status === STATUS_UNAVAILABLE && !lacksSpace(number, error.message)) return error;
+  if (number === SUBJECTS_OVERLAP) {
+    const text = `Another stream already has the subjects ${wanted.subjects.join(", ")}.`;
+    return layoutError(text, "Remove that stream, or use another NATS account.");
   }
-  const why = `${error.message} (JetStream error ${String(error.code)})`;
-  if (lacksSpace(error.code, error.message)) {
-    const text =
-      `The NATS servers have no space for stream ${name} of ${String(max_bytes)} bytes: ${why}. ` +
-      "Raise max_file_store of the servers or the account's limit.";
-    return new CaxtonError("STORAGE_FULL", text, { cause: error });
-  }
-  if (error.status === STATUS_UNAVAILABLE || error.code === NO_SUITABLE_PEERS) {
-    const text = `Too few NATS servers run to set up stream ${name}: ${why}.`;
-    return new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
-  }
-  const hint =
-    error.code === STREAMS_MAX_REACHED
-      ? " Raise max_streams of the account or of the servers."
-      : "";
-  return layoutError(`Stream ${name} can't be created: ${why}.${hint}`, error);
-}
-
-function layoutError(text: string, cause?: unknown): CaxtonError {
-  return new CaxtonError("STORAGE_LAYOUT", text, { cause });
+  return streamRefused(wanted, { number, message: `${error.message} (JetStream error ${number})` });
 }

@@ -9,9 +9,9 @@
 import { CaxtonError } from "../../base/errors.ts";
 import {
   lacksSpace,
-  NO_SUITABLE_PEERS,
+  layoutError,
   STREAM_NAME_IN_USE,
-  STREAMS_MAX_REACHED,
+  streamRefused,
   SUBJECTS_OVERLAP,
 } from "../../base/jetstream-errors.ts";
 import type { Subjects } from "../../base/nats-subjects.ts";
@@ -184,31 +184,16 @@ async function create(api: JetStreamApi, config: StreamConfig): Promise<boolean>
 
 async function explain(
   api: JetStreamApi,
-  { name, subjects, num_replicas, max_bytes }: StreamConfig,
+  config: StreamConfig,
   refusal: JetStreamRefusal,
 ): Promise<CaxtonError> {
-  if (refusal.number === SUBJECTS_OVERLAP) {
-    const owners = new Set<string>();
-    for (const subject of subjects)
-      for (const owner of await api.streamsOn(subject)) owners.add(owner);
-    const text = `Stream ${[...owners].join(", ")} already takes subjects of ${name} (${subjects[0]}, ...).`;
-    return layoutError(text, "Remove that stream, or set another storage.nats.cluster.");
-  }
-  if (lacksSpace(refusal.number, refusal.message)) {
-    const text =
-      `The NATS servers have no space for ${name} of ${max_bytes} bytes: ${refusal.message}. ` +
-      "Lower storage.sizeBytesMax, or raise max_file_store of the servers or the account's limit.";
-    return new CaxtonError("STORAGE_FULL", text, { cause: refusal });
-  }
-  if (refusal.number === STREAMS_MAX_REACHED) {
-    const text = `The NATS servers can't have another stream (${name}): ${refusal.message}.`;
-    return layoutError(text, "Raise max_streams of the account or of the servers.");
-  }
-  const text = `Stream ${name} with ${num_replicas} replicas can't be created: ${refusal.message}.`;
-  if (refusal.number === NO_SUITABLE_PEERS) {
-    return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
-  }
-  return layoutError(text, "Check storage.nats.replicas: 3 needs a cluster of three servers.");
+  if (refusal.number !== SUBJECTS_OVERLAP) return streamRefused(config, refusal);
+  const { name, subjects } = config;
+  const owners = new Set<string>();
+  for (const subject of subjects)
+    for (const owner of await api.streamsOn(subject)) owners.add(owner);
+  const text = `Stream ${[...owners].join(", ")} already takes subjects of ${name} (${subjects[0]}, ...).`;
+  return layoutError(text, "Remove that stream, or set another storage.nats.cluster.");
 }
 
 /** Changes the maximum size of a stream to the configured one. All other settings must stay the same. */
@@ -233,10 +218,6 @@ function isLost(missing: readonly StreamConfig[]): CaxtonError {
     text,
     "Restore it from a backup. To start with no data, set another storage.nats.cluster.",
   );
-}
-
-function layoutError(text: string, fix: string): CaxtonError {
-  return new CaxtonError("STORAGE_LAYOUT", `${text} ${fix}`);
 }
 
 function printed(value: unknown): string {
