@@ -1,14 +1,9 @@
-/**
- * The kernel of one node. Creates the node's parts, starts and stops them, and passes the workers' messages to them.
- *
- * Owns the node's fatal error. After a fatal error, the kernel refuses all requests.
- */
+/** The kernel of one node. Creates the node's parts, starts and stops them, and passes the workers' messages to them. */
 import { residentBytes } from "../base/resident-bytes.ts";
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import { systemScheduler } from "../base/scheduler.ts";
-import { sharingRuns } from "../base/sharing-runs.ts";
 import {
   type NodeIdentity,
   withRetries,
@@ -18,6 +13,7 @@ import {
 } from "../storage/index.ts";
 import { ActorAdmin } from "./admin/actor-admin.ts";
 import { AgentAdmin } from "./admin/agent-admin.ts";
+import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentLog } from "./admin/agent-log.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
 import type { Cluster, PartitionCalls, PartitionHost } from "./pool/cluster-port.ts";
@@ -29,7 +25,6 @@ import { UnusedVersions } from "./admin/unused-versions.ts";
 import { BlobSweep } from "./admin/blob-sweep.ts";
 import { DeadLetterAdmin } from "./admin/dead-letter-admin.ts";
 import { Deployer } from "./deploy/deployer.ts";
-import { type AgentRevision, templateKeyOf } from "./agent/agent-revision.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import { ClockWatch } from "./pool/clock-watch.ts";
 import { MemoryWatch } from "./pool/memory-watch.ts";
@@ -40,6 +35,7 @@ import { LogHistory } from "./history/log-history.ts";
 import { LogRetention } from "./log/log-retention.ts";
 import { MessageFeed } from "./pool/message-feed.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
+import { NodeHealth } from "./pool/node-health.ts";
 import { positionIdentityOf, sendNoMinOf } from "./log/node-identity.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
 import { OpenPartitions } from "./pool/open-partitions.ts";
@@ -49,15 +45,11 @@ import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { ScheduleRunner } from "./pool/schedule-runner.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
 import { Subscriptions } from "./history/subscriptions.ts";
-import { unavailable } from "./pool/unavailable.ts";
 import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { WorkerBlobs } from "./pool/worker-blobs.ts";
 import { WorkerPool } from "./pool/worker-pool.ts";
 import { startWorkerThread } from "./pool/worker-thread.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
-
-/** Advice for clients while the memory or the storage is full. */
-const WHEN_FULL = { retryAfterMs: 1000 };
 
 export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 
@@ -83,7 +75,6 @@ export class LocalKernel implements RunningKernel {
   private readonly registry: AgentRegistry;
   private readonly options: KernelOptions;
   private readonly watcher: KernelWatcher;
-  private readonly availability: StorageAvailability;
   private readonly appender: LogAppender;
   private readonly pool: WorkerPool;
   private readonly local: LocalPartitions;
@@ -101,9 +92,9 @@ export class LocalKernel implements RunningKernel {
   private readonly memory: MemoryWatch;
   private readonly clock: ClockWatch;
   private readonly builds: BuildProcesses;
-  private failure: CaxtonError | undefined;
+  private readonly health: NodeHealth;
+  private readonly announcer: AgentAnnouncer;
   private readonly failing = Promise.withResolvers<never>();
-  private stopping = false;
 
   constructor(
     options: KernelOptions,
@@ -119,10 +110,14 @@ export class LocalKernel implements RunningKernel {
     this.failing.promise.catch(() => undefined);
     this.options = options;
     this.watcher = options.watcher ?? NO_WATCHER;
-    this.availability = options.availability ?? new StorageAvailability();
-    this.appender = new LogAppender(hold.log, log, this.availability);
+    const availability = options.availability ?? new StorageAvailability();
+    this.appender = new LogAppender(hold.log, log, availability);
     this.events = eventFeedOf(options, identity.incarnation);
     this.pool = this.createPool(options, registry, identity);
+    this.memory = this.watchMemory(config.limits.memoryBytesMax);
+    const { appender, pool, memory, events } = this;
+    this.health = new NodeHealth({ availability, appender, pool, memory, events });
+    this.announcer = new AgentAnnouncer(registry, pool, options.join !== undefined);
     this.egress = new Egress(options);
     this.httpRequests = new HttpRequests({
       call: (call) => this.egress.call(call),
@@ -133,22 +128,16 @@ export class LocalKernel implements RunningKernel {
       pool: this.pool,
       partitions: count,
       limits: config.limits,
-      refusal: (partition) => this.refusal(partition),
-      changeRefusal: () => this.failure ?? this.full(),
-      stuck: () => this.failure ?? this.stuck(),
+      health: this.health,
       findTakeover: async (partition) =>
         this.cluster && this.appender.findTakeover(storage.log, partition),
-      refreshAgents: () => this.refreshAgents(),
+      refreshAgents: () => this.announcer.refresh(),
       agentChanged: (partition) => this.scheduleRunner.check(partition),
     });
     this.cluster = options.join?.(this.partitionHost());
     const calls = this.cluster?.calls ?? this.local;
     const partitions = (this.partitions = new PartitionAccess(calls, count));
-    this.streams = new IngressRouter({
-      own: this.local,
-      partitions: calls,
-      workers: this.pool,
-    });
+    this.streams = new IngressRouter({ own: this.local, partitions: calls, workers: pool });
     this.feed = new MessageFeed((observation) => {
       this.pool.observe(observation);
     });
@@ -165,14 +154,13 @@ export class LocalKernel implements RunningKernel {
     this.schedules = new ScheduleAdmin(partitions, systemClock);
     this.scheduleRunner = this.createScheduleRunner();
     this.messages = this.messageOperations(calls);
-    this.node = this.createNodeAdmin(options);
-    this.memory = this.watchMemory(config.limits.memoryBytesMax);
+    this.node = new NodeAdmin(options, pool, this.local, this.health, systemClock.wallMs());
     this.clock = this.watchClock();
     this.backups = new OnlineBackup(hold, config.node.id, systemClock, () => {
       if (this.cluster !== undefined) throw new CaxtonError("BACKUP_UNAVAILABLE");
       return this.appender.durable(count);
     });
-    this.availability.onLongOutage((error) => this.local.failAll(error));
+    availability.onLongOutage((error) => this.local.failAll(error));
   }
 
   private createSubscriptions({ log }: Storage, identity: NodeIdentity): Subscriptions {
@@ -205,21 +193,9 @@ export class LocalKernel implements RunningKernel {
       partitions: this.partitions,
       log: this.log,
       agentBlobs: async () => {
-        await this.refreshAgents();
+        await this.announcer.refresh();
         return this.registry.blobs();
       },
-    });
-  }
-
-  private createNodeAdmin({ config, storage, limits }: KernelOptions): NodeAdmin {
-    return new NodeAdmin(config, storage, this.pool, this.local, {
-      startedAtMs: systemClock.wallMs(),
-      failure: () => this.failure,
-      isStopping: () => this.stopping,
-      isFull: () => this.isFull,
-      whyFull: () => this.whyFull,
-      unreachable: () => this.availability.reason,
-      limits: limits ?? (() => config.limits),
     });
   }
 
@@ -262,7 +238,7 @@ export class LocalKernel implements RunningKernel {
         this.opened([partition]);
       },
       reconcile: async (partition) => {
-        await this.refreshAgents();
+        await this.announcer.refresh();
         await this.agents.reconcile([partition], this.local);
       },
       follow: (partition) => this.pool.follow(partition),
@@ -289,24 +265,6 @@ export class LocalKernel implements RunningKernel {
     this.open.add(partitions);
   }
 
-  /** Reads the agents that other nodes have deployed or changed, and sends them to the workers. */
-  private readonly refreshAgents = sharingRuns(async () => {
-    if (this.cluster === undefined) return;
-    const revisions = await this.registry.refresh();
-    for (const revision of revisions) this.announce(revision);
-    this.announceEphemeral();
-  });
-
-  private announce(revision: AgentRevision): void {
-    const sha256 = templateKeyOf(revision);
-    this.pool.broadcast({ kind: "module", sha256, module: this.registry.module(sha256) });
-    this.pool.broadcast({ kind: "revision", revision });
-  }
-
-  private announceEphemeral(): void {
-    this.pool.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
-  }
-
   private messageOperations(calls: PartitionCalls): MessageOperations {
     return {
       send: (input) => calls.send(input),
@@ -330,24 +288,10 @@ export class LocalKernel implements RunningKernel {
       builds: this.builds,
       nowMs: () => systemClock.wallMs(),
       faultPoint: faultPoint ?? (() => undefined),
-      refusal: () => this.failure ?? this.full(),
-      refresh: () => this.refreshAgents(),
-      announce: (revision) => {
-        this.announce(revision);
-        this.announceEphemeral();
-      },
-      announceRemoval: () => {
-        const revisions = registry.allRevisions().map(({ id }) => id);
-        this.pool.broadcast({
-          kind: "retain",
-          revisions,
-          modules: [...registry.allModules().keys()],
-        });
-      },
+      health: this.health,
+      announcer: this.announcer,
     });
-    return new AgentAdmin(registry, deployer, partitions, this.local, log, () => {
-      this.announceEphemeral();
-    });
+    return new AgentAdmin(registry, deployer, partitions, this.local, log, this.announcer);
   }
 
   private createPool(
@@ -356,7 +300,7 @@ export class LocalKernel implements RunningKernel {
     identity: NodeIdentity,
   ): WorkerPool {
     const { config, log } = options;
-    const retrying = withRetries(options.storage, () => this.stopping);
+    const retrying = withRetries(options.storage, () => this.health.isStopping);
     const usage = () => retrying.log.usage(this.pool.owned);
     const storage = { ...retrying, log: { ...retrying.log, usage } };
     const retained = options.retention ?? (() => config.retention);
@@ -391,7 +335,7 @@ export class LocalKernel implements RunningKernel {
       watcher: this.watcher,
       storage,
       registry,
-      refreshAgents: () => this.refreshAgents(),
+      refreshAgents: () => this.announcer.refresh(),
       clockAheadMs: (partition) => this.cluster?.clockAheadMs(partition) ?? 0,
       appender: this.appender,
       committed: (frames) => {
@@ -437,7 +381,7 @@ export class LocalKernel implements RunningKernel {
 
   /** Stops a kernel whose start has failed. */
   async abandon(): Promise<void> {
-    this.stopping = true;
+    this.health.isStopping = true;
     this.scheduleRunner.stop();
     this.memory.stop();
     this.clock.stop();
@@ -445,7 +389,7 @@ export class LocalKernel implements RunningKernel {
   }
 
   async stop(): Promise<void> {
-    this.stopping = true;
+    this.health.isStopping = true;
     this.scheduleRunner.stop();
     this.unusedVersions.stop();
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
@@ -499,46 +443,10 @@ export class LocalKernel implements RunningKernel {
   }
 
   private readonly failed = (error: CaxtonError): void => {
-    if (this.stopping || this.failure !== undefined) return;
-    this.failure = error;
+    if (this.health.isStopping || this.health.failure !== undefined) return;
+    this.health.failure = error;
     this.failing.reject(error);
     this.log.fatal({ err: error, code: error.code }, "the node can't go on");
     this.local.failAll(error);
   };
-
-  private refusal(partition: number): CaxtonError | undefined {
-    if (this.failure !== undefined) return this.failure;
-    if (this.stopping) return new CaxtonError("NOT_READY", "The node is stopping.");
-    if (!this.pool.isReady(partition)) return unavailable(partition);
-    if (this.memory.isFull) return new CaxtonError("MEMORY_FULL", undefined, WHEN_FULL);
-    return this.full();
-  }
-
-  private get isFull(): boolean {
-    return this.appender.isFull || this.pool.isLogFull;
-  }
-
-  /**
-   * Returns an error if no frame can be written now. Queries could not be answered then, because each answer waits for
-   * a frame.
-   */
-  private stuck(): CaxtonError | undefined {
-    return this.availability.refusal ?? (this.appender.isFull ? this.full() : undefined);
-  }
-
-  private full(): CaxtonError | undefined {
-    if (this.availability.refusal !== undefined) return this.availability.refusal;
-    if (!this.isFull) return undefined;
-    return new CaxtonError("STORAGE_FULL", this.whyFull, WHEN_FULL);
-  }
-
-  /** Says why the storage is full and, if known, what keeps the log from being trimmed. */
-  private get whyFull(): string {
-    const { failure } = this.events;
-    const held =
-      failure === undefined
-        ? "Checkpoints free what space they can."
-        : `Events that can't leave keep the log: ${failure}.`;
-    return `${this.appender.whyFull} ${held}`;
-  }
 }

@@ -3,6 +3,7 @@
  * partition.
  */
 import type { Logger } from "../../base/log/log.ts";
+import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentRecord, AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
 import type {
@@ -28,7 +29,7 @@ export class AgentAdmin implements AgentOperations {
   private readonly partitions: PartitionAccess;
   private readonly own: Pick<LocalPartitions, "refreshOutdatedAgents">;
   private readonly log: Logger;
-  private readonly ephemeralChanged: () => void;
+  private readonly announcer: AgentAnnouncer;
 
   constructor(
     registry: AgentRegistry,
@@ -36,13 +37,13 @@ export class AgentAdmin implements AgentOperations {
     partitions: PartitionAccess,
     own: Pick<LocalPartitions, "refreshOutdatedAgents">,
     log: Logger,
-    ephemeralChanged: () => void,
+    announcer: AgentAnnouncer,
   ) {
     this.registry = registry;
     this.deployer = deployer;
     this.partitions = partitions;
     this.log = log;
-    this.ephemeralChanged = ephemeralChanged;
+    this.announcer = announcer;
     this.own = own;
   }
 
@@ -121,7 +122,7 @@ export class AgentAdmin implements AgentOperations {
       const agent = fullName(this.registry.get(namespace, name));
       await this.registry.remove(namespace, name);
       await this.partitions.controlAll({ kind: "remove", agent });
-      this.ephemeralChanged();
+      this.announcer.announceEphemeral();
     });
     void this.removeUnused();
   }

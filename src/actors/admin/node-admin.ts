@@ -2,7 +2,7 @@
  * The API's operations on the node: they return its supervision tree, its status, and the reasons why it is not ready.
  */
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
-import { hasCode, type CaxtonError } from "../../base/errors.ts";
+import { hasCode } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -18,23 +18,9 @@ import type {
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { AgentShareInfo, PartitionCounts, Query } from "../partition/queries.ts";
 import { TURN_METRICS_LENGTH, turnCounts } from "../partition/state/turn-metrics.ts";
+import type { NodeHealth } from "../pool/node-health.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
-
-/** Facts about the node, which the kernel provides. */
-export interface NodeHealth {
-  readonly startedAtMs: number;
-  /** Returns the error that made the node stop working; undefined while the node works. */
-  failure(): CaxtonError | undefined;
-  isStopping(): boolean;
-  isFull(): boolean;
-  /** Returns the reason why the storage is full, or why it was full the last time. */
-  whyFull(): string;
-  /** Returns a text that says how long the storage servers have been unreachable; undefined if they are reachable. */
-  unreachable(): string | undefined;
-  /** Returns the current limits. */
-  limits(): NodeLimits;
-}
 
 /**
  * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
@@ -51,28 +37,39 @@ const COUNTED = [
   "deadLettersEvicted",
 ] as const satisfies (keyof NodeCounts)[];
 
+export interface NodeAdminOptions {
+  readonly config: Config;
+  readonly storage: Storage;
+  /** Returns the current limits, which a reload of the configuration may change. */
+  readonly limits?: () => NodeLimits;
+}
+
 export class NodeAdmin implements NodeOperations {
   private readonly config: Config;
   private readonly storage: Storage;
   private readonly pool: WorkerPool;
   private readonly partitions: PartitionCalls;
   private readonly health: NodeHealth;
+  private readonly limits: () => NodeLimits;
+  private readonly startedAtMs: number;
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    config: Config,
-    storage: Storage,
+    { config, storage, limits }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
+    startedAtMs: number,
   ) {
     this.config = config;
     this.storage = storage;
+    this.limits = limits ?? (() => config.limits);
     this.pool = pool;
     this.partitions = partitions;
     this.health = health;
+    this.startedAtMs = startedAtMs;
   }
 
   async supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode> {
@@ -95,7 +92,7 @@ export class NodeAdmin implements NodeOperations {
     return {
       kind: "node",
       name: this.config.node.id,
-      status: this.health.failure() === undefined ? "running" : "failed",
+      status: this.health.failure === undefined ? "running" : "failed",
       strategy: "one_for_one",
       restarts: 0,
       children: workers,
@@ -125,7 +122,7 @@ export class NodeAdmin implements NodeOperations {
     return {
       nodeId: this.config.node.id,
       version: VERSION,
-      startedAtMs: this.health.startedAtMs,
+      startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
@@ -138,12 +135,12 @@ export class NodeAdmin implements NodeOperations {
         bytesMax: Math.min(usage.bytesMax, usage.bytes + bytesFree),
         fsyncs: usage.fsyncs,
         commits: usage.commits,
-        full: this.health.isFull(),
+        full: this.health.isStorageFull,
         cleanStart: this.storage.opening.clean,
         durability: this.storage.durability.profile,
         durabilityVerified: this.storage.durability.isVerified,
       },
-      limits: { ...this.health.limits() },
+      limits: { ...this.limits() },
       process: processStatus(),
     };
   }
@@ -185,16 +182,15 @@ export class NodeAdmin implements NodeOperations {
     const add = (component: NotReadyReason["component"], reason: string): void => {
       reasons.push({ component, reason });
     };
-    const failure = this.health.failure();
+    const { failure, outage } = this.health;
     if (failure !== undefined) {
       const component = failure.code.startsWith("STORAGE_") ? "storage" : "node";
       add(component, `${failure.code}: ${failure.message}`);
     }
-    if (this.health.isStopping()) add("node", "the node is stopping");
-    if (this.health.isFull()) add("storage", `STORAGE_FULL: ${this.health.whyFull()}`);
-    const unreachable = this.health.unreachable();
-    if (unreachable !== undefined) add("storage", `storage: ${unreachable}`);
-    if (unreachable !== undefined) return reasons;
+    if (this.health.isStopping) add("node", "the node is stopping");
+    if (this.health.isStorageFull) add("storage", `STORAGE_FULL: ${this.health.whyStorageFull}`);
+    if (outage !== undefined) add("storage", `storage: ${outage}`);
+    if (outage !== undefined) return reasons;
     const waiting = partitions.filter((p) => !p.ready).map((p) => p.partition);
     const recovering = waiting.filter((partition) => !this.pool.isReady(partition));
     const silent = waiting.filter((partition) => this.pool.isReady(partition));
@@ -220,8 +216,8 @@ export class NodeAdmin implements NodeOperations {
   /** Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. */
   private async ask<T>(query: Query): Promise<T | undefined> {
     const { health } = this;
-    const isStuck = health.isFull() || health.unreachable() !== undefined;
-    if (health.failure() !== undefined || !this.pool.isReady(query.partition) || isStuck) {
+    const isStuck = health.isStorageFull || health.outage !== undefined;
+    if (health.failure !== undefined || !this.pool.isReady(query.partition) || isStuck) {
       return undefined;
     }
     const answer = this.partitions.query<T>(query).catch(() => undefined);

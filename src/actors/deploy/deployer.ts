@@ -5,8 +5,8 @@
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
+import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentRecord, AgentRegistry } from "./agent-registry.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
 import type {
   DeployRequest,
   DeployStage,
@@ -16,6 +16,7 @@ import type {
 import { groupPartitionFindings } from "../agent/group-partitions.ts";
 import { SCRIPT_CALL_DEPTH_MAX, compileManifest } from "../agent/manifest.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
+import type { NodeHealth } from "../pool/node-health.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
@@ -26,16 +27,10 @@ export interface DeployerPorts {
   readonly limits: NodeLimits;
   readonly partitions: PartitionAccess;
   readonly builds: { run(request: BuildRequest): Promise<BuildOutcome> };
+  readonly health: NodeHealth;
+  readonly announcer: AgentAnnouncer;
   nowMs(): number;
   faultPoint(name: string): void;
-  /** Returns the reason why this node accepts no changes now; undefined if it accepts changes. */
-  refusal(): CaxtonError | undefined;
-  /** Reads the agents that other nodes have changed. Called before each change, so that it builds on theirs. */
-  refresh(): Promise<void>;
-  /** Sends a revision and its module to every worker. Called before any partition references them. */
-  announce(revision: AgentRevision): void;
-  /** Notifies every worker that revisions and modules were deleted. */
-  announceRemoval(): void;
 }
 
 export interface Deployed {
@@ -73,7 +68,8 @@ export class Deployer {
   alone<T>(change: () => Promise<T>): Promise<T> {
     const result = this.queue.then(async () => {
       this.checkWritable();
-      await this.ports.refresh();
+      // The change builds on the changes of other nodes.
+      await this.ports.announcer.refresh();
       return change();
     });
     this.queue = result.catch(() => undefined);
@@ -88,12 +84,12 @@ export class Deployer {
     return this.alone(async () => {
       const { registry, partitions } = this.ports;
       const referenced = await partitions.queryAll<number[]>("revisions");
-      if (await registry.removeUnused(referenced.flat())) this.ports.announceRemoval();
+      if (await registry.removeUnused(referenced.flat())) this.ports.announcer.announceRemoval();
     });
   }
 
   private checkWritable(): void {
-    const refusal = this.ports.refusal();
+    const refusal = this.ports.health.changeRefusal();
     if (refusal !== undefined) throw refusal;
   }
 
@@ -158,7 +154,7 @@ export class Deployer {
     };
     await registry.put(record);
     this.ports.faultPoint("deploy.after-record");
-    this.ports.announce(revision);
+    this.ports.announcer.announce([revision]);
     const open = request.resetMemory ? await this.sharesOf(revision.agent) : [];
     await partitions.controlAll({
       kind: "deploy",

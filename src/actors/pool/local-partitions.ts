@@ -7,6 +7,7 @@
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
  */
 import type { BetweenPartitions, PartitionCalls } from "./cluster-port.ts";
+import type { NodeHealth } from "./node-health.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 import { randomUUID } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
@@ -66,15 +67,7 @@ export interface LocalPartitionsPorts {
   readonly pool: WorkerPool;
   readonly partitions: number;
   readonly limits: NodeLimits;
-  /** Returns the reason why the partition accepts no messages now; undefined if it accepts messages. */
-  refusal(partition: number): CaxtonError | undefined;
-  /** Returns the reason why partitions accept no changes now; undefined if they accept changes. */
-  changeRefusal(): CaxtonError | undefined;
-  /**
-   * Returns the reason why partitions can't answer queries now; undefined if they can. An answer may have to wait for a
-   * frame that can't be written.
-   */
-  stuck(): CaxtonError | undefined;
+  readonly health: NodeHealth;
   /** Asks the storage whether another node of the cluster has taken over the partition, and resolves with an error if so. */
   findTakeover(partition: number): Promise<CaxtonError | undefined>;
   /** Reads the records of the agents again. In a cluster, another node may have changed them. */
@@ -142,8 +135,8 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   async query<T>(query: Query): Promise<T> {
-    const stuck = this.ports.stuck();
-    if (stuck !== undefined) throw stuck;
+    const refusal = this.ports.health.queryRefusal();
+    if (refusal !== undefined) throw refusal;
     const { partition } = query;
     const answer = await this.ports.pool.request<T>(partition, (requestId) => ({
       kind: "query",
@@ -158,7 +151,7 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   async control(partition: number, control: Control): Promise<void> {
-    const refusal = this.ports.changeRefusal();
+    const refusal = this.ports.health.changeRefusal();
     if (refusal !== undefined) throw refusal;
     const changesAgent = "agent" in control && control.kind !== "schedule-run";
     if (changesAgent) await this.ports.refreshAgents();
@@ -244,7 +237,7 @@ export class LocalPartitions implements PartitionCalls {
     timeoutMs: number | undefined,
     ends: Pick<Request, "accepted" | "replied" | "failed">,
   ): void {
-    const refusal = this.ports.refusal(partition);
+    const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
     const worker = this.ports.pool.workerOf(partition);
     const inFlight = this.bytesInFlight.get(worker) ?? 0;
