@@ -39,6 +39,7 @@ import { NodeHealth } from "./pool/node-health.ts";
 import { positionIdentityOf, sendNoMinOf } from "./log/node-identity.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
 import { OpenPartitions } from "./pool/open-partitions.ts";
+import { OwnershipCheck } from "./pool/ownership-check.ts";
 import { PartitionAccess } from "./pool/partition-access.ts";
 import { IngressRouter } from "./pool/ingress-router.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
@@ -129,8 +130,7 @@ export class LocalKernel implements RunningKernel {
       partitions: count,
       limits: config.limits,
       health: this.health,
-      findTakeover: async (partition) =>
-        this.cluster && this.appender.findTakeover(storage.log, partition),
+      ownership: options.join && new OwnershipCheck(appender, storage.log, count),
       refreshAgents: () => this.announcer.refresh(),
       agentChanged: (partition) => this.scheduleRunner.check(partition),
     });
@@ -148,7 +148,7 @@ export class LocalKernel implements RunningKernel {
     this.unusedVersions = new UnusedVersions(registry, this.agents, config.snapshots.intervalMs);
     this.agentLogs = agentLogs;
     this.slowTurns = new SlowTurns(log, systemClock);
-    this.actors = new ActorAdmin(registry, partitions, this.local);
+    this.actors = new ActorAdmin(registry, partitions, this.announcer);
     this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.schedules = new ScheduleAdmin(partitions, systemClock);
@@ -291,7 +291,7 @@ export class LocalKernel implements RunningKernel {
       health: this.health,
       announcer: this.announcer,
     });
-    return new AgentAdmin(registry, deployer, partitions, this.local, log, this.announcer);
+    return new AgentAdmin(registry, deployer, partitions, this.announcer, log);
   }
 
   private createPool(

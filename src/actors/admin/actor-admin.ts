@@ -1,6 +1,7 @@
 /** The API's operations on actors and their key-value state. */
 import { CaxtonError } from "../../base/errors.ts";
 import { formatAddress, parsePlainAddress } from "../message/address.ts";
+import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type {
   ActorFilter,
@@ -10,7 +11,6 @@ import type {
   PageRequest,
   StateEntry,
 } from "../contract/kernel.ts";
-import type { LocalPartitions } from "../pool/local-partitions.ts";
 import { addressFilter } from "../pool/partition-access.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
 
@@ -19,16 +19,12 @@ const NO_PAGE_TOKEN = "";
 export class ActorAdmin implements ActorOperations {
   private readonly registry: AgentRegistry;
   private readonly partitions: PartitionAccess;
-  private readonly own: Pick<LocalPartitions, "refreshOutdatedAgents">;
+  private readonly announcer: AgentAnnouncer;
 
-  constructor(
-    registry: AgentRegistry,
-    partitions: PartitionAccess,
-    own: Pick<LocalPartitions, "refreshOutdatedAgents">,
-  ) {
+  constructor(registry: AgentRegistry, partitions: PartitionAccess, announcer: AgentAnnouncer) {
     this.registry = registry;
     this.partitions = partitions;
-    this.own = own;
+    this.announcer = announcer;
   }
 
   async list(filter: ActorFilter, page: PageRequest): Promise<Page<ActorInfo>> {
@@ -43,23 +39,22 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async get(address: string): Promise<ActorInfo> {
-    const canonical = await this.canonical(address);
-    const partition = this.partitions.of(canonical);
     const actor = await this.partitions.query<ActorInfo | undefined>({
       kind: "actor",
-      partition,
-      address: canonical,
+      ...this.locate(address),
     });
     if (actor !== undefined) return actor;
+    // Rejects with AGENT_NOT_FOUND if the agent is missing too. Another node may have deployed or deleted it.
+    const { namespace, agent } = parsePlainAddress(address);
+    await this.announcer.refresh();
+    this.registry.get(namespace, agent);
     throw new CaxtonError("ACTOR_NOT_FOUND", `There is no actor ${address}.`);
   }
 
-  /** Returns the canonical form of an actor's address. Rejects with AGENT_NOT_FOUND if its agent is not deployed. */
-  private async canonical(address: string): Promise<string> {
-    const parsed = parsePlainAddress(address);
-    await this.own.refreshOutdatedAgents();
-    this.registry.get(parsed.namespace, parsed.agent);
-    return formatAddress(parsed);
+  /** Returns the canonical form of an actor's address, and its partition. */
+  private locate(text: string): { address: string; partition: number } {
+    const address = formatAddress(parsePlainAddress(text));
+    return { address, partition: this.partitions.of(address) };
   }
 
   release(address: string): Promise<ActorInfo> {
@@ -77,30 +72,29 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async getState(address: string, key: string): Promise<StateEntry> {
-    const canonical = (await this.get(address)).address;
-    const partition = this.partitions.of(canonical);
     const entry = await this.partitions.query<StateEntry | undefined>({
       kind: "state",
-      partition,
-      address: canonical,
+      ...this.locate(address),
       key,
     });
     if (entry !== undefined) return entry;
+    // Rejects if the actor is missing too.
+    await this.get(address);
     throw new CaxtonError("STATE_NOT_FOUND", `${address} has no state with the key "${key}".`);
   }
 
   async listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>> {
-    const canonical = (await this.get(address)).address;
     const after = Buffer.from(page.pageToken ?? NO_PAGE_TOKEN, "base64url").toString("utf8");
     const items = await this.partitions.query<StateEntry[]>({
       kind: "states",
-      partition: this.partitions.of(canonical),
-      address: canonical,
+      ...this.locate(address),
       prefix,
       after,
       max: page.pageSize,
     });
     const last = items.at(-1);
+    // Rejects if the page is empty because the actor is missing.
+    if (last === undefined) await this.get(address);
     if (last === undefined || items.length < page.pageSize) return { items };
     return { items, nextPageToken: Buffer.from(last.key).toString("base64url") };
   }

@@ -14,7 +14,6 @@ import type {
   OutdatedActors,
 } from "../contract/kernel.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
-import type { LocalPartitions } from "../pool/local-partitions.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
 import type { Control } from "../partition/control.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
@@ -27,7 +26,6 @@ export class AgentAdmin implements AgentOperations {
   private readonly registry: AgentRegistry;
   private readonly deployer: Deployer;
   private readonly partitions: PartitionAccess;
-  private readonly own: Pick<LocalPartitions, "refreshOutdatedAgents">;
   private readonly log: Logger;
   private readonly announcer: AgentAnnouncer;
 
@@ -35,16 +33,14 @@ export class AgentAdmin implements AgentOperations {
     registry: AgentRegistry,
     deployer: Deployer,
     partitions: PartitionAccess,
-    own: Pick<LocalPartitions, "refreshOutdatedAgents">,
-    log: Logger,
     announcer: AgentAnnouncer,
+    log: Logger,
   ) {
     this.registry = registry;
     this.deployer = deployer;
     this.partitions = partitions;
     this.log = log;
     this.announcer = announcer;
-    this.own = own;
   }
 
   /**
@@ -94,7 +90,7 @@ export class AgentAdmin implements AgentOperations {
   }
 
   async list(namespace: string | undefined): Promise<AgentInfo[]> {
-    await this.own.refreshOutdatedAgents();
+    await this.announcer.refresh();
     const shares = (await this.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
     const records = this.registry
       .all()
@@ -106,7 +102,7 @@ export class AgentAdmin implements AgentOperations {
   }
 
   async get(namespace: string, name: string): Promise<AgentInfo> {
-    await this.own.refreshOutdatedAgents();
+    await this.announcer.refresh();
     return this.agentInfo(this.registry.get(namespace, name));
   }
 

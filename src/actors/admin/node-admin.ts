@@ -105,7 +105,8 @@ export class NodeAdmin implements NodeOperations {
       return await this.partitions.query({ kind: "supervisor", partition, actorsMax });
     } catch (error) {
       // The partition is being recovered, or moves to another node.
-      if (!hasCode(error, "PARTITION_UNAVAILABLE")) throw error;
+      if (!hasCode(error, "PARTITION_UNAVAILABLE") && !hasCode(error, "PARTITION_FENCED"))
+        throw error;
       const name = String(partition);
       return {
         ...{ kind: "partition", name, status: "recovering" },
@@ -213,14 +214,17 @@ export class NodeAdmin implements NodeOperations {
     return { ...answer, worker, ready: true };
   }
 
-  /** Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. */
+  /**
+   * Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. The answer may be
+   * stale: status and metrics describe this node, and are read often.
+   */
   private async ask<T>(query: Query): Promise<T | undefined> {
     const { health } = this;
     const isStuck = health.isStorageFull || health.outage !== undefined;
     if (health.failure !== undefined || !this.pool.isReady(query.partition) || isStuck) {
       return undefined;
     }
-    const answer = this.partitions.query<T>(query).catch(() => undefined);
+    const answer = this.partitions.query<T>({ ...query, allowsStale: true }).catch(() => undefined);
     return withTimeout(PARTITION_TIMEOUT_MS, answer);
   }
 }

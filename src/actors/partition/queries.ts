@@ -30,7 +30,15 @@ export interface AddressFilter {
   readonly agent?: string | undefined;
 }
 
-export type Query =
+export type Query = Question & {
+  /**
+   * Lets a node answer without confirming that it still owns the partition, which saves a request to the storage. Only for
+   * callers to which an outdated answer does no harm.
+   */
+  readonly allowsStale?: boolean;
+};
+
+type Question =
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
   /** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
   | (AddressFilter & {

@@ -61,7 +61,9 @@ export class IngressRouter implements Ingress {
   }
 
   position(partition: number): Promise<StreamPosition> {
-    return this.ports.partitions.query<StreamPosition>({ kind: "stream", partition });
+    // A stale position is an earlier one: the stream is trimmed later, or messages are read again and ignored.
+    const query = { kind: "stream", partition, allowsStale: true } as const;
+    return this.ports.partitions.query<StreamPosition>(query);
   }
 
   async rewind(partition: number, incarnation: number, last: number): Promise<StreamPosition> {

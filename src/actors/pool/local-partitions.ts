@@ -5,9 +5,12 @@
  * 1. A message's request ends exactly once: with its result, at its deadline, or when its partition is lost.
  * 2. The bytes in flight to one worker are limited (limits.inflightBytesMax). Further messages are refused.
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
+ * 4. The answer to a query includes every change that any node acknowledged before the query, unless it sets `allowsStale`.
  */
 import type { BetweenPartitions, PartitionCalls } from "./cluster-port.ts";
 import type { NodeHealth } from "./node-health.ts";
+import type { OwnershipCheck } from "./ownership-check.ts";
+import { unavailable } from "./unavailable.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 import { randomUUID } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
@@ -68,8 +71,8 @@ export interface LocalPartitionsPorts {
   readonly partitions: number;
   readonly limits: NodeLimits;
   readonly health: NodeHealth;
-  /** Asks the storage whether another node of the cluster has taken over the partition, and resolves with an error if so. */
-  findTakeover(partition: number): Promise<CaxtonError | undefined>;
+  /** Undefined without a cluster. */
+  readonly ownership: OwnershipCheck | undefined;
   /** Reads the records of the agents again. In a cluster, another node may have changed them. */
   refreshAgents(): Promise<void>;
   /** Called when a change of an agent or of a schedule is durable. */
@@ -137,17 +140,12 @@ export class LocalPartitions implements PartitionCalls {
   async query<T>(query: Query): Promise<T> {
     const refusal = this.ports.health.queryRefusal();
     if (refusal !== undefined) throw refusal;
+    const { pool, ownership } = this.ports;
     const { partition } = query;
-    const answer = await this.ports.pool.request<T>(partition, (requestId) => ({
-      kind: "query",
-      requestId,
-      query,
-    }));
-    if (query.kind !== "state" && query.kind !== "states") return answer;
-    // A read writes no frame, so it would not notice a new owner that has already changed the state.
-    const takeover = await this.ports.findTakeover(partition);
-    if (takeover !== undefined) throw takeover;
-    return answer;
+    if (!pool.isReady(partition)) throw unavailable(partition);
+    // The check comes first. After the answer, it could pass because this node has opened the partition again meanwhile.
+    if (query.allowsStale !== true) await ownership?.confirm(partition);
+    return pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));
   }
 
   async control(partition: number, control: Control): Promise<void> {
@@ -162,14 +160,6 @@ export class LocalPartitions implements PartitionCalls {
       control,
     }));
     if (changesAgent) this.ports.agentChanged(partition);
-  }
-
-  /**
-   * Reads the agents again if they may be outdated. A node learns of changed agents through its partitions, so only a node
-   * without partitions must do that.
-   */
-  async refreshOutdatedAgents(): Promise<void> {
-    if (this.ports.pool.owned.length === 0) await this.ports.refreshAgents();
   }
 
   deliver(message: BetweenPartitions): void {

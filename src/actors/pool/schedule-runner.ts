@@ -103,7 +103,9 @@ class PartitionSchedules {
   private async run(): Promise<number> {
     const { own, clock } = this.ports;
     const { partition } = this;
-    const shares = await own.query<ScheduleShare[]>({ kind: "schedules", partition });
+    // A stale answer does no harm: each run is a frame, which only the owner can append.
+    const query = { kind: "schedules", partition, allowsStale: true } as const;
+    const shares = await own.query<ScheduleShare[]>(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
     const nextMs = Math.min(...(await Promise.all(active.map((share) => this.advance(share)))));
     if (nextMs === Infinity) return Infinity;

@@ -46,17 +46,28 @@ test("a node that has lost its partitions without noticing does not answer with 
   await addAll();
   proxy.disturb({ held: ["requests", "answers"] });
   expect(await addAll()).toEqual(keys.map(() => "2 2"));
+  await a.wire.deploy(manifest("later"), fixtureModule("adder"));
 
-  const reads = keys.map(async (key) => {
-    const url = `http://127.0.0.1:${b.server.restPort}/api/v1/actors/${key}/state/total`;
-    const response = await fetch(url);
-    return response.ok
-      ? ((await response.json()) as { entry: { value: string } }).entry.value
-      : "refused";
-  });
+  const read = async (node: typeof a, path: string): Promise<unknown> => {
+    const response = await fetch(`http://127.0.0.1:${node.server.restPort}/api/v1/${path}`);
+    if (response.status === 503) return "refused";
+    // Leaves out values that change without a message.
+    return JSON.parse(await response.text(), (key, value: unknown) =>
+      ["frame", "memoryBytes", "traceId"].includes(key) ? undefined : value,
+    );
+  };
+  const paths = [
+    ...keys.flatMap((key) => [`actors/${key}`, `actors/${key}/state`, `actors/${key}/state/total`]),
+    ...["actors", "actors/default/later/1", "agents", "agents/default/later"],
+  ];
+  const current = await Promise.all(paths.map((path) => read(a, path)));
+  expect(current).not.toContain("refused");
+  const reads = Promise.all(paths.map((path) => read(b, path)));
   // Node b has got the reads when it answers a later request.
   await fetch(`http://127.0.0.1:${b.server.httpPort}/metrics`);
   proxy.heal();
 
-  for (const total of await Promise.all(reads)) expect(total).toMatch(/^(2 2|refused)$/);
+  for (const [i, answer] of (await reads).entries()) {
+    if (answer !== "refused") expect(answer, paths[i]).toEqual(current[i]);
+  }
 });
