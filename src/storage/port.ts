@@ -217,7 +217,7 @@ export interface Records {
   put(key: string, value: Uint8Array, expectedRevision: number | null): Promise<RecordWrite>;
   /** Deletes a record if its current revision is `expectedRevision`, or if that is null. */
   delete(key: string, expectedRevision: number | null): Promise<RecordWrite>;
-  /** Returns the records whose keys start with the prefix, in byte order of the keys. */
+  /** Returns the records whose keys start with the prefix, in byte order of the keys. The caller must not change their values. */
   list(prefix: string): Promise<StoredRecord[]>;
 }
 

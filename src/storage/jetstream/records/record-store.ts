@@ -6,6 +6,8 @@
  * 2. A write first reads the newest message of the key. The new message is stored only if that message is still the
  *    newest. The stream's leader checks this condition and stores the message in one step.
  * 3. Every write has a random id. If its acknowledgement is lost, the id shows whether the write succeeded.
+ * 4. `list` keeps its result, and the next call reads only the messages that the stream has stored since. Nodes list the
+ *    agents whenever one of them may have changed, and each record costs a request.
  */
 import { nuid } from "@nats-io/transport-node";
 import { CaxtonError } from "../../../base/errors.ts";
@@ -38,6 +40,12 @@ interface Newest {
   readonly writeId: string | undefined;
 }
 
+/** The records with one prefix. They include all writes up to the stream sequence `upTo`. */
+interface Listing {
+  readonly records: readonly StoredRecord[];
+  readonly upTo: number;
+}
+
 export interface RecordStoreOptions {
   readonly api: JetStreamApi;
   readonly subjects: Subjects;
@@ -50,6 +58,8 @@ export class JetStreamRecords implements Records {
   readonly #subjects: Subjects;
   readonly #gate: WriteGate;
   readonly #valueBytesMax: number;
+  /** The last listing of each prefix. */
+  readonly #listings = new Map<string, Listing>();
 
   constructor({ api, subjects, gate, valueBytesMax }: RecordStoreOptions) {
     this.#api = api;
@@ -72,16 +82,45 @@ export class JetStreamRecords implements Records {
   }
 
   async list(prefix: string): Promise<StoredRecord[]> {
+    const { last_seq: upTo } = (await this.#api.streamInfo(this.#subjects.recordStream)).state;
+    const records = (await this.#readChanges(prefix, upTo)) ?? (await this.#readAll(prefix));
+    this.#listings.set(prefix, { records, upTo });
+    return [...records];
+  }
+
+  /**
+   * Returns the last listing with all later writes. `streamEnd` is the newest sequence of the stream. Returns undefined if
+   * it is better to read all records, because there is no listing or very many records have changed.
+   */
+  async #readChanges(prefix: string, streamEnd: number): Promise<StoredRecord[] | undefined> {
+    const { recordStream, allRecords, keyOfRecord } = this.#subjects;
+    const listing = this.#listings.get(prefix);
+    if (listing === undefined || listing.upTo > streamEnd) return undefined;
+    const records = new Map(listing.records.map((record) => [record.key, record]));
+    // Does not stop at `streamEnd`. A write meanwhile removes the key's earlier message from the stream, and while the stream
+    // has no leader, a follower may have reported an old end.
+    for (let seq = listing.upTo + 1, reads = 0; reads <= listing.records.length; reads++) {
+      const message = await this.#api.message(recordStream, { seq, next_by_subj: allRecords });
+      if (message === undefined) return [...records.values()].sort(byKey);
+      seq = message.streamSequence + 1;
+      const key = keyOfRecord(message.subject);
+      const record = key.startsWith(prefix) ? toRecord(key, message) : undefined;
+      if (record === undefined) records.delete(key);
+      else records.set(key, record);
+    }
+    return undefined;
+  }
+
+  async #readAll(prefix: string): Promise<StoredRecord[]> {
     const { recordStream, allRecords, keyOfRecord } = this.#subjects;
     const subjects = await this.#api.subjectsIn(recordStream, allRecords);
     const keys = subjects.map(keyOfRecord).filter((key) => key.startsWith(prefix));
-    keys.sort((left, right) => Buffer.compare(Buffer.from(left), Buffer.from(right)));
     const records: StoredRecord[] = [];
     for (let from = 0; from < keys.length; from += READS_AT_ONCE) {
       const some = keys.slice(from, from + READS_AT_ONCE).map((key) => this.get(key));
       for (const record of await Promise.all(some)) if (record !== undefined) records.push(record);
     }
-    return records;
+    return records.sort(byKey);
   }
 
   async #write(
@@ -150,6 +189,10 @@ export class JetStreamRecords implements Records {
       `this has ${keyBytes} and ${valueBytes}. Raise max_payload of the NATS servers for larger values.`;
     throw new CaxtonError("INVALID_ARGUMENT", text);
   }
+}
+
+function byKey(left: StoredRecord, right: StoredRecord): number {
+  return Buffer.compare(Buffer.from(left.key), Buffer.from(right.key));
 }
 
 function newestOf(message: StoredMessage | undefined): Newest {

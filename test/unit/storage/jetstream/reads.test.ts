@@ -85,3 +85,48 @@ test("no follower answers for a stream", async () => {
     await expect(asked).rejects.toThrow("no responders");
   }
 });
+
+test("a repeated listing reads only the records that have changed", async () => {
+  const cluster = newCluster();
+  const { records: writer } = await openJetStream(connection, { cluster });
+  const { records: reader } = await openJetStream(connection, { cluster });
+  const keys = Array.from({ length: 20 }, (_, i) => `agents/${10 + i}`);
+  for (const key of keys) await writer.put(key, frame, 0);
+  const listed = async () => (await reader.list("agents/")).map((r) => `${r.key} ${r.revision}`);
+  await listed();
+  await writer.put("agents/11", frame, 1);
+  await writer.delete("agents/12", 1);
+  await writer.put("agents/0", frame, 0);
+  await writer.put("other", frame, 0);
+  const expected = [
+    "agents/0 1",
+    "agents/10 1",
+    "agents/11 2",
+    ...keys.slice(3).map((key) => `${key} 1`),
+  ];
+  const calls = await watchCalls(connection);
+  expect(await listed()).toEqual(expected);
+  expect(await listed()).toEqual(expected);
+  // Four changes, and in each listing one read that finds the end of the stream.
+  expect((await calls.stop()).filter((call) => call.includes("GET"))).toHaveLength(6);
+});
+
+test("a listing has every earlier write, also while the records are written again and again", async () => {
+  const cluster = newCluster();
+  const { records: writer } = await openJetStream(connection, { cluster });
+  const { records: reader } = await openJetStream(connection, { cluster });
+  const written = new Map(Array.from({ length: 8 }, (_, i) => [`k${i}`, 0]));
+  let isOver = false;
+  const writing = [...written.keys()].map(async (key) => {
+    while (!isOver) written.set(key, (await writer.put(key, frame, null)).revision);
+  });
+  const outdated: string[] = [];
+  for (let round = 0; round < 60; round++) {
+    const before = [...written];
+    const listed = new Map((await reader.list("k")).map(({ key, revision }) => [key, revision]));
+    for (const [key, revision] of before) if ((listed.get(key) ?? 0) < revision) outdated.push(key);
+  }
+  isOver = true;
+  await Promise.all(writing);
+  expect(outdated).toEqual([]);
+});
