@@ -36,7 +36,7 @@ import { Placer } from "./placement/placer.ts";
 import { readTable } from "./placement/table-record.ts";
 import { EVERYONE } from "./raft/messages.ts";
 import { Router } from "./router.ts";
-import { statusOf } from "./status.ts";
+import { shortfallOf, statusOf } from "./status.ts";
 import { checkSharedSettings } from "./shared-settings.ts";
 import { NatsTransport } from "./transport/nats-transport.ts";
 import type {
@@ -122,6 +122,7 @@ export class ClusterNode implements Cluster, ClusterOperations {
       self,
       host,
       log,
+      clock,
       scheduler,
       release: (partition) => this.release(partition),
       changed: () => {
@@ -357,8 +358,11 @@ export class ClusterNode implements Cluster, ClusterOperations {
       isLeader: this.leadership.isLeader,
       term: this.leadership.term,
       partitionsOpen: report.open.length,
+      partitionsOpened: this.hosting.opened,
       standbys: report.caughtUp.length,
+      standbyLagMs: this.hosting.standbyLagMs,
       placementVersion: report.tableVersion,
+      ...shortfallOf(this.members.alive(clock.monotonicMs()), config),
     });
   }
 

@@ -35,7 +35,15 @@ export interface ClusterView {
   readonly term: number;
   /** Number of partitions that are open on this node. */
   readonly partitionsOpen: number;
+  /** Number of times that this node has opened a partition. */
+  readonly partitionsOpened: number;
+  /** Number of partitions that are open on no living node. */
+  readonly partitionsMissing: number;
   /** Number of partitions that this node follows and has caught up with. */
   readonly standbys: number;
+  /** Highest lag of the partitions that this node follows. */
+  readonly standbyLagMs: number;
+  /** Number of standbys, over all partitions, that have no living node or have not caught up. */
+  readonly standbysMissing: number;
   readonly placementVersion: number;
 }

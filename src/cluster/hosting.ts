@@ -13,6 +13,7 @@
  * 4. A standby follows the partition: it reads what the owner writes, so that it can open the partition quickly.
  */
 import type { PartitionHost } from "../actors/index.ts";
+import type { Clock } from "../base/clock.ts";
 import { CaxtonError, ensureError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import type { Scheduler } from "../base/scheduler.ts";
@@ -24,6 +25,7 @@ export interface HostingPorts {
   readonly self: string;
   readonly host: Pick<PartitionHost, "open" | "reconcile" | "follow" | "close">;
   readonly log: Logger;
+  readonly clock: Pick<Clock, "monotonicMs">;
   readonly scheduler: Scheduler;
   /**
    * Asks the nodes on which the partition is open to close it. Resolves to false if the partition was open on a node
@@ -40,6 +42,8 @@ interface Hosted {
   isFollowed: boolean;
   /** Whether the last call of `follow` has read everything that the owner had written. */
   isCaughtUp: boolean;
+  /** Start of the last read that reached the log end. Before the first such read, the time when this node became a standby. */
+  lagsSinceMs: number;
   /** The read of the partition's log that is in progress. */
   following: Promise<void> | undefined;
   /** Number of the last read of this partition's log. Reads are numbered over all partitions. */
@@ -59,6 +63,7 @@ export class Hosting {
   private readsDue = 0;
   /** Number of the newest read. */
   private newestRead = 0;
+  private openedCount = 0;
 
   constructor(ports: HostingPorts) {
     this.ports = ports;
@@ -76,8 +81,25 @@ export class Hosting {
     );
   }
 
+  /** Number of times that this node has opened a partition. */
+  get opened(): number {
+    return this.openedCount;
+  }
+
+  /** Highest lag of the partitions that this node follows. 0 if it follows none. */
+  get standbyLagMs(): number {
+    const nowMs = this.ports.clock.monotonicMs();
+    const lags = this.followed().map((partition) => nowMs - this.hosted(partition).lagsSinceMs);
+    return Math.max(0, ...lags);
+  }
+
   /** Takes a new table. Resolves when this node's partitions match it, as far as they can. */
   async apply(table: PlacementTable): Promise<void> {
+    const nowMs = this.ports.clock.monotonicMs();
+    for (const partition of table.partitions.keys()) {
+      // The new table may make this node a standby of the partition.
+      if (this.roleIn(partition) !== "standby") this.hosted(partition).lagsSinceMs = nowMs;
+    }
     this.table = table;
     await Promise.all(table.partitions.map((_, partition) => this.settle(partition)));
   }
@@ -121,9 +143,7 @@ export class Hosting {
    * partitions that one call reads: with 0.1, each partition is read in every tenth call.
    */
   follow(share: number): void {
-    const followed = [...this.partitions.keys()].filter(
-      (partition) => this.roleIn(partition) === "standby",
-    );
+    const followed = this.followed();
     this.readsDue = Math.min(this.readsDue + share * followed.length, followed.length);
     for (; this.readsDue >= 1; this.readsDue--) this.followOne(followed);
   }
@@ -157,6 +177,7 @@ export class Hosting {
   }
 
   private async readOn(partition: number, hosted: Hosted): Promise<void> {
+    const startMs = this.ports.clock.monotonicMs();
     let isCaughtUp = false;
     try {
       isCaughtUp = await this.ports.host.follow(partition);
@@ -165,7 +186,9 @@ export class Hosting {
       this.ports.log.warn({ err: ensureError(error), partition }, "could not follow a partition");
     }
     // The partition may have been opened or closed meanwhile.
-    if (!hosted.isFollowed || hosted.isCaughtUp === isCaughtUp) return;
+    if (!hosted.isFollowed) return;
+    if (isCaughtUp) hosted.lagsSinceMs = startMs;
+    if (hosted.isCaughtUp === isCaughtUp) return;
     hosted.isCaughtUp = isCaughtUp;
     this.ports.changed();
   }
@@ -199,6 +222,7 @@ export class Hosting {
     await this.ports.host.open(partition, wasReleased);
     if (this.takenPartitions.has(partition)) throw new CaxtonError("PARTITION_FENCED");
     hosted.isOpen = true;
+    this.openedCount++;
     void this.reconcile(partition);
   }
 
@@ -219,6 +243,11 @@ export class Hosting {
     hosted.isFollowed = false;
     hosted.isCaughtUp = false;
     await this.ports.host.close(partition);
+  }
+
+  /** Returns the partitions of which this node is a standby. */
+  private followed(): number[] {
+    return [...this.partitions.keys()].filter((partition) => this.roleIn(partition) === "standby");
   }
 
   /** Returns what the newest table wants this node to do with the partition. */
@@ -243,6 +272,7 @@ export class Hosting {
         isOpen: false,
         isFollowed: false,
         isCaughtUp: false,
+        lagsSinceMs: 0,
         following: undefined,
         lastRead: 0,
         working: undefined,

@@ -1,6 +1,7 @@
 /** Describes the cluster as this node sees it. */
+import type { ClusterOptions, ClusterView } from "./cluster-options.ts";
 import type { Leadership } from "./leadership.ts";
-import type { Members } from "./membership/members.ts";
+import type { Members, NodeReport } from "./membership/members.ts";
 import type { ClusterStatus } from "./operations.ts";
 import type { PlacementTable } from "./placement/plan.ts";
 
@@ -32,4 +33,20 @@ export function statusOf(
       return { owner, isOpen, nextOwner, standbys };
     }),
   };
+}
+
+/** Counts the partitions and standbys that the settings ask for, but that no living node reports. */
+export function shortfallOf(
+  alive: readonly NodeReport[],
+  { partitions, cluster }: ClusterOptions["config"],
+): Pick<ClusterView, "partitionsMissing" | "standbysMissing"> {
+  const open = new Set(alive.flatMap((node) => node.open.map(([partition]) => partition)));
+  const standbys = Map.groupBy(
+    alive.flatMap(({ caughtUp }) => caughtUp),
+    (partition) => partition,
+  );
+  let standbysMissing = partitions.count * cluster.standbys;
+  // A partition has an extra standby while it moves. That one is of no use to other partitions.
+  for (const { length } of standbys.values()) standbysMissing -= Math.min(length, cluster.standbys);
+  return { partitionsMissing: partitions.count - open.size, standbysMissing };
 }

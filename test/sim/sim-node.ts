@@ -192,7 +192,7 @@ export class SimNode implements Writer {
   }
 
   private createHosting(): Hosting {
-    const { ports, pool, scheduler, log } = this;
+    const { ports, pool, clock, scheduler, log } = this;
     return new Hosting({
       self: this.id,
       host: {
@@ -212,6 +212,7 @@ export class SimNode implements Writer {
         close: (partition) => pool.close(partition),
       },
       log,
+      clock,
       scheduler,
       release: (partition) => ports.release(this, partition),
       changed: () => undefined,

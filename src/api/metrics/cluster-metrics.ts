@@ -8,7 +8,11 @@ export class ClusterMetrics implements ClusterWatcher {
   readonly #leads: Gauge;
   readonly #term: Gauge;
   readonly #partitions: Gauge;
+  readonly #partitionsMissing: Gauge;
+  readonly #moves: Counter;
   readonly #standbys: Gauge;
+  readonly #standbysMissing: Gauge;
+  readonly #standbyLag: Gauge;
   readonly #placements: Gauge;
 
   constructor(registry: Registry) {
@@ -30,7 +34,7 @@ export class ClusterMetrics implements ClusterWatcher {
     });
     this.#term = new Gauge({
       name: "caxton_cluster_term",
-      help: "Number of the newest election. It grows when the leader changes.",
+      help: "Number of the newest election. It grows when the leader or the list of voters changes.",
       registers,
     });
     this.#partitions = new Gauge({
@@ -38,9 +42,29 @@ export class ClusterMetrics implements ClusterWatcher {
       help: "Partitions that this node runs. The sum over all nodes is partitions.count while all partitions work.",
       registers,
     });
+    this.#partitionsMissing = new Gauge({
+      name: "caxton_cluster_partitions_missing",
+      help: "Partitions that no living node runs, as this node sees it. Calls to their actors wait or fail.",
+      registers,
+    });
+    this.#moves = new Counter({
+      name: "caxton_cluster_moves_total",
+      help: "Partitions that this node opened: after a planned move, after the failure of their owner, or at the start of the cluster.",
+      registers,
+    });
     this.#standbys = new Gauge({
       name: "caxton_cluster_standbys",
       help: "Partitions of other nodes that this node can take over at once. The sum over all nodes is partitions.count times cluster.standbys while all standbys have caught up.",
+      registers,
+    });
+    this.#standbysMissing = new Gauge({
+      name: "caxton_cluster_standbys_missing",
+      help: "Standbys of the whole cluster that have no living node or have not caught up, as this node sees it. Each partition should have cluster.standbys.",
+      registers,
+    });
+    this.#standbyLag = new Gauge({
+      name: "caxton_cluster_standby_lag_seconds",
+      help: "Time since the start of the last read that reached the log end, for the standby of this node that lags most. A new standby counts from its assignment. Normally below 1.",
       registers,
     });
     this.#placements = new Gauge({
@@ -59,7 +83,12 @@ export class ClusterMetrics implements ClusterWatcher {
     this.#leads.set(Number(view.isLeader));
     this.#term.set(view.term);
     this.#partitions.set(view.partitionsOpen);
+    this.#partitionsMissing.set(view.partitionsMissing);
+    this.#moves.reset();
+    this.#moves.inc(view.partitionsOpened);
     this.#standbys.set(view.standbys);
+    this.#standbysMissing.set(view.standbysMissing);
+    this.#standbyLag.set(view.standbyLagMs / 1000);
     this.#placements.set(view.placementVersion);
   }
 }

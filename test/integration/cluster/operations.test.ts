@@ -76,6 +76,10 @@ test("the metrics of the nodes add up to one leader and all partitions", async (
   await expect.poll(() => total("caxton_cluster_leader")).toBe(1);
   await expect.poll(() => total("caxton_cluster_partitions_open")).toBe(4);
   await expect.poll(() => total("caxton_cluster_standbys")).toBe(4);
+  await expect.poll(() => total("caxton_cluster_partitions_missing")).toBe(0);
+  await expect.poll(() => total("caxton_cluster_standbys_missing")).toBe(0);
+  expect(await total("caxton_cluster_moves_total")).toBeGreaterThanOrEqual(4);
+  expect(await total("caxton_cluster_standby_lag_seconds")).toBeGreaterThan(0);
   expect(await total("caxton_cluster_nodes")).toBe(9);
 });
 

@@ -42,6 +42,24 @@ test("a node whose disk is full gives partitions and leadership to others until 
   expect(full.open.size).toBe(1);
 });
 
+test("reports missing partitions and standbys until the last node has taken over", async () => {
+  const [last, ...others] = await startAll("a", "b", "c");
+  expect(last!.view).toMatchObject({ partitionsMissing: 0, standbysMissing: 0 });
+  const { partitionsOpen, partitionsOpened, standbys } = last!.view!;
+  for (const node of others) node.isRunning = false;
+  await cluster.run(SOON_MS);
+  expect(last!.view).toMatchObject({
+    partitionsMissing: 4 - partitionsOpen,
+    standbysMissing: 4 - standbys,
+  });
+  await cluster.run(5 * SOON_MS);
+  expect(last!.view).toMatchObject({
+    partitionsMissing: 0,
+    partitionsOpened: partitionsOpened + 4 - partitionsOpen,
+    standbysMissing: 4,
+  });
+});
+
 test("nodes with new names continue when all others are gone", async () => {
   for (const node of await startAll("a", "b", "c")) node.isRunning = false;
   const next = ["d", "e", "f"].map((id) => cluster.start(id));

@@ -9,7 +9,7 @@ import type { PartitionHost } from "../../../src/actors/index.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";
-import { ClusterNode } from "../../../src/cluster/index.ts";
+import { ClusterNode, type ClusterView } from "../../../src/cluster/index.ts";
 import type { Records, StoredRecord } from "../../../src/storage/port.ts";
 
 type Callback = NonNullable<SubscriptionOptions["callback"]>;
@@ -52,6 +52,8 @@ export interface SmallNode {
   isCut: boolean;
   isDiskFull: boolean;
   hasFailed: boolean;
+  /** The newest values that the node has given to its metrics. */
+  view?: ClusterView;
 }
 
 const PARTITIONS = 4;
@@ -118,7 +120,7 @@ export class SmallCluster {
         seed: this.seed++,
         log: pino({ enabled: false }),
         stopRequest: new AbortController().signal,
-        watcher: { callForwarded: () => undefined, clusterSeen: () => undefined },
+        watcher: { callForwarded: () => undefined, clusterSeen: (view) => (started.view = view) },
       },
       host as PartitionHost,
     );
