@@ -24,6 +24,7 @@ tests:
               summary: b does not answer
               description: Check its log. After a crash the service manager restarts the node. Nothing acknowledged is lost.
       - { eval_time: 8m, alertname: CaxtonNoLeader }
+      - { eval_time: 8m, alertname: CaxtonNodeUnreachable }
       - { eval_time: 8m, alertname: CaxtonDeadLetters }
   - name: a message becomes a dead letter, and the disk fills up
     interval: 15s
@@ -52,3 +53,94 @@ tests:
             exp_annotations:
               summary: a has used 160% of its space
               description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
+  - name: a node is cut off, and the others take over its partitions
+    interval: 1m
+    input_series:
+      - { series: 'caxton_cluster_nodes{job="caxton", instance="a"}', values: 3x4 2x30 }
+      - { series: 'caxton_cluster_nodes{job="caxton", instance="b"}', values: 3x4 2x30 }
+      - { series: 'caxton_cluster_nodes{job="caxton", instance="c"}', values: 3x4 1x30 }
+      - {
+          series: 'caxton_cluster_partitions_missing{job="caxton", instance="a"}',
+          values: 0x4 5 0x30,
+        }
+      - {
+          series: 'caxton_cluster_partitions_missing{job="caxton", instance="c"}',
+          values: 0x4 11x30,
+        }
+      - {
+          series: 'caxton_cluster_standbys_missing{job="caxton", instance="a"}',
+          values: 0x4 10 4 0x30,
+        }
+      - { series: 'caxton_cluster_standbys_missing{job="caxton", instance="c"}', values: 0x4 11x30 }
+      - {
+          series: 'caxton_cluster_standby_lag_seconds{job="caxton", instance="a"}',
+          values: 0.5x4 20 80 0.5x30,
+        }
+      - {
+          series: 'caxton_cluster_standby_lag_seconds{job="caxton", instance="c"}',
+          values: 0.5x4 0+60x30,
+        }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: CaxtonNodeUnreachable }
+      - eval_time: 8m
+        alertname: CaxtonNodeUnreachable
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton }
+            exp_annotations:
+              summary: A node of caxton runs, but can't reach all other nodes
+              description: It is the one with the lowest caxton_cluster_nodes. Check its connection to NATS, and that all nodes have the same storage.nats.cluster.
+      - { eval_time: 5m, alertname: CaxtonPartitionsWithoutOwner }
+      - { eval_time: 6m, alertname: CaxtonStandbyLags }
+      - eval_time: 15m
+        alertname: CaxtonStandbyLags
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: caxton, instance: c }
+            exp_annotations:
+              summary: A standby on c is 10m 0s behind
+              description: A takeover by this node would take longer. Look for 'could not follow a partition' in its log, and check its load and its connection to NATS.
+      - { eval_time: 30m, alertname: CaxtonPartitionsWithoutOwner }
+      - { eval_time: 30m, alertname: CaxtonStandbysMissing }
+  - name: one node is left, and another one does not get through its start
+    interval: 1m
+    input_series:
+      - { series: 'caxton_cluster_nodes{job="caxton", instance="a"}', values: 3x4 1x30 }
+      - { series: 'caxton_cluster_nodes{job="caxton", instance="b"}', values: 3x4 0x30 }
+      - {
+          series: 'caxton_cluster_partitions_missing{job="caxton", instance="a"}',
+          values: 0x4 11x30,
+        }
+      - { series: 'caxton_cluster_partitions_missing{job="caxton", instance="b"}', values: 0x35 }
+      - { series: 'caxton_cluster_standbys_missing{job="caxton", instance="a"}', values: 0x4 16x30 }
+      - { series: 'caxton_cluster_standbys_missing{job="caxton", instance="b"}', values: 0x35 }
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: CaxtonPartitionsWithoutOwner
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton }
+            exp_annotations:
+              summary: No node of caxton runs 11 of its partitions
+              description: Calls to their actors wait or fail. 'caxton cluster status' shows the nodes. Start those that are missing. If all run, look for 'could not open a partition' in their logs.
+      - { eval_time: 10m, alertname: CaxtonStandbysMissing }
+      - { eval_time: 10m, alertname: CaxtonNodeUnreachable }
+      - eval_time: 21m
+        alertname: CaxtonStandbysMissing
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: caxton }
+            exp_annotations:
+              summary: The cluster of caxton lacks 16 of its standbys
+              description: A takeover without a standby must read the log first. The cluster needs one node more than cluster.standbys, not counting those that are drained or have a full disk. 'caxton cluster status' shows the nodes.
+  - name: the cluster starts again, and later its leader changes every minute
+    interval: 1m
+    input_series:
+      - { series: 'caxton_cluster_term{job="caxton", instance="a"}', values: 0x4 40x30 41+1x20 }
+      - { series: 'caxton_cluster_term{job="caxton", instance="b"}', values: 0x9 40x25 41+1x20 }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: CaxtonFrequentElections }
+      - { eval_time: 40m, alertname: CaxtonFrequentElections }
+      - eval_time: 50m
+        alertname: CaxtonFrequentElections
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: caxton }
+            exp_annotations:
+              summary: The cluster of caxton had more than 10 elections in 30 minutes
+              description: Nodes stand still or lose their connection to NATS. Look for 'lost a node' in the logs, and at caxton_event_loop_lag_max_seconds for overloaded machines.

@@ -22,6 +22,44 @@ groups:
         annotations:
           summary: The cluster of {{ $labels.job }} has no leader
           description: Partitions stay where they are, and nobody takes over those of a node that fails. 'caxton cluster status' shows the nodes. Start those that are missing.
+      # A node that is cut off misses the partitions and standbys of all others, so these rules take the lowest value.
+      # caxton_cluster_nodes is 0 on a node that has not joined yet.
+      - alert: CaxtonPartitionsWithoutOwner
+        expr: min by (job) (caxton_cluster_partitions_missing and caxton_cluster_nodes > 0) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: No node of {{ $labels.job }} runs {{ $value }} of its partitions
+          description: Calls to their actors wait or fail. 'caxton cluster status' shows the nodes. Start those that are missing. If all run, look for 'could not open a partition' in their logs.
+      - alert: CaxtonStandbysMissing
+        expr: min by (job) (caxton_cluster_standbys_missing and caxton_cluster_nodes > 0) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: The cluster of {{ $labels.job }} lacks {{ $value }} of its standbys
+          description: A takeover without a standby must read the log first. The cluster needs one node more than cluster.standbys, not counting those that are drained or have a full disk. 'caxton cluster status' shows the nodes.
+      - alert: CaxtonStandbyLags
+        expr: caxton_cluster_standby_lag_seconds > 10
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: A standby on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind
+          description: A takeover by this node would take longer. Look for 'could not follow a partition' in its log, and check its load and its connection to NATS.
+      # Compares the nodes that see each other with those that answer Prometheus. CaxtonDown reports the others.
+      - alert: CaxtonNodeUnreachable
+        expr: min by (job) (caxton_cluster_nodes > 0) < count by (job) (caxton_cluster_nodes > 0)
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: A node of {{ $labels.job }} runs, but can't reach all other nodes
+          description: It is the one with the lowest caxton_cluster_nodes. Check its connection to NATS, and that all nodes have the same storage.nats.cluster.
+      # A few elections are normal: when a leader is restarted, and when a node becomes a voter.
+      - alert: CaxtonFrequentElections
+        expr: delta(max by (job) (caxton_cluster_term > 0)[30m:1m]) > 10
+        labels: { severity: ticket }
+        annotations:
+          summary: The cluster of {{ $labels.job }} had more than 10 elections in 30 minutes
+          description: Nodes stand still or lose their connection to NATS. Look for 'lost a node' in the logs, and at caxton_event_loop_lag_max_seconds for overloaded machines.
       - alert: CaxtonAgentSuspended
         expr: caxton_health{component="agents"} == 0
         for: 5m

@@ -31,8 +31,10 @@ function unknownMetrics(expression: string): string[] {
 }
 
 describe("the dashboard", () => {
-  test("shows only figures there are", () => {
-    const expressions = dashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+  const charts = dashboard.panels.filter((panel) => panel.targets !== undefined);
+  const expressions = charts.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+
+  test("shows only metrics that exist", () => {
     expect(expressions.length).toBeGreaterThan(20);
     expect(expressions.flatMap(unknownMetrics)).toEqual([]);
     expect(unknownMetrics('rate(caxton_turn_total{instance="x"}[5m])')).toEqual([
@@ -40,8 +42,16 @@ describe("the dashboard", () => {
     ]);
   });
 
+  test("shows every metric of the cluster except the version of the placement", () => {
+    const shown = new Set(expressions.flatMap((expr) => expr.match(/\w+/g)));
+    const ofCluster = [...known].filter((name) => name.startsWith("caxton_cluster_"));
+    expect(ofCluster.filter((name) => !shown.has(name))).toEqual([
+      "caxton_cluster_placement_version",
+    ]);
+  });
+
   test("says of every panel what it is, in a unit, from the chosen source", () => {
-    for (const { description, fieldConfig, datasource, gridPos, targets } of dashboard.panels) {
+    for (const { description, fieldConfig, datasource, gridPos, targets } of charts) {
       expect(description).toMatch(/\.$/);
       expect(fieldConfig.defaults.unit).toMatch(/./);
       expect(datasource.uid).toBe("${datasource}");
@@ -76,7 +86,7 @@ test.runIf(hasPromtool)("alerts fire when something is wrong, and not when parti
   expect(status, stdout).toBe(0);
 });
 
-test("alerts watch only figures there are, and say what to do", () => {
+test("alerts watch only metrics that exist, and say what to do", () => {
   const { groups } = parse(readFileSync(join(DEPLOY, "prometheus/alerts.yaml"), "utf8")) as {
     groups: { rules: { expr: string; annotations: Record<string, string> }[] }[];
   };
