@@ -42,6 +42,10 @@ const ACTORS = [
   "admin",
 ];
 
+/** The files directly in src/api, such as request.ts, stand between these two lists. */
+const API_BELOW = ["http", "auth", "metrics"];
+const API_ABOVE = ["service", "json", "json-rpc", "mcp", "a2a", "rest", "grpc", "nats", "ops"];
+
 const JETSTREAM = ["client", "nats-server", "log", "records", "blobs"];
 
 /** base and gen are leaves whose files are imported one by one. */
@@ -60,8 +64,21 @@ module.exports = {
   forbidden: [
     ...layers("src", TOP),
     ...layers("src/actors", ACTORS),
+    ...layers("src/api", [...API_BELOW, ...API_ABOVE]),
     ...layers("src/storage/jetstream", JETSTREAM),
     ...entryPoints,
+    {
+      name: "lower-folders-of-api-import-no-files-of-api-itself",
+      severity: "error",
+      from: { path: API_BELOW.map((folder) => `^src/api/${folder}/`) },
+      to: { path: "^src/api/[^/]+$" },
+    },
+    {
+      name: "files-of-api-itself-import-no-upper-folders",
+      severity: "error",
+      from: { path: "^src/api/[^/]+$", pathNot: "^src/api/index\\.ts$" },
+      to: { path: API_ABOVE.map((folder) => `^src/api/${folder}/`) },
+    },
     {
       name: "folders-import-no-files-that-start-a-process",
       severity: "error",

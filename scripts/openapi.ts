@@ -14,7 +14,8 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { ERRORS } from "../src/base/errors.ts";
 import { VERSION } from "../src/base/version.ts";
 import { NAME_PATTERN } from "../src/api/service/validate.ts";
-import { BASE64, enumName, type HttpRule, isBytes, readHttpRules } from "../src/api/rest/schema.ts";
+import { BASE64, enumName, isBytes } from "../src/api/json/json-fields.ts";
+import { type HttpRule, readHttpRules } from "../src/api/rest/schema.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 

@@ -17,7 +17,7 @@ import {
   RpcError,
   type RpcExchange,
   type RpcRequest,
-} from "../http/json-rpc.ts";
+} from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
 import { encodeMessage } from "../service/encode.ts";
 import { sendInput } from "../service/message-service.ts";

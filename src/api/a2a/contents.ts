@@ -2,8 +2,8 @@
 import type { Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
-import { RpcError } from "../http/json-rpc.ts";
-import { jsonTextOf } from "../rest/json-encoder.ts";
+import { RpcError } from "../json-rpc/json-rpc.ts";
+import { jsonTextOf } from "../json/json-encoder.ts";
 
 const CONTENT_TYPE_NOT_SUPPORTED = -32_005;
 

@@ -16,7 +16,6 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import type { Storage } from "../../storage/index.ts";
-import type { OpenCalls } from "../open-calls.ts";
 import type { Caller } from "./caller.ts";
 import { openOperatorToken, type OperatorToken } from "./operator-token.ts";
 import { faultOf, sha256Of } from "./token.ts";
@@ -29,9 +28,14 @@ export const OPERATOR: TokenHolder = { name: "operator" };
 const CHECK_MS = 1000;
 const ANONYMOUS: Caller = { kind: "anonymous" };
 
+interface OpenStreams {
+  /** Ends each stream for whose caller `refusalOf` returns an error. */
+  endStreams(refusalOf: (caller: Caller) => CaxtonError | undefined): void;
+}
+
 export interface GateOptions {
   readonly records: Storage["records"];
-  readonly openCalls: OpenCalls;
+  readonly openCalls: OpenStreams;
   readonly config: LiveConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly log: Logger;
@@ -40,7 +44,7 @@ export interface GateOptions {
 export class Gate extends PeriodicCheck {
   readonly tokens: TokenList;
   readonly #operatorToken: OperatorToken | undefined;
-  readonly #openCalls: OpenCalls;
+  readonly #openCalls: OpenStreams;
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
 

@@ -17,7 +17,7 @@ import {
   RpcError,
   type RpcExchange,
   type RpcRequest,
-} from "../http/json-rpc.ts";
+} from "../json-rpc/json-rpc.ts";
 import type { OnPart } from "../service/ask-with-parts.ts";
 import { callTool, listTools } from "./tools.ts";
 

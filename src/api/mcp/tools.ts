@@ -11,10 +11,10 @@ import {
 import type { ApiContext, CallInfo } from "../request.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
-import { INVALID_PARAMS, RpcError } from "../http/json-rpc.ts";
+import { INVALID_PARAMS, RpcError } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
 import type { Methods } from "../service/method.ts";
-import { jsonTextOf } from "../rest/json-encoder.ts";
+import { jsonTextOf } from "../json/json-encoder.ts";
 
 const PAGE_SIZE = 100;
 /** Key in a call's `_meta` for an id of the call. A repeated call with the same id gets the result of the first one. */

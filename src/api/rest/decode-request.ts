@@ -11,7 +11,7 @@ import {
   emptyMessage,
   put,
   type RequestMessage,
-} from "./json-decoder.ts";
+} from "../json/json-decoder.ts";
 import type { JsonBody } from "./request-body.ts";
 import type { Match } from "./router.ts";
 

@@ -6,22 +6,16 @@
  */
 import type { ServerResponse } from "node:http";
 import { asCaxtonError } from "../../base/errors.ts";
+import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import type { OpenCall } from "../open-calls.ts";
 import type { CallInfo, RequestRecord } from "../request.ts";
 import type { StreamMethod } from "../service/method.ts";
-import type { RequestMessage } from "./json-decoder.ts";
-import type { ResponseMessage } from "./json-encoder.ts";
+import type { RequestMessage } from "../json/json-decoder.ts";
+import type { ResponseMessage } from "../json/json-encoder.ts";
 import { problemOf } from "./problem.ts";
 
-/** Time between two comments that keep proxies from closing a silent connection. */
-export const HEARTBEAT_MS = 15_000;
 /** Time for the client to read the last events before the connection is closed. */
 const LAST_READ_MS = 5000;
-export const EVENT_HEADERS = {
-  "content-type": "text/event-stream; charset=utf-8",
-  "cache-control": "no-store",
-  "x-accel-buffering": "no",
-};
 
 export interface EventStreamOptions {
   readonly run: StreamMethod<RequestMessage, ResponseMessage>;

@@ -7,7 +7,7 @@ import { CaxtonError, shorten } from "../../base/errors.ts";
 import { withoutMark } from "../../base/read-text.ts";
 import type { Receiving } from "../http/receiving.ts";
 import { isJsonType, refusal } from "../service/validate.ts";
-import { BASE64 } from "./schema.ts";
+import { BASE64 } from "../json/json-fields.ts";
 
 const FORM_TYPE = "multipart/form-data";
 /** Form field that is read as text even if it is uploaded as a file. */

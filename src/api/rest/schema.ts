@@ -1,13 +1,11 @@
 /** Reads the REST methods from the protocol files, which describe their verbs and paths. */
 import {
   createFileRegistry,
-  type DescEnum,
   type DescField,
   type DescMessage,
   type DescMethod,
   fromBinary,
   getOption,
-  ScalarType,
 } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { readDescriptors } from "../descriptors.ts";
@@ -67,16 +65,4 @@ function fieldPlaces(
   const pathFields = inPath.map((name) => fields.find((field) => field.name === name)!);
   const isFree = ({ name }: DescField): boolean => name !== body && !inPath.includes(name);
   return { pathFields, queryFields: body === "*" ? [] : fields.filter(isFree) };
-}
-
-/** Suffix of the names of fields whose value is base64. */
-export const BASE64 = "Base64";
-
-export function isBytes(field: DescField): boolean {
-  return field.fieldKind === "scalar" && field.scalar === ScalarType.BYTES;
-}
-
-/** Returns the name of an enum value in JSON, for example "idle" for ACTOR_STATUS_IDLE. */
-export function enumName({ localName }: DescEnum["values"][number]): string {
-  return localName.toLowerCase().replaceAll("_", "-");
 }

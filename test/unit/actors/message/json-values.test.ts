@@ -1,7 +1,7 @@
 /** JSON that a message carries passes as it was written. */
 import { describe, expect, test } from "vitest";
 import { decodeRequest } from "../../../../src/api/rest/decode-request.ts";
-import { encodeJsonMessage } from "../../../../src/api/rest/json-encoder.ts";
+import { encodeJsonMessage } from "../../../../src/api/json/json-encoder.ts";
 import { Router } from "../../../../src/api/rest/router.ts";
 import { readHttpRules } from "../../../../src/api/rest/schema.ts";
 

@@ -9,7 +9,7 @@ import { type Finding, FINDINGS_MAX } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
 import { isJsonType, refuse } from "../service/validate.ts";
 import { memberText } from "./json-source.ts";
-import { BASE64, enumName, isBytes } from "./schema.ts";
+import { BASE64, enumName, isBytes } from "./json-fields.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 /** A request as an object with the field names of the generated code. */

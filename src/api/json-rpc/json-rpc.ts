@@ -5,9 +5,9 @@ import { isObject, type JsonObject } from "../../base/json-object.ts";
 import { withoutMark } from "../../base/read-text.ts";
 import type { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
-import { EVENT_HEADERS, HEARTBEAT_MS } from "../rest/events.ts";
-import { DEPTH_MAX } from "../rest/json-encoder.ts";
-import { depthOf } from "../rest/json-source.ts";
+import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
+import { DEPTH_MAX } from "../json/json-encoder.ts";
+import { depthOf } from "../json/json-source.ts";
 import type { Methods } from "../service/method.ts";
 
 const PARSE_ERROR = -32_700;
