@@ -132,6 +132,7 @@ export class LocalKernel implements RunningKernel {
       health: this.health,
       ownership: options.join && new OwnershipCheck(appender, storage.log, count),
       refreshAgents: () => this.announcer.refresh(),
+      checkChange: (agent, control) => registry.checkChange(agent, control),
       agentChanged: (partition) => this.scheduleRunner.check(partition),
     });
     this.cluster = options.join?.(this.partitionHost());

@@ -46,11 +46,12 @@ export class TestCluster {
   }
 
   /** Starts a node. Its folder is new, unless `directory` is given. `launcher` chooses another version. */
-  async add(id: string, directory?: string, launcher = LAUNCHER): Promise<TestNode> {
+  async add(id: string, directory?: string, launcher = LAUNCHER, env = {}): Promise<TestNode> {
     const server = await startServerProcess({
       launcher,
       ...(directory !== undefined && { directory }),
       sets: await this.#setsOf(id),
+      env,
     });
     const node = { id, server, wire: new Wire(server.endpoint) };
     this.nodes.set(id, node);

@@ -4,6 +4,7 @@
  */
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
+import { missingEntries } from "../deploy/agent-entries.ts";
 import type { AgentRecord, AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
 import type {
@@ -15,7 +16,6 @@ import type {
 } from "../contract/kernel.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
-import type { Control } from "../partition/control.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -221,23 +221,6 @@ function outdatedActors(shares: readonly AgentShareInfo[]): OutdatedActors[] {
     });
   }
   return [...groups.values()].sort((a, b) => b.actors - a.actors);
-}
-
-/** Returns the changes that a partition has to write to its log so that its state matches an agent's record. */
-function missingEntries(
-  record: AgentRecord,
-  agent: string,
-  share: AgentShareInfo | undefined,
-): Control[] {
-  const controls: Control[] = [];
-  const { revision, resetMemory, deployedAtMs: atMs, status, reason = "" } = record;
-  if (share?.revision !== revision) {
-    controls.push({ kind: "deploy", agent, revision, resetMemory, atMs });
-  }
-  const isSuspended = share?.suspended !== undefined;
-  if (status === "suspended" && !isSuspended) controls.push({ kind: "suspend", agent, reason });
-  if (status === "running" && isSuspended) controls.push({ kind: "resume", agent });
-  return controls;
 }
 
 function fullName({ namespace, name }: Pick<AgentRecord, "namespace" | "name">): string {

@@ -11,8 +11,9 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
 import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import type { AgentStatus } from "../contract/kernel.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
+import type { Control } from "../partition/control.ts";
+import { isSuperseded, type LoggedAgent } from "./agent-entries.ts";
 import type { DeployedCode } from "./pipeline/pipeline.ts";
 import type { GuestKind } from "../wasm/guest-adapters.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
@@ -21,17 +22,11 @@ import { decodeDelta } from "../wasm/memory-delta.ts";
 const AGENT_PREFIX = "agents/";
 const REVISION_PREFIX = "environments/";
 
-export interface AgentRecord {
+export interface AgentRecord extends LoggedAgent {
   readonly namespace: string;
   readonly name: string;
-  readonly revision: number;
-  /** True if the deployment of this revision deletes the memory of the agent's actors in every partition. */
-  readonly resetMemory: boolean;
-  readonly status: AgentStatus;
-  readonly reason: string | undefined;
   /** True if the node suspended the agent, not an operator. The deployment of a new version then resumes the agent. */
   readonly isSuspendedByNode?: boolean;
-  readonly deployedAtMs: number;
   readonly language: string;
   readonly moduleBytes: number;
 }
@@ -161,6 +156,11 @@ export class AgentRegistry {
       throw new CaxtonError("AGENT_NOT_FOUND", `No agent ${namespace}/${name} is deployed.`);
     }
     return record;
+  }
+
+  /** Throws AGENT_CONFLICT if the agent's record has been changed again since this change was made. */
+  checkChange(agent: string, control: Control): void {
+    if (isSuperseded(control, this.agents.get(agent)?.value)) throw conflict(agent);
   }
 
   revision(id: number): AgentRevision {
@@ -306,7 +306,7 @@ function revisionKey(id: number): string {
   return REVISION_PREFIX + String(id).padStart(10, "0");
 }
 
-function conflict(name: string): CaxtonError {
+export function conflict(name: string): CaxtonError {
   return new CaxtonError("AGENT_CONFLICT", `${name} was changed by somebody else meanwhile.`);
 }
 

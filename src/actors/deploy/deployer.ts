@@ -6,7 +6,8 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
-import type { AgentRecord, AgentRegistry } from "./agent-registry.ts";
+import { missingEntries } from "./agent-entries.ts";
+import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
 import type {
   DeployRequest,
   DeployStage,
@@ -110,6 +111,7 @@ export class Deployer {
     const { registry, limits, builds } = this.ports;
     const { source } = request;
     this.checkWritable();
+    await this.ports.announcer.refresh();
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(before.revision).version;
     const outcome = await builds.run({ source, manifest, limits, deployedVersion });
@@ -117,15 +119,30 @@ export class Deployer {
       case "refused":
         throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
       case "unchanged":
-        return {
-          record: registry.get(manifest.namespace, manifest.name),
-          changed: false,
-          stages: [],
-          impact: NO_IMPACT,
-        };
+        return this.alone(() => this.finish(manifest, before!.revision));
       case "built":
         return this.alone(() => this.register(request, manifest, outcome));
     }
+  }
+
+  /**
+   * Answers the repeat of a deployment. The first attempt may have ended after it wrote the agent's record. So this
+   * writes the deployment to the partitions that lack it.
+   */
+  private async finish({ namespace, name }: AgentManifest, revision: number): Promise<Deployed> {
+    const { registry, partitions } = this.ports;
+    const agent = `${namespace}/${name}`;
+    const record = registry.find(namespace, name);
+    if (record?.revision !== revision) throw conflict(agent);
+    const byPartition = await partitions.queryAll<AgentShareInfo[]>("agents");
+    const written = byPartition.map(async (shares, partition) => {
+      const share = shares.find((each) => each.name === agent);
+      for (const control of missingEntries(record, agent, share)) {
+        await partitions.control(partition, control);
+      }
+    });
+    await Promise.all(written);
+    return { record, changed: false, stages: [], impact: NO_IMPACT };
   }
 
   private async register(
@@ -139,6 +156,8 @@ export class Deployer {
     await this.checkMemory(manifest, code, before, request.resetMemory);
     const language = source.kind === "source" ? source.language : "wasm";
     const revision = await registry.addVersion({ version, manifest, original, code });
+    // Announces the revision first, because the write of the record may fail and still take effect.
+    this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");
     const record: AgentRecord = {
       namespace: manifest.namespace,
@@ -154,7 +173,7 @@ export class Deployer {
     };
     await registry.put(record);
     this.ports.faultPoint("deploy.after-record");
-    this.ports.announcer.announce([revision]);
+    this.ports.announcer.announceEphemeral();
     const open = request.resetMemory ? await this.sharesOf(revision.agent) : [];
     await partitions.controlAll({
       kind: "deploy",
