@@ -2,12 +2,28 @@
  * Disturbs a cluster under load and checks what clients were answered. With --report, also writes the result to a file:
  * as JSON if its name ends with .json, otherwise as a page in Markdown.
  * Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N] [--nats-servers 1|3] [--report FILE]
- * With several seeds, each gets a new cluster and an equal part of the time.
+ * With several seeds, each gets a new cluster and an equal part of the time. The logs of a seed that is not clean are
+ * kept in .cache/chaos.
  */
 import { writeFileSync } from "node:fs";
-import { parseArgs } from "node:util";
+import { join } from "node:path";
+import { inspect, parseArgs } from "node:util";
 import { natsServerPath } from "../examples/wordcount/nats-server.ts";
-import { type ClusterReport, runClusterCampaign } from "../test/crash/cluster-campaign.ts";
+import { type ClusterReport, isClean, runClusterCampaign } from "../test/crash/cluster-campaign.ts";
+import { buildPorcupine, checkWithPorcupine, provePorcupine } from "../test/crash/porcupine.ts";
+import { chaosPage } from "./chaos-page.ts";
+
+const LOGS = join(import.meta.dirname, "../.cache/chaos");
+const EMPTY: ClusterReport = {
+  disturbances: {},
+  work: {},
+  linearized: 0,
+  lost: 0,
+  doubled: 0,
+  strays: 0,
+  faults: [],
+  failures: [],
+};
 
 const { values } = parseArgs({
   options: {
@@ -45,110 +61,92 @@ const command = [
   ...(natsServers === undefined ? [] : [`--nats-servers ${natsServers}`]),
 ].join(" ");
 console.log(command);
-const reports: ClusterReport[] = [];
-for (let seed = firstSeed; seed < firstSeed + seeds; seed++) reports.push(await run(seed));
-const total = reports.reduce(sumOf);
+const hasPorcupine = preparePorcupine();
+const allSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
+let total = EMPTY;
+for (const seed of allSeeds) total = sumOf(total, await run(seed));
 if (seeds > 1) {
   console.log("\nall seeds");
   print(total);
 }
-process.exitCode = isClean(total) ? 0 : 1;
 if (values.report !== undefined) {
+  const seedsWithClocksApart = allSeeds.filter(areClocksApart).length;
+  const result = { command, seeds, seedsWithClocksApart, hasPorcupine, total };
   const isJson = values.report.endsWith(".json");
-  const text = isJson ? JSON.stringify({ command, ...total }, undefined, 2) : await page(total);
+  const text = isJson ? JSON.stringify(result, undefined, 2) : await chaosPage(result);
   writeFileSync(values.report, `${text.trimEnd()}\n`);
+}
+// A seed that has failed may have left a process that never gets ready. That process ends with this one.
+process.stdout.write("", () => process.exit(isClean(total) ? 0 : 1));
+
+/** Returns false if Porcupine can't run here. */
+function preparePorcupine(): boolean {
+  try {
+    buildPorcupine();
+  } catch (error) {
+    console.log(`PORCUPINE IS SKIPPED, because Go is missing or can't build it: ${String(error)}`);
+    return false;
+  }
+  provePorcupine();
+  console.log("Porcupine has accepted a right history and rejected one with a stale read.");
+  return true;
+}
+
+/** Four seeds in a row have each number of nats-servers with and without shifted clocks. */
+function areClocksApart(seed: number): boolean {
+  return seed % 4 >= 2;
 }
 
 async function run(seed: number): Promise<ClusterReport> {
   // Odd seeds use one server by default, and even seeds use three.
   const servers = natsServers ?? (seed % 2 === 1 ? "1" : "3");
-  console.log(`\nseed ${seed}, ${servers} nats-servers`);
+  const clocks = areClocksApart(seed) ? ", clocks one hour apart" : "";
+  console.log(`\nseed ${seed}, ${servers} nats-servers${clocks}`);
+  const logFolder = join(LOGS, `seed-${seed}`);
   const report = await runClusterCampaign({
     nodes,
     natsServers: servers === "1" ? 1 : 3,
+    areClocksApart: areClocksApart(seed),
     seed,
     durationMs: (minutes * 60_000) / seeds,
-    disturbed: (disturbance, atMs) => {
-      console.log(`  ${(atMs / 1000).toFixed(1).padStart(7)} s  ${disturbance}`);
-    },
-  });
+    porcupine: hasPorcupine ? checkWithPorcupine : undefined,
+    logFolder,
+    // Prints the time in the form that the logs have.
+    disturbed: (text) => console.log(`  ${new Date().toISOString().slice(11, 23)}  ${text}`),
+  }).catch((error: unknown) => ({ ...EMPTY, failures: [inspect(error)] }));
   print(report);
+  if (!isClean(report)) console.log(`SEED ${seed} HAS FAILED. Its logs are in ${logFolder}`);
   return report;
 }
 
-function isClean({ lost, doubled, strays, faults }: ClusterReport): boolean {
-  return lost + doubled + strays + faults.length === 0;
-}
-
 function print(report: ClusterReport): void {
-  const { requests, resent, operations, transfers, lost, doubled, strays, faults } = report;
-  for (const [name, count] of Object.entries(report.disturbances)) console.log(`${name}: ${count}`);
-  console.log(`requests ${requests}, sent again ${resent}`);
-  console.log(`counter operations ${operations}, transfers ${transfers}`);
+  const { disturbances, work, linearized, lost, doubled, strays, faults, failures } = report;
+  const all = Object.values(disturbances).reduce((sum, count) => sum + count, 0);
+  const counts = { ...disturbances, "disturbances that took effect": all, ...work };
+  for (const [name, count] of Object.entries(counts)) console.log(`${name}: ${count}`);
+  console.log(hasPorcupine ? `checked by Porcupine: ${linearized}` : "PORCUPINE WAS SKIPPED");
   console.log(`lost ${lost}, doubled ${doubled}, out of order ${strays}, faults ${faults.length}`);
   for (const fault of faults.slice(0, 40)) console.log(`  ${fault}`);
+  for (const failure of failures) console.log(`did not reach the checks: ${failure}`);
 }
 
 function sumOf(a: ClusterReport, b: ClusterReport): ClusterReport {
-  const disturbances = Object.entries(a.disturbances).map(([name, count]) => [
-    name,
-    count + b.disturbances[name as keyof ClusterReport["disturbances"]],
-  ]);
   return {
-    disturbances: Object.fromEntries(disturbances) as ClusterReport["disturbances"],
-    requests: a.requests + b.requests,
-    resent: a.resent + b.resent,
-    operations: a.operations + b.operations,
-    transfers: a.transfers + b.transfers,
+    disturbances: sumByName(a.disturbances, b.disturbances),
+    work: sumByName(a.work, b.work),
+    linearized: a.linearized + b.linearized,
     lost: a.lost + b.lost,
     doubled: a.doubled + b.doubled,
     strays: a.strays + b.strays,
     faults: [...a.faults, ...b.faults],
+    failures: [...a.failures, ...b.failures],
   };
 }
 
-/** Returns the result as a formatted page of the documentation. */
-async function page({ disturbances, faults, ...counts }: ClusterReport): Promise<string> {
-  const { requests, resent, operations, transfers, lost, doubled, strays } = counts;
-  const number = (count: number): string => count.toLocaleString("en");
-  const rows = (values: readonly (readonly [string, number])[]): string =>
-    values.map(([name, count]) => `| ${name} | ${number(count)} |`).join("\n");
-  const text = `# Chaos run
-
-\`\`\`sh
-${command}
-\`\`\`
-
-This run disturbed a cluster while clients used it through all nodes, and then checked every answer. \`npm run chaos\` does
-the same on your machine.
-
-| disturbance | times |
-| --- | --- |
-${rows(Object.entries(disturbances).filter(([, count]) => count > 0))}
-
-Only disturbances that took effect are counted: a cut connection that was not used meanwhile is not.
-
-| work of the clients | number |
-| --- | --- |
-${rows([
-  ["numbered messages", requests],
-  ["messages that were sent again", resent],
-  ["additions to shared counters, and reads of them", operations],
-  ["transfers of money between actors", transfers],
-])}
-
-| found | number |
-| --- | --- |
-${rows([
-  ["lost messages", lost],
-  ["messages that took effect twice", doubled],
-  ["messages in the wrong order", strays],
-  [
-    "answers of counters that no order of the operations explains, and wrong balances",
-    faults.length,
-  ],
-])}
-`;
-  const { format } = await import("oxfmt");
-  return (await format("chaos.md", text, { printWidth: 100 })).code;
+function sumByName(
+  a: Readonly<Record<string, number>>,
+  b: Readonly<Record<string, number>>,
+): Record<string, number> {
+  const names = Object.keys({ ...a, ...b });
+  return Object.fromEntries(names.map((name) => [name, (a[name] ?? 0) + (b[name] ?? 0)]));
 }

@@ -3,15 +3,17 @@
  * one account to pay and then the other one to take the money, so a node can be lost between the two.
  */
 import type { SeededRandom } from "../../src/base/random.ts";
-import { bytes, manifest, type Wire } from "../support/wire.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 
-const AGENT = "bank";
+export const BANK = "bank";
+
 const ACCOUNTS = 10;
 const START = 100;
 const AMOUNT_MAX = 40;
 
-const SOURCE = `
+/** Returns the source of a revision. Each revision takes over the balances of the previous one. */
+export function bankSource(revision: number): string {
+  return `
 import type { Context, Message } from "caxton";
 
 let balance = ${START};
@@ -22,24 +24,25 @@ export async function onMessage({ text }: Message, ctx: Context): Promise<string
   const amount = Number(words);
   if (verb === "move") {
     const ask = async (account: string, what: string) =>
-      (await ctx.ask("default/${AGENT}/" + account, what, { timeoutMs: 600_000 })).text;
+      (await ctx.ask("default/${BANK}/" + account, what, { timeoutMs: 600_000 })).text;
     if ((await ask(from!, "pay " + words)) === "refused") return "refused";
     return ask(to!, "take " + words);
   }
+  if (verb === "revision") return "${revision}";
   if (verb === "balance") return String(balance);
   if (verb === "pay" && amount > balance) return "refused";
   balance += verb === "take" ? amount : -amount;
   return "done";
 }
+
+export const exportState = (): number => balance;
+export const importState = (state: number): void => void (balance = state);
 `;
+}
 
 export class Bank {
   readonly #expected = Array<number>(ACCOUNTS).fill(START);
   moved = 0;
-
-  async open(wire: Wire): Promise<void> {
-    await wire.deployTypeScript(manifest(AGENT), { "index.ts": SOURCE });
-  }
 
   /** Runs a client with a clerk of its own while `more` returns true. Resolves when its last transfer is answered. */
   async run(
@@ -53,7 +56,7 @@ export class Bank {
       const to = (from + 1 + random.below(ACCOUNTS - 1)) % ACCOUNTS;
       const amount = 1 + random.below(AMOUNT_MAX);
       const order = `move ${amount} account-${from} account-${to}`;
-      const answer = await client.untilAnswered((wire) => ask(wire, name, order, `${name}-${n}`));
+      const answer = await client.ask(`default/${BANK}/${name}`, order, `${name}-${n}`);
       if (answer === "refused") continue;
       this.moved++;
       this.#expected[from]! -= amount;
@@ -65,11 +68,8 @@ export class Bank {
   async faults(client: ClusterClient): Promise<string[]> {
     const balances: number[] = [];
     for (let account = 0; account < ACCOUNTS; account++) {
-      const id = `balance-${account}`;
-      const text = await client.untilAnswered((wire) => {
-        return ask(wire, `account-${account}`, "balance", id);
-      });
-      balances.push(Number(text));
+      const address = `default/${BANK}/account-${account}`;
+      balances.push(Number(await client.ask(address, "balance", `balance-${account}`)));
     }
     return balanceFaults(balances, this.#expected);
   }
@@ -85,15 +85,4 @@ export function balanceFaults(balances: readonly number[], expected: readonly nu
   );
   const [total, before] = [sumOf(balances), sumOf(expected)];
   return total === before ? faults : [...faults, `all accounts have ${total}, not ${before}`];
-}
-
-async function ask(wire: Wire, key: string, text: string, id: string): Promise<string> {
-  const receiver = `default/${AGENT}/${key}`;
-  const { reply } = await wire.ask({
-    receiver,
-    id,
-    contentType: "text/plain",
-    content: bytes(text),
-  });
-  return Buffer.from(reply!.content).toString();
 }

@@ -2,83 +2,42 @@
  * Disturbs a cluster of several nodes under load, and checks the result. Every acknowledged request must have taken
  * effect once and in order.
  */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SeededRandom } from "../../src/base/random.ts";
-import { TestCluster } from "../support/cluster.ts";
-import type { NetworkFault } from "../support/tcp-proxy.ts";
-import { fixtureModule, manifest, type Wire } from "../support/wire.ts";
-import { Bank } from "./bank.ts";
-import { ClientStream } from "./client-stream.ts";
-import { ClusterClient, isTemporary } from "./cluster-client.ts";
-import { COUNTER, Counters } from "./counters.ts";
-import { type Balance, balanceOf } from "./ledger.ts";
+import { inspect } from "node:util";
+import { CampaignNodes } from "./campaign-nodes.ts";
+import { ClusterLoad, type Findings, PARTITIONS, type Work } from "./cluster-load.ts";
+import { Disturber } from "./disturber.ts";
 import { Network } from "./network.ts";
+import type { PorcupineResult, checkWithPorcupine } from "./porcupine.ts";
 
-export const DISTURBANCES = [
-  "kill of a node",
-  "kill of two nodes at once",
-  "pause of a node",
-  "stop of a node",
-  "kill of a nats-server",
-  "pause of a nats-server",
-  "cut between a node and NATS",
-  "silence between a node and NATS",
-  "a node can't hear NATS",
-  "NATS can't hear a node",
-  "slow network of a node",
-  "cut between nats-servers",
-  "silence between nats-servers",
-] as const;
-export type Disturbance = (typeof DISTURBANCES)[number];
-
-const SILENCE: NetworkFault = { held: ["requests", "answers"] };
-/** Faults of the connections between a node and all nats-servers. */
-const NODE_FAULTS: Readonly<Partial<Record<Disturbance, NetworkFault>>> = {
-  "cut between a node and NATS": { isCut: true },
-  "silence between a node and NATS": SILENCE,
-  "a node can't hear NATS": { held: ["answers"] },
-  "NATS can't hear a node": { held: ["requests"] },
-  "slow network of a node": { delayMs: 150 },
-};
-/** Faults of the connections between one nats-server and the others. */
-const SERVER_FAULTS: Readonly<Partial<Record<Disturbance, NetworkFault>>> = {
-  "cut between nats-servers": { isCut: true },
-  "silence between nats-servers": SILENCE,
-};
-
-export interface ClusterReport extends Omit<Balance, "missing"> {
-  /** Number of disturbances that took effect. A cut connection that was not used meanwhile has no effect. */
-  readonly disturbances: Readonly<Record<Disturbance, number>>;
-  /** Numbered messages. */
-  readonly requests: number;
-  readonly resent: number;
-  /** Additions to counters, and reads of them. */
-  readonly operations: number;
-  /** Transfers between accounts. */
-  readonly transfers: number;
-  /**
-   * Answers of counters that no order of the operations explains, and wrong balances of accounts. If messages are lost,
-   * also where, and the state of the nodes.
-   */
-  readonly faults: readonly string[];
+export interface ClusterReport extends Findings {
+  /** Number of disturbances that took effect, by their name. */
+  readonly disturbances: Readonly<Record<string, number>>;
+  readonly work: Work;
+  /** Number of operations on counters that Porcupine has checked. */
+  readonly linearized: number;
+  /** Reasons why the campaign did not reach its checks, such as a crash of a node or a request without an answer. */
+  readonly failures: readonly string[];
 }
 
 export interface ClusterCampaignOptions {
   readonly nodes: number;
   readonly natsServers: 1 | 3;
+  /** True if the wall clocks of the nodes are one hour apart. */
+  readonly areClocksApart: boolean;
   readonly seed: number;
   readonly durationMs: number;
-  readonly disturbed: (disturbance: Disturbance, atMs: number) => void;
+  /** Undefined if Porcupine can't run. */
+  readonly porcupine: typeof checkWithPorcupine | undefined;
+  /** Folder for the logs. They are only written if the report is not clean. */
+  readonly logFolder: string;
+  readonly disturbed: (text: string) => void;
 }
 
-const STREAMS = 48;
-const ACTORS = 12;
-const SINKS = 5;
-const COUNTER_CLIENTS = 8;
-const BANK_CLIENTS = 4;
 const SETS = [
-  "partitions.count=8",
-  "log.level=warn",
+  `partitions.count=${PARTITIONS}`,
   // Prevents messages from becoming dead letters because of the many crashes in this test.
   "limits.crashesPerMessageMax=100",
   // Makes the nodes write checkpoints all the time, and passivate and restore actors often.
@@ -87,221 +46,120 @@ const SETS = [
   "retention.logMs=0",
 ];
 const THREE_SERVERS = ["storage.nats.replicas=3", "storage.nats.durability=fast"];
-/**
- * Time between two disturbances. Most come before the cluster has recovered from the last one, and some long after
- * that.
- */
-const QUIET_MS_MIN = 100;
-const QUIET_MS_SPAN = 6000;
-const DOWN_MS_SPAN = 2000;
-const PAUSE_MS_SPAN = 3000;
-const RETRY_MS = 50;
-const SETTLED_MS_MAX = 60_000;
-const LOG_LINES = 40;
+const CLOCKS_AHEAD_MS = [3_600_000, 0, -3_600_000];
+/** Time for the start, the last answers and the checks. A campaign that needs more has failed. */
+const EXTRA_MS_MAX = 300_000;
+const NO_FINDINGS: Findings = { lost: 0, doubled: 0, strays: 0, faults: [] };
+const NOT_CHECKED: PorcupineResult = { checked: 0, faults: [] };
 
+export function isClean({ lost, doubled, strays, faults, failures }: ClusterReport): boolean {
+  return lost + doubled + strays + faults.length + failures.length === 0;
+}
+
+/** Rejects only if the nats-servers don't start. Each later error is a failure in the report. */
 export async function runClusterCampaign(options: ClusterCampaignOptions): Promise<ClusterReport> {
-  const ids = Array.from({ length: options.nodes }, (_, i) => `n${String(i + 1)}`);
+  const end = new AbortController();
+  const fail = (error: unknown): void => end.abort(error);
+  const clocks = Array.from({ length: options.nodes }, (_, i) => {
+    const aheadMs = options.areClocksApart ? CLOCKS_AHEAD_MS[i % CLOCKS_AHEAD_MS.length]! : 0;
+    return [`n${String(i + 1)}`, aheadMs] as const;
+  });
   const network = await Network.start(options.natsServers);
   const sets = options.natsServers === 1 ? SETS : [...SETS, ...THREE_SERVERS];
-  const cluster = await TestCluster.start(ids, sets, network);
+  const nodes = await CampaignNodes.on(network, { clocks: new Map(clocks), sets, crashed: fail });
+  // Errors in callbacks of libraries would otherwise end the process, and the campaigns that follow.
+  process.on("uncaughtException", fail);
   try {
-    return await new ClusterCampaign(cluster, network, ids, options).run();
+    return await new ClusterCampaign(nodes, network, options, end).run();
   } finally {
-    await cluster.dispose();
+    await nodes.dispose();
+    process.off("uncaughtException", fail);
   }
 }
 
 class ClusterCampaign {
-  readonly #cluster: TestCluster;
-  readonly #network: Network;
-  readonly #ids: readonly string[];
+  readonly #nodes: CampaignNodes;
   readonly #options: ClusterCampaignOptions;
-  readonly #counts = Object.fromEntries(DISTURBANCES.map((each) => [each, 0])) as Record<
-    Disturbance,
-    number
-  >;
-  readonly #counters = new Counters();
-  readonly #bank = new Bank();
-  #isOver = false;
-  readonly #streams = Array.from({ length: STREAMS }, (_, i) => {
-    const actor = i % ACTORS;
-    const receiver = `default/sequence/actor-${String(actor)}`;
-    const sink = `default/sequence/sink-${String(actor % SINKS)}`;
-    // With several requests in flight, one of them may overtake another one on its way through a broken network.
-    return new ClientStream(`stream-${String(i)}`, receiver, sink, receiver, 1);
-  });
+  /** Ends all clients and disturbances, at the first failure or after the checks. */
+  readonly #end: AbortController;
+  readonly #load: ClusterLoad;
+  readonly #disturber: Disturber;
+  /** Tasks that have not ended, with their names. */
+  readonly #tasks = new Map<Promise<unknown>, string>();
+  #lastFaultMs = Infinity;
 
   constructor(
-    cluster: TestCluster,
+    nodes: CampaignNodes,
     network: Network,
-    ids: readonly string[],
     options: ClusterCampaignOptions,
+    end: AbortController,
   ) {
-    this.#cluster = cluster;
-    this.#network = network;
-    this.#ids = ids;
+    const { seed, disturbed } = options;
+    const more = (): boolean => !end.signal.aborted && performance.now() < this.#lastFaultMs;
+    const urls = network.servers.map(({ url }) => url);
+    this.#nodes = nodes;
     this.#options = options;
+    this.#end = end;
+    this.#load = new ClusterLoad(nodes.running, urls, seed, end.signal);
+    this.#disturber = new Disturber(nodes, network, { seed, more, disturbed });
   }
 
   async run(): Promise<ClusterReport> {
-    const first = this.#cluster.node(this.#ids[0]!).wire;
-    for (const agent of ["sequence", COUNTER]) {
-      await first.deploy(manifest(agent), fixtureModule(agent));
-    }
-    await this.#bank.open(first);
-    const running = [
-      ...this.#streams.map((stream, i) => this.#feed(stream, i)),
-      ...this.#clients(COUNTER_CLIENTS, "counting", this.#counters),
-      ...this.#clients(BANK_CLIENTS, "clerk", this.#bank),
-    ];
-    // The network fails also while processes are killed and started.
-    const { natsServers, seed } = this.#options;
-    const processes = DISTURBANCES.filter((each) => !NODE_FAULTS[each] && !SERVER_FAULTS[each]);
-    const network = DISTURBANCES.filter(
-      (each) => NODE_FAULTS[each] ?? (natsServers > 1 && SERVER_FAULTS[each]),
-    );
-    await Promise.all([
-      this.#disturbAll(processes, new SeededRandom(seed)),
-      this.#disturbAll(network, new SeededRandom(~seed >>> 0)),
-    ]);
-    this.#isOver = true;
-    await Promise.all(running);
-    const { missing, ...balance } = await this.#settled(this.#cluster.node(this.#ids[0]!).wire);
-    const states = missing.length === 0 ? [] : await this.#describeNodes();
-    const faults = await this.#bank.faults(new ClusterClient(this.#cluster.nodes, 0));
-    const sum = (of: (stream: ClientStream) => number): number =>
-      this.#streams.reduce((total, stream) => total + of(stream), 0);
-    return {
-      ...balance,
-      disturbances: this.#counts,
-      requests: sum(({ sent }) => sent),
-      resent: sum(({ resent }) => resent),
-      operations: this.#counters.operations,
-      transfers: this.#bank.moved,
-      faults: [...this.#counters.faults(), ...faults, ...missing, ...states],
+    const { porcupine, logFolder } = this.#options;
+    const { histories } = this.#load;
+    const failures: string[] = [];
+    const findings = await this.#untilFailure().catch((error: unknown) => {
+      failures.push(inspect(error));
+      return NO_FINDINGS;
+    });
+    this.#end.abort();
+    // After a failure, the histories lack the additions that were not answered.
+    const { checked, faults } =
+      porcupine === undefined || failures.length > 0 ? NOT_CHECKED : porcupine(histories);
+    const report = {
+      ...findings,
+      faults: [...findings.faults, ...faults],
+      disturbances: { ...this.#disturber.counts },
+      work: this.#load.work,
+      linearized: checked,
+      failures,
     };
-  }
-
-  /** Returns what each node says about its partitions, and the end of its log. */
-  async #describeNodes(): Promise<string[]> {
-    const nodes = [...this.#cluster.nodes.values()];
-    const texts = nodes.map(async ({ id, server }) => {
-      const response = await fetch(`http://127.0.0.1:${server.restPort}/api/v1/node`);
-      const log = server.log().slice(-LOG_LINES);
-      return `${id}: ${await response.text()}\n${log.map((line) => JSON.stringify(line)).join("\n")}`;
-    });
-    return Promise.all(texts);
-  }
-
-  /** Starts clients of the counters or of the bank. */
-  #clients(count: number, name: string, of: Counters | Bank): Promise<void>[] {
-    return Array.from({ length: count }, (_, i) => {
-      const client = new ClusterClient(this.#cluster.nodes, i);
-      const random = new SeededRandom(this.#options.seed + i);
-      return of.run(`${name}-${i}`, client, random, () => !this.#isOver);
-    });
-  }
-
-  /** Sends through one node until that node is lost, and then through another one. */
-  async #feed(stream: ClientStream, number: number): Promise<void> {
-    for (let i = number; !this.#isOver || stream.inFlight > 0; i++) {
-      const node = this.#cluster.nodes.get(this.#ids[i % this.#ids.length]!);
-      if (node === undefined) {
-        await sleep(RETRY_MS);
-        continue;
-      }
-      await stream.run(
-        node.wire,
-        () => !this.#isOver,
-        () => undefined,
-        isTemporary,
-      );
-      await sleep(RETRY_MS);
+    if (!isClean(report)) {
+      await this.#nodes.keepLogs(logFolder);
+      writeFileSync(join(logFolder, "histories.json"), JSON.stringify(histories));
+      writeFileSync(join(logFolder, "report.json"), JSON.stringify(report, undefined, 2));
     }
+    await this.#load.close();
+    return report;
   }
 
-  async #disturbAll(possible: readonly Disturbance[], random: SeededRandom): Promise<void> {
-    const { durationMs, disturbed } = this.#options;
-    const startMs = performance.now();
-    while (performance.now() - startMs < durationMs) {
-      await sleep(QUIET_MS_MIN + QUIET_MS_SPAN * random.nextFloat() ** 3);
-      const disturbance = possible[random.below(possible.length)]!;
-      disturbed(disturbance, Math.round(performance.now() - startMs));
-      if (await this.#disturb(disturbance, random)) this.#counts[disturbance]++;
-    }
+  async #untilFailure(): Promise<Findings> {
+    const { signal } = this.#end;
+    const failed = sleep(this.#options.durationMs + EXTRA_MS_MAX, undefined, { signal })
+      .catch(() => signal.throwIfAborted())
+      .then(() => {
+        throw new Error(`These did not end in time: ${[...this.#tasks.values()].join(", ")}.`);
+      });
+    return Promise.race([this.#disturbAndCheck(), failed]);
   }
 
-  /** Resolves to true if the disturbance took effect. */
-  async #disturb(disturbance: Disturbance, random: SeededRandom): Promise<boolean> {
-    const { servers } = this.#network;
-    const from = random.below(this.#ids.length);
-    const [id = "", other = ""] = [...this.#ids.slice(from), ...this.#ids.slice(0, from)];
-    const server = random.below(servers.length);
-    const pause = (): Promise<void> => sleep(random.below(PAUSE_MS_SPAN));
-    const nodeFault = NODE_FAULTS[disturbance];
-    if (nodeFault !== undefined) return this.#network.disturbNode(id, nodeFault, pause);
-    const serverFault = SERVER_FAULTS[disturbance];
-    if (serverFault !== undefined) return this.#network.disturbServer(server, serverFault, pause);
-    switch (disturbance) {
-      case "kill of a node":
-        await this.#restart([id], "SIGKILL", random);
-        break;
-      case "kill of two nodes at once":
-        await this.#restart([id, other], "SIGKILL", random);
-        break;
-      case "stop of a node":
-        await this.#restart([id], "SIGTERM", random);
-        break;
-      case "pause of a node": {
-        const node = this.#cluster.node(id).server;
-        node.signal("SIGSTOP");
-        await pause();
-        node.signal("SIGCONT");
-        break;
-      }
-      case "kill of a nats-server":
-        await servers[server]!.restart("SIGKILL", () => sleep(random.below(DOWN_MS_SPAN)));
-        break;
-      case "pause of a nats-server":
-        servers[server]!.pause();
-        await pause();
-        servers[server]!.resume();
-        break;
-      default:
-        throw new Error(`There is no way to cause a ${disturbance}.`);
-    }
-    return true;
+  async #disturbAndCheck(): Promise<Findings> {
+    const starts = this.#nodes.ids.map((id) => this.#nodes.start(id));
+    await this.#task("the start of the nodes", Promise.all(starts));
+    await this.#task("the first deployments", this.#load.open());
+    this.#lastFaultMs = performance.now() + this.#options.durationMs;
+    let isDisturbed = true;
+    const disturbances = Promise.all([
+      this.#task("the faults of processes", this.#disturber.disturbProcesses()),
+      this.#task("the faults of the network", this.#disturber.disturbNetwork()),
+    ]).finally(() => (isDisturbed = false));
+    const clients = this.#load.start(() => isDisturbed && !this.#end.signal.aborted);
+    await Promise.all([disturbances, ...clients.map(([name, run]) => this.#task(name, run))]);
+    return this.#task("the checks", this.#load.check());
   }
 
-  async #restart(
-    ids: readonly string[],
-    signal: "SIGKILL" | "SIGTERM",
-    random: SeededRandom,
-  ): Promise<void> {
-    const directories = await Promise.all(ids.map((id) => this.#cluster.stop(id, signal)));
-    await sleep(random.below(DOWN_MS_SPAN));
-    await Promise.all(ids.map((id, i) => this.#start(id, directories[i]!)));
-  }
-
-  /** Starts a node, and again if it has ended because NATS did not answer. Operators leave that to systemd or Kubernetes. */
-  async #start(id: string, directory: string): Promise<void> {
-    for (;;) {
-      try {
-        await this.#cluster.add(id, directory);
-        return;
-      } catch (error) {
-        if (!(error instanceof Error && error.message.includes("STORAGE_UNAVAILABLE"))) throw error;
-      }
-    }
-  }
-
-  /** Waits until no message is missing, or for SETTLED_MS_MAX. */
-  async #settled(wire: Wire): Promise<Balance> {
-    const endMs = performance.now() + SETTLED_MS_MAX;
-    for (;;) {
-      const balance = await balanceOf(wire, this.#streams);
-      if (balance.lost === 0 || performance.now() > endMs) return balance;
-      await sleep(RETRY_MS);
-    }
+  #task<T>(name: string, running: Promise<T>): Promise<T> {
+    this.#tasks.set(running, name);
+    return running.finally(() => this.#tasks.delete(running));
   }
 }

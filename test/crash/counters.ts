@@ -1,8 +1,9 @@
 /** Clients that add to shared counters and read them through all nodes. They record the history of each counter. */
 import type { SeededRandom } from "../../src/base/random.ts";
-import { bytes, type Wire, WireError } from "../support/wire.ts";
+import { type Wire, WireError } from "../support/wire.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { faultsIn, type Operation } from "./history.ts";
+import type { NatsClient } from "./nats-client.ts";
 
 /** Name of the fixture that the counters run. */
 export const COUNTER = "adder";
@@ -13,11 +14,8 @@ const AMOUNT_MAX = 100;
 const ADD_EVERY = 3;
 
 export class Counters {
-  readonly #histories = Array.from({ length: COUNTERS }, (): Operation[] => []);
-
-  get operations(): number {
-    return this.#histories.reduce((sum, { length }) => sum + length, 0);
-  }
+  readonly histories = Array.from({ length: COUNTERS }, (): Operation[] => []);
+  natsAdditions = 0;
 
   /** Runs a client while `more` returns true. Resolves when its last operation is answered. */
   async run(
@@ -27,33 +25,59 @@ export class Counters {
     more: () => boolean,
   ): Promise<void> {
     for (let n = 1; more(); n++) {
-      const counter = random.below(COUNTERS);
-      const address = `default/${COUNTER}/counter-${counter}`;
-      const amount = random.below(ADD_EVERY) === 0 ? 1 + random.below(AMOUNT_MAX) : undefined;
-      const invokedMs = performance.now();
-      const answer = await client.untilAnswered((wire) =>
-        amount === undefined ? read(wire, address) : add(wire, address, amount, `${name}-${n}`),
-      );
-      const answeredMs = performance.now();
-      const [total = 0, additions = 0] = answer.split(" ").map(Number);
-      this.#histories[counter]!.push({
-        ...(amount !== undefined && { amount }),
-        ...{ invokedMs, answeredMs, total, additions },
-      });
+      if (random.below(ADD_EVERY) === 0) await this.#add(client, `${name}-${n}`, random);
+      else await this.#read(client, random.below(COUNTERS));
     }
   }
 
+  /** The same for a NATS client. It only adds, because NATS clients can't read stored state. */
+  async runOverNats(
+    name: string,
+    client: NatsClient,
+    random: SeededRandom,
+    more: () => boolean,
+  ): Promise<void> {
+    for (let n = 1; more(); n++) {
+      await this.#add(client, `${name}-${n}`, random);
+      this.natsAdditions++;
+    }
+  }
+
+  /** Reads each counter. Called after the last addition, so that the history shows if that was lost or doubled. */
+  async readAll(client: ClusterClient): Promise<void> {
+    for (const counter of this.histories.keys()) await this.#read(client, counter);
+  }
+
   faults(): string[] {
-    return this.#histories.flatMap((history, counter) =>
+    return this.histories.flatMap((history, counter) =>
       faultsIn(history).map((fault) => `counter ${counter}: ${fault}`),
     );
   }
-}
 
-async function add(wire: Wire, receiver: string, amount: number, id: string): Promise<string> {
-  const content = bytes(String(amount));
-  const { reply } = await wire.ask({ receiver, id, contentType: "text/plain", content });
-  return Buffer.from(reply!.content).toString();
+  #add(client: ClusterClient | NatsClient, id: string, random: SeededRandom): Promise<void> {
+    const amount = 1 + random.below(AMOUNT_MAX);
+    const add = (address: string): Promise<string> => client.ask(address, String(amount), id);
+    return this.#record(random.below(COUNTERS), add, amount);
+  }
+
+  #read(client: ClusterClient, counter: number): Promise<void> {
+    return this.#record(counter, (address) => client.untilAnswered((wire) => read(wire, address)));
+  }
+
+  async #record(
+    counter: number,
+    operation: (address: string) => Promise<string>,
+    amount?: number,
+  ): Promise<void> {
+    const invokedMs = performance.now();
+    const answer = await operation(`default/${COUNTER}/counter-${counter}`);
+    const answeredMs = performance.now();
+    const [total = 0, additions = 0] = answer.split(" ").map(Number);
+    this.histories[counter]!.push({
+      ...(amount !== undefined && { amount }),
+      ...{ invokedMs, answeredMs, total, additions },
+    });
+  }
 }
 
 /** Reads the stored state, which the node answers without a turn of the actor. */

@@ -64,6 +64,11 @@ export class ServerProcess {
     return `127.0.0.1:${this.grpcPort}`;
   }
 
+  /** Standard error so far, with the lines that are not JSON, such as the last words of a crash. */
+  get lines(): readonly string[] {
+    return this.#lines;
+  }
+
   /** Returns the log lines so far, parsed as JSON. */
   log(): Record<string, unknown>[] {
     return this.#lines
