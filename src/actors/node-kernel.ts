@@ -261,6 +261,18 @@ export class LocalKernel implements RunningKernel {
     };
   }
 
+  private takenOver(partition: number, error: CaxtonError): void {
+    if (this.cluster === undefined) {
+      this.failed(error);
+      return;
+    }
+    // The NATS gateway must stop reading for the partition. If it went on, messages would be skipped when the partition
+    // is opened here again.
+    this.open.delete(partition);
+    void this.events.closed(partition);
+    this.cluster.takenOver(partition);
+  }
+
   private opened(partitions: readonly number[]): void {
     for (const partition of partitions) this.events.opened(partition);
     this.open.add(partitions);
@@ -351,10 +363,7 @@ export class LocalKernel implements RunningKernel {
         this.streams.lost(lost);
         this.httpRequests.lost(lost);
       },
-      takenOver: (partition, error) => {
-        if (this.cluster === undefined) this.failed(error);
-        else this.cluster.takenOver(partition);
-      },
+      takenOver: (partition, error) => this.takenOver(partition, error),
       elsewhere: (message) => {
         this.cluster?.calls.deliver(message);
       },
