@@ -172,8 +172,8 @@ export class PartitionEvents {
     const { log } = this.ports;
     const to = await log.lastSequence(this.partition);
     const range = { partition: this.partition, from: this.cursor + 1, to };
-    for await (const { header, frame } of scanInTimeOrder(log, [range])) {
-      if (this.cursor > 0 && header.frameNo > this.cursor + 1) this.warnOfGap(header.frameNo);
+    for await (const { header, frame, previous } of scanInTimeOrder(log, [range])) {
+      if (this.cursor > 0 && previous > this.cursor) this.warnOfGap(header.frameNo);
       await this.deliverFrame(frameEventsOf(frame));
       if (this.isStopped()) return;
     }
