@@ -110,8 +110,13 @@ export interface StreamOffset {
  * methods. A partition ignores messages that it has already seen, so the gateway may deliver a message more than once.
  */
 export interface Ingress {
-  /** Returns the position of a partition. In a cluster, the partition may be on another node. */
+  /**
+   * Returns the position of a partition of this node. Rejects while the partition is recovered, because it would drop the
+   * messages that the gateway reads from this position on.
+   */
   position(partition: number): Promise<StreamPosition>;
+  /** Returns the number up to which a partition needs no messages of the stream. The partition may be on another node. */
+  floor(partition: number): Promise<number>;
   /**
    * Called when the stream was replaced (and has another `incarnation`) or lost its newest messages. The partition then
    * treats all messages numbered above `last` as new, and drops the messages in flight. Resolves when this change is

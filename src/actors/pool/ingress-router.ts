@@ -61,9 +61,11 @@ export class IngressRouter implements Ingress {
   }
 
   position(partition: number): Promise<StreamPosition> {
-    // A stale position is an earlier one: the stream is trimmed later, or messages are read again and ignored.
-    const query = { kind: "stream", partition, allowsStale: true } as const;
-    return this.ports.partitions.query<StreamPosition>(query);
+    return positionOf(partition, this.ports.own);
+  }
+
+  async floor(partition: number): Promise<number> {
+    return (await positionOf(partition, this.ports.partitions)).floor;
   }
 
   async rewind(partition: number, incarnation: number, last: number): Promise<StreamPosition> {
@@ -112,4 +114,9 @@ export class IngressRouter implements Ingress {
   lost(partitions: readonly number[]): void {
     this.listener?.lost(partitions);
   }
+}
+
+function positionOf(partition: number, partitions: PartitionCalls): Promise<StreamPosition> {
+  // A stale position is an earlier one: the stream is trimmed later, or messages are read again and ignored.
+  return partitions.query<StreamPosition>({ kind: "stream", partition, allowsStale: true });
 }

@@ -137,7 +137,7 @@ export class SendConsumers implements IngressListener {
 
   /** Returns the number up to which a partition of another node does not need the messages of the stream. */
   private async floorElsewhere(partition: number, last: number): Promise<number> {
-    const { floor } = await this.ingress.position(partition);
+    const floor = await this.ingress.floor(partition);
     return (await this.ports.stream.hasAfter(partition, floor)) ? floor : last;
   }
 
