@@ -21,6 +21,7 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { LocalPartitions } from "./pool/local-partitions.ts";
 import { Egress } from "./egress/egress.ts";
 import { HttpRequests } from "./pool/http-requests.ts";
+import { InterruptedChanges } from "./admin/interrupted-changes.ts";
 import { UnusedVersions } from "./admin/unused-versions.ts";
 import { BlobSweep } from "./admin/blob-sweep.ts";
 import { DeadLetterAdmin } from "./admin/dead-letter-admin.ts";
@@ -88,7 +89,8 @@ export class LocalKernel implements RunningKernel {
   private readonly feed: MessageFeed;
   private readonly subscriptions: Subscriptions;
   private readonly blobSweep: BlobSweep;
-  private readonly unusedVersions: UnusedVersions;
+  /** A cluster leaves unused versions to its leader, and a node alone has no changes of other nodes. */
+  private readonly agentCheck: UnusedVersions | InterruptedChanges;
   private readonly slowTurns: SlowTurns;
   private readonly memory: MemoryWatch;
   private readonly clock: ClockWatch;
@@ -146,7 +148,11 @@ export class LocalKernel implements RunningKernel {
     this.blobSweep = this.createBlobSweep(storage);
     this.builds = new BuildProcesses(config.limits);
     this.agents = this.createAgents(options, registry, partitions);
-    this.unusedVersions = new UnusedVersions(registry, this.agents, config.snapshots.intervalMs);
+    const { agents, announcer, open, local: own } = this;
+    this.agentCheck =
+      this.cluster === undefined
+        ? new UnusedVersions(registry, agents, config.snapshots.intervalMs)
+        : new InterruptedChanges({ registry, announcer, agents, open, own, log });
     this.agentLogs = agentLogs;
     this.slowTurns = new SlowTurns(log, systemClock);
     this.actors = new ActorAdmin(registry, partitions, this.announcer);
@@ -379,10 +385,11 @@ export class LocalKernel implements RunningKernel {
     const { clean } = this.options.storage.opening;
     await Promise.race([this.pool.start(partitions, clean), this.failing.promise]);
     this.opened(partitions);
-    if (this.cluster !== undefined) return;
-    await this.agents.reconcile(partitions, this.local);
-    await this.agents.removeUnused();
-    this.unusedVersions.start();
+    if (this.cluster === undefined) {
+      await this.agents.reconcile(partitions, this.local);
+      await this.agents.removeUnused();
+    }
+    this.agentCheck.start();
   }
 
   get secrets(): NodeKernel["secrets"] {
@@ -401,7 +408,7 @@ export class LocalKernel implements RunningKernel {
   async stop(): Promise<void> {
     this.health.isStopping = true;
     this.scheduleRunner.stop();
-    this.unusedVersions.stop();
+    this.agentCheck.stop();
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
     this.memory.stop();
     this.clock.stop();

@@ -16,6 +16,7 @@ import type {
 } from "../contract/kernel.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { Control } from "../partition/control.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -45,27 +46,23 @@ export class AgentAdmin implements AgentOperations {
 
   /**
    * Finishes changes of agents that a crash interrupted. The agent's record has such a change, but the logs of some
-   * partitions don't have it yet. Called when partitions of this node were recovered and opened.
+   * partitions don't have it yet. Called when partitions of this node were recovered and opened, and in a cluster
+   * after each change of a record.
    */
   async reconcile(partitions: readonly number[], own: PartitionCalls): Promise<void> {
-    const pending: Promise<void>[] = [];
     const reconcileOne = async (partition: number): Promise<void> => {
       const shares = await own.query<AgentShareInfo[]>({ kind: "agents", partition });
       const known = new Map(shares.map((share) => [share.name, share]));
+      const controls: Control[] = [];
       for (const record of this.registry.all()) {
         const agent = `${record.namespace}/${record.name}`;
-        const share = known.get(agent);
+        controls.push(...missingEntries(record, agent, known.get(agent)));
         known.delete(agent);
-        for (const control of missingEntries(record, agent, share)) {
-          pending.push(own.control(partition, control));
-        }
       }
-      for (const agent of known.keys()) {
-        pending.push(own.control(partition, { kind: "remove", agent }));
-      }
+      for (const agent of known.keys()) controls.push({ kind: "remove", agent });
+      await Promise.all(controls.map((control) => own.control(partition, control)));
     };
     await Promise.all(partitions.map(reconcileOne));
-    await Promise.all(pending);
   }
 
   /**

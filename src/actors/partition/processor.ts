@@ -265,6 +265,10 @@ export class PartitionProcessor {
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
     const bytes = CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes;
     this.frames.whenSpace(bytes, () => {
+      if (this.isDeployed(control)) {
+        if (done !== undefined) this.frames.afterCommit(done);
+        return;
+      }
       this.state.time.entryMs = this.clock.elapsedMs();
       this.frames.writer.control(json);
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
@@ -286,6 +290,15 @@ export class PartitionProcessor {
       this.crashSuspects.review();
       if (done !== undefined) this.frames.afterCommit(done);
     });
+  }
+
+  /**
+   * Whether the change is a deployment that the partition already has. In a cluster it can arrive twice, and a second entry
+   * could reset the memory of the actors again.
+   */
+  private isDeployed(control: Control): boolean {
+    if (control.kind !== "deploy") return false;
+    return this.state.agents.get(control.agent)?.revision.id === control.revision;
   }
 }
 

@@ -5,6 +5,10 @@ export class OpenPartitions {
   private readonly partitions = new Set<number>();
   private readonly listeners = new Set<PartitionsListener>();
 
+  get all(): number[] {
+    return [...this.partitions];
+  }
+
   /** Calls the listener now, and after each change until the returned function is called. */
   watch(listener: PartitionsListener): () => void {
     this.listeners.add(listener);

@@ -26,6 +26,18 @@ const deploy = (driver: ShardDriver, agent = next): void => {
 const text = (driver: ShardDriver, content: string): string | undefined =>
   driver.ask(ONE, content)?.text;
 
+test("a deployment that arrives twice resets the memory only once", () => {
+  const driver = new ShardDriver([old]);
+  text(driver, "add");
+  const revision = driver.announce([next])[0]!;
+  const sums = [1, 2].map(() => {
+    driver.control({ kind: "deploy", agent: "default/counter", revision, resetMemory: true });
+    driver.settle();
+    return text(driver, "add");
+  });
+  expect(sums).toEqual(["v2: 10", "v2: 20"]);
+});
+
 describe("an actor goes over to another version", () => {
   test("with what the old one exported, before its next message", () => {
     const driver = new ShardDriver([old]);
