@@ -14,6 +14,7 @@ const SPECIAL = {
   upgrade: ["upgrade"],
   crash: ["crash"],
   proxies: ["proxies"],
+  clusterCases: ["cluster-cases"],
 } as const;
 
 const globs = (folders: readonly string[]) => folders.map((name) => `test/${name}/**/*.test.ts`);
@@ -82,6 +83,11 @@ export default defineConfig({
       project("upgrade", { include: globs(SPECIAL.upgrade), testTimeout: 600_000, maxWorkers: 1 }),
       project("bench", { include: globs(SPECIAL.bench), testTimeout: 120_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
+      project("cluster-cases", {
+        include: globs(SPECIAL.clusterCases),
+        testTimeout: 180_000,
+        maxWorkers: 1,
+      }),
       project("crash", { include: globs(SPECIAL.crash), testTimeout: 300_000, maxWorkers: 1 }),
     ],
   },

@@ -1,4 +1,7 @@
-/** The nats-servers of three nodes form a cluster by themselves. */
+/**
+ * The nats-servers of three machines form a cluster by themselves. Only one machine runs a node here.
+ * test/cluster-cases/own-servers.test.ts has three full nodes.
+ */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, existsSync, rmSync } from "node:fs";
@@ -138,7 +141,7 @@ async function connectTo(
   return link.connection;
 }
 
-test("three nodes replicate their data over TLS, and each may lose its server, its disk or its process", async () => {
+test("three servers replicate a node's data over TLS, and survive the loss of a server, a disk or the node", async () => {
   const folder = temporaryFolder();
   const names = HOSTS.map((host) => `IP:${host}`).join();
   const certificate = makeCertificate(folder, "cluster", { names });

@@ -1,0 +1,187 @@
+/** Subscribers, traces, NATS publishers and suspended agents while their partitions move to other nodes. */
+import { jetstream } from "@nats-io/jetstream";
+import { connect } from "@nats-io/transport-node";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { AgentStatus } from "../../src/gen/caxton/v1/agent.ts";
+import { TraceEventKind } from "../../src/gen/caxton/v1/message.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { fixtureModule, manifest } from "../support/wire.ts";
+import { actorsOf, addToAll, clientOf, spreadOver } from "./clients.ts";
+
+const IDS = ["a", "b", "c"];
+/** Messages of a NATS publisher that are not acknowledged yet, for each actor. */
+const IN_FLIGHT = 10;
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(IDS);
+  for (const agent of ["adder", "probe", "sequence"]) {
+    await cluster.node("a").wire.deploy(manifest(agent), fixtureModule(agent));
+  }
+});
+
+afterAll(() => cluster.dispose());
+
+const through = (id: string): CaxtonClient => clientOf(cluster.node(id));
+
+/** Each takes the partitions from node c, and gives it partitions again. */
+const MOVES = [
+  {
+    name: "drain",
+    away: () => through("a").cluster.drainNode({ node: "c" }),
+    back: () => through("a").cluster.undrainNode({ node: "c" }),
+  },
+  { name: "kill", away: () => cluster.kill("c"), back: () => cluster.add("c") },
+];
+
+describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
+  /** Runs `meanwhile` when node c has lost its partitions. */
+  async function move(meanwhile?: () => Promise<void>): Promise<void> {
+    await away();
+    await spreadOver(through("a"), ["a", "b"]);
+    try {
+      await meanwhile?.();
+    } finally {
+      await back();
+      await spreadOver(through("a"), IDS);
+    }
+  }
+
+  /** Calls `round` with 1, 2, 3 and so on, until the partitions have moved and returned. Resolves with the last number. */
+  async function roundsDuringMove(round: (n: number) => Promise<unknown>): Promise<number> {
+    await spreadOver(through("a"), IDS);
+    let rounds = 0;
+    let isOver = false;
+    await round(++rounds);
+    const repeat = async (): Promise<void> => {
+      while (!isOver) await round(++rounds);
+    };
+    await Promise.all([repeat(), move().finally(() => (isOver = true))]);
+    return rounds;
+  }
+
+  test("subscribers get each message once and in order", async () => {
+    const actors = actorsOf("adder", `subscribed-${name}`);
+    const endpoint = ["c", "b"].map((id) => cluster.node(id).server.endpoint);
+    const subscribers = [
+      await subscribe(clientOf(cluster.node("a"), { attemptsMax: Infinity })),
+      await subscribe(
+        clientOf(cluster.node("c"), { attemptsMax: Infinity, endpoint, inOrder: true }),
+      ),
+    ];
+    const sender = through("b");
+    const rounds = await roundsDuringMove((n) =>
+      Promise.all(actors.map((actor) => sender.send(actor, String(n)))),
+    );
+    // Reads what all three nodes have written into the logs.
+    subscribers.push(await subscribe(through("c"), subscribers[0]!.firstToken));
+
+    const sent = Array.from({ length: rounds }, (_, i) => i + 1);
+    for (const subscriber of subscribers) {
+      await expect.poll(() => actors.map(subscriber.numbersFor)).toEqual(actors.map(() => sent));
+    }
+  });
+
+  test("a trace has the steps before and after the move, through every node", async () => {
+    await spreadOver(through("a"), IDS);
+    const actors = actorsOf("probe", `traced-${name}`);
+    const conversationId = `traced-${name}`;
+    const client = through("a");
+    const ids: string[] = [];
+    const askAround = async (): Promise<void> => {
+      for (const [i, actor] of actors.entries()) {
+        const question = `ask ${actors.at(i - 1)!} 30000 self`;
+        ids.push((await client.ask(actor, question, { conversationId })).id);
+      }
+    };
+    const expectTrace = async (id: string): Promise<void> => {
+      const { events, complete } = await through(id).messages.traceMessage({ conversationId });
+      const handled = events.filter(({ kind }) => kind === TraceEventKind.HANDLED);
+      const handledIds = handled.map(({ messageId }) => messageId);
+      expect(complete).toBe(true);
+      expect(handledIds.filter((each) => ids.includes(each)).sort()).toEqual(ids.toSorted());
+      // Each question of the client leads to a question to another actor, and to its reply.
+      expect(handled).toHaveLength(3 * ids.length);
+    };
+    await askAround();
+    await move(async () => {
+      await askAround();
+      await expectTrace("b");
+    });
+    await askAround();
+    for (const id of IDS) await expectTrace(id);
+  });
+
+  test("the messages of a NATS publisher keep their order", async () => {
+    const connection = await connect({ servers: cluster.nats.url });
+    onTestFinished(() => connection.close());
+    const publisher = jetstream(connection, { timeout: 30_000 });
+    const actors = actorsOf("sequence", `published-${name}`);
+    let last = 0;
+    const publishToAll = (): Promise<unknown>[] => {
+      const content = `nats ${++last}`;
+      const subjects = actors.map((actor) => `caxton.v1.send.${actor.replaceAll("/", ".")}`);
+      return subjects.map((subject) => publisher.publish(subject, content));
+    };
+    await roundsDuringMove(() =>
+      Promise.all(Array.from({ length: IN_FLIGHT }, publishToAll).flat()),
+    );
+
+    const client = through("c");
+    for (const address of actors) {
+      const received = async (): Promise<string> => {
+        const { entry } = await client.state.getState({ address, key: "nats" });
+        return Buffer.from(entry!.value).toString();
+      };
+      // The number of messages, the last one, their sum, and the number of those out of order.
+      await expect.poll(received).toBe(`${last} ${last} ${(last * (last + 1)) / 2} 0`);
+    }
+  });
+
+  test("an agent that was suspended through one node stays suspended on all", async () => {
+    await spreadOver(through("a"), IDS);
+    const key = `suspended-${name}`;
+    const actors = actorsOf("adder", key);
+    const expectSuspended = async (id: string): Promise<void> => {
+      const client = through(id);
+      const { agent } = await client.agents.getAgent({ namespace: "default", name: "adder" });
+      expect(agent!.status).toBe(AgentStatus.SUSPENDED);
+      for (const actor of actors) {
+        await expect(client.ask(actor, "1")).rejects.toMatchObject({ code: "AGENT_SUSPENDED" });
+      }
+    };
+    await through("c").agents.suspendAgent({ namespace: "default", name: "adder" });
+    for (const id of IDS) await expectSuspended(id);
+    for (const actor of actors) await through("a").send(actor, "1");
+    await move(() => expectSuspended("b"));
+    await expectSuspended("c");
+
+    await through("b").agents.resumeAgent({ namespace: "default", name: "adder" });
+    // The messages that were sent meanwhile have waited.
+    await addToAll(through("c"), key, 2);
+  });
+});
+
+/** Subscribes to the messages for adders, from now on or from a token. */
+async function subscribe(client: CaxtonClient, resumeToken = "") {
+  const messages = client.subscribe({ address: "default/adder", resumeToken });
+  await messages.opened;
+  onTestFinished(() => messages.close());
+  const received: { receiver: string; n: number }[] = [];
+  let failure: Error | undefined;
+  const read = async (): Promise<void> => {
+    for await (const { message } of messages) {
+      received.push({ receiver: message!.receiver, n: Number(Buffer.from(message!.content)) });
+    }
+  };
+  read().catch((error: unknown) => (failure = error as Error));
+  return {
+    firstToken: messages.resumeToken,
+    numbersFor: (actor: string): number[] => {
+      if (failure !== undefined) throw failure;
+      return received.filter(({ receiver }) => receiver === actor).map(({ n }) => n);
+    },
+  };
+}

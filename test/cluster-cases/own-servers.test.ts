@@ -1,0 +1,113 @@
+/** Three nodes with their own nats-servers lose machines and disks, and get new addresses. The cases share the data. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
+import { runServerToItsEnd } from "../support/server.ts";
+import { bytes, fixtureModule, manifest, refusal } from "../support/wire.ts";
+import { actorsOf, addToAll, clientOf, REPEATING, spreadOver } from "./clients.ts";
+import { IDS, Machines } from "./machines.ts";
+
+const machines = new Machines();
+let sum = 0;
+
+beforeAll(async () => {
+  await machines.setAddresses(1);
+  await machines.start(...IDS);
+  await machines.node("a").wire.deploy(manifest("adder"), fixtureModule("adder"));
+});
+
+afterAll(async () => {
+  await machines.dispose();
+  removeFolders();
+});
+
+/** Expects through each of the nodes that all earlier additions have taken effect once. */
+async function addThrough(...ids: string[]): Promise<void> {
+  for (const id of ids) await addToAll(clientOf(machines.node(id), REPEATING), "k", ++sum);
+}
+
+const whole = () => spreadOver(clientOf(machines.node("a")), IDS);
+
+test("the leader's machine is lost with its nats-server, and comes back", async () => {
+  const { leader } = await whole();
+  await addThrough(...IDS);
+  await machines.stop("SIGKILL", leader);
+  await addThrough(...IDS.filter((id) => id !== leader));
+  await machines.start(leader);
+  await whole();
+  await addThrough(leader);
+});
+
+test("a node restarts its nats-server after a crash", async () => {
+  await whole();
+  const crashed = machines.natsPid("b");
+  process.kill(crashed, "SIGKILL");
+  await addThrough(...IDS);
+  await whole();
+  expect(machines.natsPid("b")).not.toBe(crashed);
+});
+
+test("nothing is stored while two machines are off, and the cluster continues when one is back", async () => {
+  await whole();
+  await machines.stop("SIGKILL", "b", "c");
+  const messages = actorsOf("adder", "k").map((receiver) => ({ receiver, id: "without-majority" }));
+  const { wire } = machines.node("a");
+  const refused = await Promise.all(
+    messages.map((message) => refusal(wire.send({ ...message, content: bytes("1") }))),
+  );
+  // The first code is for the partitions of the remaining node, the second one for those of the others.
+  expect(new Set(refused.map(({ detail }) => detail?.code))).toEqual(
+    new Set(["STORAGE_UNAVAILABLE", "PARTITION_UNAVAILABLE"]),
+  );
+  await machines.start("b");
+  const client = clientOf(machines.node("a"), REPEATING);
+  await Promise.all(messages.map(({ receiver, id }) => client.send(receiver, bytes("1"), { id })));
+  sum++;
+  await addThrough("a", "b");
+  await machines.start("c");
+});
+
+test("all nodes stop, and come back with new addresses and ports", async () => {
+  await whole();
+  await machines.stop("SIGTERM", ...IDS);
+  await machines.setAddresses(11);
+  await machines.start(...IDS);
+  await addThrough(...IDS);
+});
+
+test("all machines lose power, and come back with addresses that others had", async () => {
+  await whole();
+  await machines.stop("SIGKILL", ...IDS);
+  await machines.setAddresses(12);
+  await machines.start(...IDS);
+  await addThrough(...IDS);
+});
+
+test("refuses a second node with the id of a running one", async () => {
+  await whole();
+  await machines.stop("SIGTERM", "c");
+  const { sets = [], env = {} } = machines.optionsOf("c");
+  const { stderr } = await runServerToItsEnd({ sets: [...sets, "node.id=a"], env });
+  expect(stderr).toContain("a is the id of another running node");
+  await addThrough("a", "b");
+  await machines.start("c");
+});
+
+test("refuses a data directory with another secret", async () => {
+  await whole();
+  await machines.stop("SIGTERM", "c");
+  const env = { CAXTON_CLUSTER_SECRET: "the secret of another cluster" };
+  const { stderr } = await runServerToItsEnd({ ...machines.optionsOf("c"), env });
+  expect(stderr).toContain("holds data of another cluster, or of this cluster with another secret");
+  await machines.start("c");
+});
+
+test("a node that joins with an empty directory fetches all data", async () => {
+  await whole();
+  await machines.stop("SIGKILL", "c");
+  machines.options.set("c", { directory: temporaryFolder() });
+  await machines.start("c");
+  await whole();
+  // Writes now need the server that was empty.
+  await machines.stop("SIGKILL", "a");
+  await addThrough("b", "c");
+});
