@@ -48,6 +48,8 @@ export interface Subjects {
   readonly allBlobMessages: string;
   /** Subject of the message that says whether the last node stopped cleanly. */
   readonly stopMark: string;
+  /** Subject of the message with the random id of the data. Only the nodes' own servers have it. */
+  readonly dataId: string;
   readonly logStreams: (partitions: number) => LogStreamName[];
   readonly log: (partition: number) => string;
   readonly record: (key: string) => string;
@@ -77,6 +79,7 @@ export function subjectsOf(cluster: string, hasSeveralNodes = false): Subjects {
     allBlobHeads: `${root}.blob.*.head`,
     allBlobMessages: `${root}.blob.*.*`,
     stopMark: `${root}.mark.stop`,
+    dataId: `${root}.mark.id`,
     logStreams: (partitions) =>
       logStreamsOf(name("LOG"), partitions, hasSeveralNodes ? 1 : PARTITIONS_PER_STREAM),
     log: (partition) => `${root}.log.${partition}`,

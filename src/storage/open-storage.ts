@@ -167,6 +167,7 @@ async function openParts(
     }),
   );
   opened.push(() => storage.close());
+  await servers.checkData?.();
   let isStarting = true;
   const started = (): void => {
     isStarting = false;

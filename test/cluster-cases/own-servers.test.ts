@@ -1,4 +1,6 @@
 /** Three nodes with their own nats-servers lose machines and disks, and get new addresses. The cases share the data. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd } from "../support/server.ts";
@@ -92,6 +94,21 @@ test("refuses a second node with the id of a running one", async () => {
   await machines.start("c");
 });
 
+test("refuses the data directory of another cluster with the same secret, before its server joins", async () => {
+  const other = new Machines();
+  await other.setAddresses(21);
+  await other.start(...IDS).finally(() => other.dispose());
+  await whole();
+  await machines.stop("SIGTERM", "c");
+  const { directory } = other.options.get("c")!;
+  const options = { ...machines.optionsOf("c"), directory };
+  const { stderr } = await runServerToItsEnd(options, /started the node's nats-server/);
+  expect(stderr).toContain(`${directory} holds data of another cluster with the same secret`);
+  expect(stderr).not.toContain("started the node's nats-server");
+  await addThrough("a", "b");
+  await machines.start("c");
+});
+
 test("refuses a data directory with another secret", async () => {
   await whole();
   await machines.stop("SIGTERM", "c");
@@ -110,4 +127,10 @@ test("a node that joins with an empty directory fetches all data", async () => {
   // Writes now need the server that was empty.
   await machines.stop("SIGKILL", "a");
   await addThrough("b", "c");
+});
+
+test("a node that starts without a majority ends when it finds other data", async () => {
+  await machines.stop("SIGTERM", "b");
+  writeFileSync(join(machines.options.get("a")!.directory, "nats/data-id"), "other data");
+  await expect(machines.start("a")).rejects.toThrow("another cluster with the same secret");
 });

@@ -15,6 +15,7 @@ import { openClusterCertificate } from "./nats-server/cluster-certificate.ts";
 import { refuseClusterData } from "./nats-server/cluster-mark.ts";
 import { membershipOf } from "./nats-server/cluster-membership.ts";
 import { whenClusterRuns } from "./nats-server/cluster-wait.ts";
+import { keepDataId, refuseOtherData } from "./nats-server/data-id.ts";
 import { findNatsServer } from "./nats-server/find-nats-server.ts";
 import { NODE_USER } from "./nats-server/managed-config.ts";
 import { ManagedNatsServer } from "./nats-server/managed-server.ts";
@@ -40,6 +41,8 @@ export interface ConnectedServers {
    * enough nodes run.
    */
   readonly whenReady: Repeat;
+  /** Called when the streams exist, before the node uses them. Only the servers of several nodes have it. */
+  readonly checkData?: () => Promise<void>;
 }
 
 export async function connectServers(options: ServersOptions): Promise<ConnectedServers> {
@@ -76,10 +79,10 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
     certificate,
   );
   const login = passwordLogin(NODE_USER, cluster.nodePassword, certificate?.paths.ca);
-  if (!cluster.hasJoined) {
-    const others = { servers: clientAddresses, login, ...identityOf(config) };
-    await refuseOtherName(cluster, others, log);
-  }
+  const { directory } = config.storage;
+  const others = { servers: clientAddresses, login, ...identityOf(config) };
+  if (cluster.hasJoined) await refuseOtherData(directory, others, log);
+  else await refuseOtherName(cluster, others, log);
   const server = await startServer(options, {
     cluster,
     clientPassword: clientPasswordOf(config.storage.nats) ?? clientPassword,
@@ -93,7 +96,9 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   const target = { servers, isOrdered: true, login, firstConnectMs: 0 };
   const connection = await whenReady(() => connect(options, target));
   joined();
-  return { connection, addresses: [server.address], space: server, whenReady };
+  const checkData = (): Promise<void> =>
+    whenReady(() => keepDataId(directory, connection, others.cluster));
+  return { connection, addresses: [server.address], space: server, whenReady, checkData };
 }
 
 async function connect(

@@ -5,11 +5,9 @@
 import { invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { subjectsOf } from "../../../base/nats-subjects.ts";
-import { connectNats, type NatsTarget, type PersistentConnection } from "../client/connect.ts";
-import type { StreamInfo } from "../client/jetstream-api.ts";
+import type { NatsTarget } from "../client/connect.ts";
 import type { ServerCluster } from "./managed-config.ts";
-
-const ANSWER_MS_MAX = 2000;
+import { askRunningServers } from "./running-servers.ts";
 
 /**
  * Throws INVALID_CONFIG if `cluster.peers` has no address left for this server. `target` has the other servers. Does
@@ -31,16 +29,8 @@ export async function refuseOtherName(
 
 /** Returns the names of the servers that keep the data, also of those that don't run. */
 async function serversWithData(target: NatsTarget, log: Logger): Promise<string[]> {
-  let link: PersistentConnection | undefined;
-  try {
-    link = await connectNats({ ...target, firstConnectMs: 0 }, log);
-    const subject = `$JS.API.STREAM.INFO.${subjectsOf(target.cluster).recordStream}`;
-    const answer = await link.connection.request(subject, "", { timeout: ANSWER_MS_MAX });
-    const { leader, replicas = [] } = answer.json<Pick<StreamInfo, "cluster">>().cluster ?? {};
-    return [...(leader === undefined ? [] : [leader]), ...replicas.map(({ name }) => name)];
-  } catch {
-    return [];
-  } finally {
-    await link?.close();
-  }
+  const { recordStream } = subjectsOf(target.cluster);
+  const info = await askRunningServers(target, log, (api) => api.streamInfo(recordStream));
+  const { leader, replicas = [] } = info?.cluster ?? {};
+  return [...(leader === undefined ? [] : [leader]), ...replicas.map(({ name }) => name)];
 }
