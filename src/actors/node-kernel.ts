@@ -241,6 +241,7 @@ export class LocalKernel implements RunningKernel {
     return {
       own: this.local,
       open: async (partition, wasClean) => {
+        this.feed.opening(partition);
         await this.pool.open(partition, wasClean);
         this.opened([partition]);
       },
@@ -251,6 +252,7 @@ export class LocalKernel implements RunningKernel {
       follow: (partition) => this.pool.follow(partition),
       close: async (partition) => {
         this.open.delete(partition);
+        this.feed.closing(partition);
         await Promise.all([this.pool.close(partition), this.events.closed(partition)]);
       },
       newestFrame: (partition) => this.appender.newestFrame(partition),

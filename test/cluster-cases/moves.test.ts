@@ -84,6 +84,19 @@ describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
     }
   });
 
+  test("a subscriber resumes in the middle of the move, although nothing more is sent", async () => {
+    await spreadOver(through("a"), IDS);
+    const actors = actorsOf("adder", `quiet-${name}`);
+    const { firstToken } = await subscribe(clientOf(cluster.node("b"), { attemptsMax: Infinity }));
+    for (const actor of actors) await through("b").send(actor, "1");
+    const expectResumed = async (): Promise<void> => {
+      const { numbersFor } = await subscribe(through("a"), firstToken);
+      await expect.poll(() => actors.map(numbersFor)).toEqual(actors.map(() => [1]));
+    };
+    await away();
+    await expectResumed().finally(back);
+  });
+
   test("a trace has the steps before and after the move, through every node", async () => {
     await spreadOver(through("a"), IDS);
     const actors = actorsOf("probe", `traced-${name}`);

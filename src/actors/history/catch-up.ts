@@ -46,7 +46,7 @@ export async function catchUp(
 ): Promise<void> {
   while (!ports.hasLeft()) {
     const published = ports.published();
-    if (published === undefined) {
+    if (published === undefined || isAhead(cursor, published)) {
       await ports.changed();
       continue;
     }
@@ -66,6 +66,15 @@ export async function catchUp(
   }
 }
 
+/** Returns true if the subscriber has got frames from another node that have not reached this node yet. */
+function isAhead(
+  { frames, partition, messages }: LogCursor,
+  published: readonly number[],
+): boolean {
+  const isInUnknownFrame = messages > 0 && frames[partition]! >= published[partition]!;
+  return isInUnknownFrame || frames.some((frame, each) => frame > published[each]!);
+}
+
 /**
  * Delivers the rest of a frame of which the subscriber has already got some messages. This frame is delivered before
  * all others, even before frames that were sealed earlier, because a cursor can point into only one frame.
@@ -77,7 +86,6 @@ async function finishFrame(
   ports: CatchUpPorts,
 ): Promise<void> {
   const own = ranges.findIndex(({ partition }) => partition === cursor.partition);
-  if (own < 0) throw expired();
   for await (const scanned of scanInTimeOrder(ports.log, [ranges[own]!])) {
     await deliverFrame(subscriber, cursor, scanned, ports);
     ranges[own] = { ...ranges[own]!, from: scanned.header.frameNo + 1 };

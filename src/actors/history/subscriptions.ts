@@ -49,6 +49,8 @@ export class Subscriptions implements FrameWatcher {
   private readonly catchingUp = new Set<MessageSubscriber>();
   /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
   private readonly frames = new Map<number, number>();
+  /** The newest durable frames when the watch began. */
+  private durableAtWatch: readonly number[] | undefined;
   private unwatch: (() => void) | undefined;
   /** Functions to call when `frames` has changed. */
   private waiting: (() => void)[] = [];
@@ -110,7 +112,10 @@ export class Subscriptions implements FrameWatcher {
 
   began(missed: PartitionFrames): void {
     for (const [partition, frame] of missed) {
-      if (!this.frames.has(partition)) this.frames.set(partition, frame);
+      const before = this.frames.get(partition) ?? frame;
+      if (frame < before) continue;
+      if (frame > before) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
+      this.frames.set(partition, frame);
     }
     this.wake();
   }
@@ -128,7 +133,7 @@ export class Subscriptions implements FrameWatcher {
 
   private publishFrame({ partition, frame, messages, bytes: posted }: CommittedMessages): void {
     if (this.subscribers.size === 0) return;
-    const frames = this.publishedFrames();
+    const frames = this.framesOfTokens()?.with(partition, frame - 1);
     const { incarnation } = this.ports;
     const bytes = asBuffer(posted);
     messages.forEach(({ offset }, i) => {
@@ -158,6 +163,15 @@ export class Subscriptions implements FrameWatcher {
     return Array.from({ length: this.ports.partitions }, (_, partition) => frames.get(partition)!);
   }
 
+  /**
+   * Returns the published frames, also before all owners have reported theirs. A message without a token would be
+   * delivered again, because the client would resume from an earlier token.
+   */
+  private framesOfTokens(): readonly number[] | undefined {
+    const { frames, durableAtWatch } = this;
+    return this.publishedFrames() ?? durableAtWatch?.map((frame, p) => frames.get(p) ?? frame);
+  }
+
   private wake(): void {
     const { waiting } = this;
     this.waiting = [];
@@ -168,6 +182,7 @@ export class Subscriptions implements FrameWatcher {
     const isWatched = this.subscribers.size + this.catchingUp.size > 0;
     if (isWatched === (this.unwatch !== undefined)) return;
     this.frames.clear();
+    this.durableAtWatch = isWatched ? this.ports.durable() : undefined;
     this.unwatch?.();
     this.unwatch = isWatched ? this.ports.watch(this) : undefined;
   }

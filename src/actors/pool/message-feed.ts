@@ -2,7 +2,7 @@
  * Passes the messages of committed frames to everybody who watches them: the subscriptions of this node, and other nodes
  * of the cluster. Workers post their frames only while somebody watches.
  *
- * Owns the watchers and, for each partition, the number of the newest frame that was passed on.
+ * Owns the watchers and, for each partition of this node, the number of the newest frame that was passed on.
  */
 import type { CommittedMessages, ObservationStarted } from "../worker/worker-protocol.ts";
 
@@ -19,6 +19,8 @@ export interface FrameWatcher {
 export class MessageFeed {
   private readonly watchers = new Set<FrameWatcher>();
   private readonly frames = new Map<number, number>();
+  /** Partitions that have left this node. Their new owners have newer frames, so a number from here would be outdated. */
+  private readonly gone = new Set<number>();
   private readonly observe: (observation: number) => void;
   /**
    * The number with which workers mark the frames that they post now; 0 while they post none. Frames with another
@@ -50,9 +52,21 @@ export class MessageFeed {
     this.observe(observation);
   }
 
+  /** Called before this node of a cluster opens a partition. */
+  opening(partition: number): void {
+    this.gone.delete(partition);
+  }
+
+  /** Called when this node of a cluster begins to close a partition. */
+  closing(partition: number): void {
+    this.gone.add(partition);
+    this.frames.delete(partition);
+  }
+
   /** Called when a worker begins to post its frames. */
-  started({ observation, frames }: ObservationStarted): void {
+  started({ observation, frames: all }: ObservationStarted): void {
     if (observation !== this.observation) return;
+    const frames = all.filter(([partition]) => !this.gone.has(partition));
     for (const [partition, frame] of frames) {
       if (!this.frames.has(partition)) this.frames.set(partition, frame);
     }
@@ -61,7 +75,7 @@ export class MessageFeed {
 
   publish(frame: CommittedMessages): void {
     if (frame.observation !== this.observation) return;
-    this.frames.set(frame.partition, frame.frame);
+    if (!this.gone.has(frame.partition)) this.frames.set(frame.partition, frame.frame);
     for (const watcher of this.watchers) watcher.published(frame);
   }
 }

@@ -68,10 +68,13 @@ export class Members {
   private readonly members = new Map<string, Member>();
   /** By partition: how far the wall clock of its last owner is ahead of the clock of this node. */
   private readonly clocksAheadMs = new Map<number, number>();
+  /** By partition: the newest frame that an owner has reported. It stays while the partition moves. */
+  private readonly newestFrames = new Map<number, number>();
 
   /** Takes a report. Returns the previous one of the same node. `wallMs` is the time of this node's wall clock. */
   heard(report: NodeReport, nowMs: number, wallMs: number): NodeReport | undefined {
-    for (const [partition] of report.open) {
+    for (const [partition, frame] of report.open) {
+      this.newestFrames.set(partition, Math.max(frame, this.newestFrames.get(partition) ?? 0));
       this.clocksAheadMs.set(partition, (report.wallMs ?? wallMs) - wallMs);
     }
     const before = this.members.get(report.id);
@@ -117,13 +120,9 @@ export class Members {
    * them. Undefined if one is missing.
    */
   durable(count: number): number[] | undefined {
-    const newest = new Map<number, number>();
-    for (const { report } of this.members.values()) {
-      for (const [partition, frame] of report.open) {
-        newest.set(partition, Math.max(frame, newest.get(partition) ?? 0));
-      }
-    }
-    const frames = Array.from({ length: count }, (_, partition) => newest.get(partition));
+    const frames = Array.from({ length: count }, (_, partition) =>
+      this.newestFrames.get(partition),
+    );
     return frames.every((frame) => frame !== undefined) ? frames : undefined;
   }
 

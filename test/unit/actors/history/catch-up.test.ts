@@ -1,10 +1,12 @@
-/** Resuming a subscription when frames were published in another order than they were sealed. */
+/** Resuming a subscription when frames were published in another order than they were sealed, or late. */
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { hashAddressText, partitionOf } from "../../../../src/actors/message/address.ts";
 import { Subscriptions } from "../../../../src/actors/history/subscriptions.ts";
 import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/contract/watch.ts";
 import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
+import type { PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
 import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log, LogRecord } from "../../../../src/storage/index.ts";
 
@@ -20,15 +22,19 @@ const addresses = Array.from({ length: PARTITIONS }, (_, partition) => {
 
 class Partitions {
   readonly logs: LogRecord[][] = Array.from({ length: PARTITIONS }, () => []);
+  /** The frames that the owners report when a watch begins. By default, the ends of the logs. */
+  reported: PartitionFrames | undefined;
   readonly subscriptions = new Subscriptions({
     log: {
       scan: (partition: number, from: number) => this.scan(partition, from),
     } as unknown as Log,
     partitions: PARTITIONS,
     incarnation: 7,
-    durable: () => [],
+    durable: () => this.logs.map((log) => log.length),
     watch: (watcher) => {
-      watcher.began(this.logs.map((log, partition) => [partition, log.length] as const));
+      watcher.began(
+        this.reported ?? this.logs.map((log, partition) => [partition, log.length] as const),
+      );
       return () => undefined;
     },
   });
@@ -120,4 +126,43 @@ test("a subscriber that resumes after any message gets each of the others once",
       again.leave();
     }
   }
+});
+
+test("a subscriber that resumes on a node that lags behind gets nothing twice", async () => {
+  const partitions = new Partitions();
+  const live = partitions.subscribe();
+  const publications = [partitions.commit(0, 10, ["a1"]), partitions.commit(0, 20, ["a2", "a3"])];
+  for (const publish of publications) publish();
+  live.leave();
+
+  partitions.reported = [
+    [0, 0],
+    [1, 0],
+  ];
+  const back = partitions.subscribe(live.seen[1]!.resumeToken);
+  for (const publish of publications) {
+    await setImmediate();
+    publish();
+  }
+  await expect.poll(() => idsOf(back.seen)).toEqual(["a3"]);
+});
+
+test("a message has a token before the owners of all partitions have reported their frames", async () => {
+  const partitions = new Partitions();
+  partitions.reported = [];
+  const live = partitions.subscribe();
+  partitions.commit(0, 10, ["a1"])();
+  partitions.commit(1, 20, ["b1"]);
+  live.leave();
+
+  partitions.reported = undefined;
+  const back = partitions.subscribe(live.seen[0]!.resumeToken);
+  await expect.poll(() => idsOf(back.seen)).toEqual(["b1"]);
+});
+
+test("a subscription ends when an owner reports frames that it has missed", () => {
+  const partitions = new Partitions();
+  partitions.subscribe();
+  partitions.commit(0, 10, ["a1"]);
+  expect(() => partitions.subscriptions.began([[0, 1]])).toThrow("Messages were missed");
 });

@@ -41,3 +41,11 @@ test("nobody dies while this node stands still", () => {
   members.stoodStill(5000);
   expect(patienceOf(members, 5000)).toBe(QUICK);
 });
+
+test("knows the newest frame of a partition while it is open on no node", () => {
+  const members = new Members();
+  expect(members.durable(1)).toBeUndefined();
+  members.heard({ ...reportOf(1), open: [[0, 7]] }, 0, 0);
+  members.heard(reportOf(1), 150, 0);
+  expect(members.durable(1)).toEqual([7]);
+});
