@@ -14,7 +14,7 @@ import type { NatsObserver } from "./jetstream/client/connect.ts";
 import { type ConnectedServers, connectServers } from "./jetstream/connect-servers.ts";
 import type { Storage } from "./port.ts";
 import { type Repeat, withRepeatedCalls } from "./retrying-storage.ts";
-import { StorageAvailability } from "./storage-availability.ts";
+import { REPLICATED_LONG_MS, StorageAvailability } from "./storage-availability.ts";
 
 export interface StorageOptions {
   readonly config: Pick<Config, "node" | "storage" | "partitions" | "cluster" | "insecure">;
@@ -148,7 +148,7 @@ async function openParts(
 ): Promise<Omit<OpenedStorage, "close">> {
   const { storage: settings, partitions } = options.config;
   const { sizeBytesMax, nats } = settings;
-  const availability = new StorageAvailability();
+  const availability = new StorageAvailability(nats.replicas > 1 ? REPLICATED_LONG_MS : undefined);
   const servers = await connect(options, opened, availability);
   const { connection, addresses, space, whenReady } = servers;
   const storage = await whenReady(() =>

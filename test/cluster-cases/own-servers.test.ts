@@ -33,7 +33,8 @@ test("the leader's machine is lost with its nats-server, and comes back", async 
   const { leader } = await whole();
   await addThrough(...IDS);
   await machines.stop("SIGKILL", leader);
-  await addThrough(...IDS.filter((id) => id !== leader));
+  // These clients don't repeat their messages.
+  for (const id of IDS) if (id !== leader) await addToAll(clientOf(machines.node(id)), "k", ++sum);
   await machines.start(leader);
   await whole();
   await addThrough(leader);
