@@ -480,10 +480,12 @@ export class ClusterNode implements Cluster, ClusterOperations {
       "supervisor-tree": (options) => this.host.kernel().node.supervisorTree(options),
       "agent-log": async (part) => this.host.kernel().agentLogs.part(part),
       drain: async ({ isDraining }) => {
+        this.checkJoined();
         this.drain(isDraining);
         return undefined;
       },
       "transfer-leadership": async ({ to }) => {
+        this.checkJoined();
         this.leadership.transferTo(to);
         return undefined;
       },
@@ -494,6 +496,11 @@ export class ClusterNode implements Cluster, ClusterOperations {
       },
     };
     return answers[kind](request);
+  }
+
+  /** Throws while this node starts. Other nodes may take it for its previous process, and send it their requests. */
+  private checkJoined(): void {
+    if (this.joined === undefined) throw new CaxtonError("NOT_READY", "The node is starting.");
   }
 
   /**

@@ -87,6 +87,19 @@ test("of two nodes with the same id that start together, one does not start", as
   expect(openOn(...nodes)).toEqual([0, 1, 2, 3]);
 });
 
+test("a node that was started again refuses operations until it has joined", async () => {
+  const nodes = await startAll("a", "b");
+  const { leader = "" } = nodes[0]!.node.status();
+  const [killed, asked] = leader === "a" ? nodes : nodes.toReversed();
+  killed!.isRunning = false;
+  const restarted = cluster.start(leader);
+  const refusal = { code: "NOT_READY" };
+  await expect(asked!.node.setDraining(leader, true)).rejects.toMatchObject(refusal);
+  await expect(asked!.node.transferLeadership(leader)).rejects.toMatchObject(refusal);
+  await cluster.run(SOON_MS);
+  expect(restarted.open.size).toBe(2);
+});
+
 /** Starts nodes of which only the leader runs agents. Returns the leader first. */
 async function startActivePassive(): Promise<SmallNode[]> {
   cluster.mode = "active-passive";
