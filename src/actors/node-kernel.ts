@@ -357,7 +357,7 @@ export class LocalKernel implements RunningKernel {
       storage,
       registry,
       refreshAgents: () => this.announcer.refresh(),
-      clockAheadMs: (partition) => this.cluster?.clockAheadMs(partition) ?? 0,
+      clocksAheadMs: () => this.cluster?.clocksAheadMs() ?? [],
       appender: this.appender,
       committed: (frames) => {
         this.events.committed(frames);

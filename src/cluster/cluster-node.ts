@@ -282,8 +282,8 @@ export class ClusterNode implements Cluster, ClusterOperations {
     return this.members.durable(count);
   }
 
-  clockAheadMs(partition: number): number {
-    return this.members.clockAheadMs(partition);
+  clocksAheadMs(): number[] {
+    return this.members.clocksAheadMs();
   }
 
   takenOver(partition: number): void {

@@ -166,7 +166,7 @@ export class SimNode implements Writer {
         if (this.isAlone) ports.failed(this, error);
         else this.hosting.takenOver(partition);
       },
-      clockAheadMs: () => 0,
+      clocksAheadMs: () => [],
       refreshAgents: () => {
         this.refreshAgents();
         return Promise.resolve();

@@ -99,8 +99,8 @@ export class ShardDriver {
   nowMs = 1_000_000;
   /** Time by which the wall clock is ahead of `nowMs`. */
   clockAheadMs = 0;
-  /** Time by which the wall clock of the partition's last owner is ahead of the clock of the next shard. */
-  ownerAheadMs = 0;
+  /** Times by which the wall clocks of other nodes are ahead of the clock of the next shard. */
+  othersAheadMs: number[] = [];
   /** Time that passes with each read of the monotonic clock, to simulate a slow machine. */
   lookMs = 0;
   private elapsedMs = 0;
@@ -196,7 +196,7 @@ export class ShardDriver {
     }
     const from = checkpoint?.stateFrameNo ?? 0;
     this.handle({ kind: "frames", partition: 0, frames: frames.slice(from), isStandby: false });
-    this.handle({ kind: "log-end", partition: 0, clockAheadMs: this.ownerAheadMs });
+    this.handle({ kind: "log-end", partition: 0, clocksAheadMs: this.othersAheadMs });
     this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: false });
     this.settle();
   }

@@ -17,8 +17,8 @@ export interface ReaderPorts {
   readonly storage: Pick<Storage, "log" | "blobs">;
   /** Reads the agents that were deployed meanwhile. Called before data that may reference them is passed on. */
   refreshAgents(): Promise<void>;
-  /** Returns how far the wall clock of the partition's last owner is ahead of the clock of this node. */
-  clockAheadMs(partition: number): number;
+  /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
+  clocksAheadMs(): readonly number[];
   give(message: ToWorker, transfer: readonly ArrayBuffer[]): void;
 }
 
@@ -54,7 +54,7 @@ export class PartitionReader {
   /** Tells the worker that no more frames follow. */
   finish(): void {
     const { partition, ports } = this;
-    this.give({ kind: "log-end", partition, clockAheadMs: ports.clockAheadMs(partition) }, []);
+    this.give({ kind: "log-end", partition, clocksAheadMs: ports.clocksAheadMs() }, []);
   }
 
   /** Makes the reading fail. */

@@ -86,8 +86,8 @@ export interface Cluster {
    * Undefined if one is not known at all.
    */
   durable(count: number): number[] | undefined;
-  /** Returns how far the wall clock of the partition's last owner is ahead of the clock of this node. */
-  clockAheadMs(partition: number): number;
+  /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
+  clocksAheadMs(): readonly number[];
   /** Called when another node has taken over a partition that was open here. The partition is closed already. */
   takenOver(partition: number): void;
 }

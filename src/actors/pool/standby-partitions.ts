@@ -76,12 +76,12 @@ export class StandbyPartitions {
   }
 
   private createReader(slot: WorkerSlot, partition: number, isStandby: boolean): PartitionReader {
-    const { storage, refreshAgents, clockAheadMs, post } = this.ports;
+    const { storage, refreshAgents, clocksAheadMs, post } = this.ports;
     const { thread } = slot;
     return new PartitionReader(partition, isStandby, {
       storage,
       refreshAgents,
-      clockAheadMs,
+      clocksAheadMs,
       give: (message, transfer) => {
         if (slot.thread !== thread) throw new WorkerCrashed(slot.index);
         post(slot.index, message, transfer);

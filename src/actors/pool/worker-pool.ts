@@ -65,8 +65,8 @@ export interface WorkerPoolOptions extends Omit<
   readonly registry: DeployedAgents;
   /** Reads the agents that other nodes have deployed, and sends them to the workers. */
   refreshAgents(): Promise<void>;
-  /** Returns how far the wall clock of the partition's last owner is ahead of the clock of this node. */
-  clockAheadMs(partition: number): number;
+  /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
+  clocksAheadMs(): readonly number[];
   readonly appender: LogAppender;
   /** Called with durable frames, before their worker is notified. */
   committed(frames: readonly PostedFrame[]): void;

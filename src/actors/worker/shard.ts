@@ -26,6 +26,7 @@ import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts, PartitionProcessor } from "../partition/processor.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { Moment } from "../partition/state/pending-message.ts";
+import { onOwnClock } from "../partition/state/partition-clock.ts";
 import { PartitionState } from "../partition/state/partition-state.ts";
 import { suspectLock } from "../partition/crash-suspects.ts";
 import { answerQuery, type Query } from "../partition/queries.ts";
@@ -322,7 +323,7 @@ export class Shard {
       if (message.kind === "checkpoint") {
         recovery.begin(message.sha256, asBuffer(message.content));
       } else if (message.kind === "frames") this.apply(recovery, message);
-      else this.finishRecovery(recovery, message.clockAheadMs);
+      else this.finishRecovery(recovery, message.clocksAheadMs);
     } catch (error) {
       this.recoveries.set(partition, undefined);
       this.ports.post({ kind: "recovery-failed", partition, ...failureOf(error) }, []);
@@ -345,9 +346,9 @@ export class Shard {
     }
   }
 
-  private finishRecovery(recovery: PartitionRecovery, clockAheadMs: number): void {
+  private finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
     const { id, time } = recovery.state;
-    time.wallMs -= clockAheadMs;
+    time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.clock.wallMs());
     this.recoveries.delete(id);
     const hosted = hostPartition(recovery, this.start, {
       partition: this.partitionPorts,

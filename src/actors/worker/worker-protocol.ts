@@ -148,10 +148,10 @@ interface LogEndReached {
   readonly kind: "log-end";
   readonly partition: number;
   /**
-   * How far the wall clock of the partition's last owner is ahead of the clock of this node. Without it, a difference
-   * between the two clocks would count as time that has passed, and timers would fire too early or too late.
+   * How far the wall clock of each known node is ahead of the clock of this node. Without it, a difference
+   * between two clocks would count as time that has passed, and timers would fire too early or too late.
    */
-  readonly clockAheadMs: number;
+  readonly clocksAheadMs: readonly number[];
 }
 
 /** Starts a new epoch of the partition. The worker answers with `opened` when the epoch frame is durable. */

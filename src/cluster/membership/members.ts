@@ -51,6 +51,8 @@ export interface MemberStatus extends NodeReport {
 interface Member {
   readonly report: NodeReport;
   heardMs: number;
+  /** How far the node's wall clock is ahead of the clock of this node. */
+  readonly clockAheadMs: number;
   /** Silence after which the node counts as dead. */
   readonly deadMs: number;
   /** When the node last reported after it had counted as dead. */
@@ -66,8 +68,6 @@ export function mayHaveLostRequests(before: NodeReport, report: NodeReport): boo
 
 export class Members {
   private readonly members = new Map<string, Member>();
-  /** By partition: how far the wall clock of its last owner is ahead of the clock of this node. */
-  private readonly clocksAheadMs = new Map<number, number>();
   /** By partition: the newest frame that an owner has reported. It stays while the partition moves. */
   private readonly newestFrames = new Map<number, number>();
 
@@ -75,11 +75,11 @@ export class Members {
   heard(report: NodeReport, nowMs: number, wallMs: number): NodeReport | undefined {
     for (const [partition, frame] of report.open) {
       this.newestFrames.set(partition, Math.max(frame, this.newestFrames.get(partition) ?? 0));
-      this.clocksAheadMs.set(partition, (report.wallMs ?? wallMs) - wallMs);
     }
     const before = this.members.get(report.id);
     const patience = patienceFor(report, before, nowMs);
-    this.members.set(report.id, { report, heardMs: nowMs, ...patience });
+    const clockAheadMs = (report.wallMs ?? wallMs) - wallMs;
+    this.members.set(report.id, { report, heardMs: nowMs, clockAheadMs, ...patience });
     return before?.report;
   }
 
@@ -126,9 +126,9 @@ export class Members {
     return frames.every((frame) => frame !== undefined) ? frames : undefined;
   }
 
-  /** Returns how far the wall clock of the partition's last owner is ahead. 0 if this node has not heard of the owner. */
-  clockAheadMs(partition: number): number {
-    return this.clocksAheadMs.get(partition) ?? 0;
+  /** Returns how far the wall clock of each node, dead or alive, is ahead of the clock of this node. */
+  clocksAheadMs(): number[] {
+    return [...this.members.values()].map(({ clockAheadMs }) => clockAheadMs);
   }
 
   /** Returns the members as the placement of partitions needs them. */

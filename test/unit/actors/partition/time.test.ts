@@ -101,12 +101,13 @@ describe("time without a node", () => {
 });
 
 describe.each(JUMPS)("on another node, whose clock differs: %s", (_what, differenceMs) => {
-  test("a timer fires when its delay has passed", () => {
+  test.each([1, 2])("a timer fires when its delay has passed, after %i recoveries", (times) => {
     const { driver } = waiting([ticker], "default/ticker/1", "set 1 2000 x");
     driver.nowMs += 1000;
     driver.clockAheadMs = differenceMs;
-    driver.ownerAheadMs = -differenceMs;
-    driver.restart();
+    driver.othersAheadMs = [-differenceMs, 5 * HOUR_MS];
+    // The second recovery finds the epoch frame of the first one, which has the time of this node.
+    for (let i = 0; i < times; i++) driver.restart();
     after(driver, 999, 0);
     expect(driver.ask("default/ticker/1", "log")?.text).toBe("");
     after(driver, 2, 0);

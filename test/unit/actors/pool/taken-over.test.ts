@@ -27,7 +27,7 @@ test("reports a partition as closed when another node has taken it over", async 
           calls: host.own,
           watchMessages: () => () => undefined,
           durable: () => undefined,
-          clockAheadMs: () => 0,
+          clocksAheadMs: () => [],
           takenOver: taken.resolve,
         };
       },
