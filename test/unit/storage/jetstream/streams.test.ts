@@ -81,6 +81,16 @@ describe("streams that are full", () => {
     expect(log.usage().heldBackBy).toEqual([]);
   });
 
+  test("a trim keeps the frames of a partition that another node owns", async () => {
+    const options = { cluster: newCluster(), sizeBytesMax: LIMIT };
+    const trimming = await openJetStream(connection, options);
+    const other = await openJetStream(connection, options);
+    await other.log.append(7, 0, frameOf("needed", 50), 1);
+    await other.log.append(7, 1, frameOf("newest", 50), 1);
+    await trimming.log.trim(0, await fillLog(trimming, 0, 20_000));
+    expect((await collect(other.log.scan(7, 1))).map(({ sequence }) => sequence)).toEqual([1, 2]);
+  });
+
   test("what another node trimmed is passed over", async () => {
     const cluster = newCluster();
     const old = await openJetStream(connection, { cluster, sizeBytesMax: LIMIT });
