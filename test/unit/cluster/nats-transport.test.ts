@@ -3,13 +3,15 @@ import { SeededRandom } from "../../../src/base/random.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
 import { NatsTransport } from "../../../src/cluster/transport/nats-transport.ts";
 import type { TransportHandler } from "../../../src/cluster/transport/node-messages.ts";
-import { Wires } from "./small-cluster.ts";
+import { Wires } from "../../support/wires.ts";
 
-const wires = new Wires();
+const wires = new Wires<string>((_from, _to, arrive) => {
+  arrive();
+});
 
 function nodeOf(self: string, seed: number, answer?: () => Promise<unknown>): NatsTransport {
   const subjects = { node: (to: string) => to, allNodes: "*" };
-  const options = { connection: wires.connect(), subjects, self, scheduler: systemScheduler };
+  const options = { connection: wires.connect(self), subjects, self, scheduler: systemScheduler };
   const handler = { received: () => undefined, answer } as unknown as TransportHandler;
   return new NatsTransport({ ...options, random: new SeededRandom(seed) }, handler);
 }

@@ -3,43 +3,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as settled } from "node:timers/promises";
-import type { Msg, NatsConnection, SubscriptionOptions } from "@nats-io/transport-node";
 import { pino } from "pino";
 import type { PartitionHost } from "../../../src/actors/index.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";
 import { ClusterNode, type ClusterView } from "../../../src/cluster/index.ts";
-import type { Records, StoredRecord } from "../../../src/storage/port.ts";
-
-type Callback = NonNullable<SubscriptionOptions["callback"]>;
-
-/** The connections of all nodes to NATS. */
-export class Wires {
-  private readonly callbacks = new Map<string, Set<Callback>>();
-
-  /** `isUp` returns false while the node can neither send nor receive. */
-  connect(isUp: () => boolean = () => true): NatsConnection {
-    const connection = {
-      info: undefined,
-      isClosed: () => false,
-      status: () => [],
-      publish: (subject: string, data: Uint8Array) => {
-        const callbacks = isUp() ? (this.callbacks.get(subject) ?? []) : [];
-        for (const callback of callbacks) void callback(null, { data } as Msg);
-      },
-      subscribe: (subject: string, options: SubscriptionOptions) => {
-        const callbacks = this.callbacks.get(subject) ?? new Set();
-        const callback: Callback = (error, message) => {
-          if (isUp()) void options.callback!(error, message);
-        };
-        this.callbacks.set(subject, callbacks.add(callback));
-        return { unsubscribe: () => callbacks.delete(callback) };
-      },
-    };
-    return connection as unknown as NatsConnection;
-  }
-}
+import type { Records } from "../../../src/storage/port.ts";
+import { recordsInMemory } from "../../support/records-in-memory.ts";
+import { Wires } from "../../support/wires.ts";
 
 export interface SmallNode {
   readonly node: ClusterNode;
@@ -65,7 +37,9 @@ export class SmallCluster {
   private nowMs = 0;
   private seed = 1;
   private readonly directory = mkdtempSync(join(tmpdir(), "caxton-cluster-"));
-  private readonly wires = new Wires();
+  private readonly wires = new Wires<() => boolean>((isSenderUp, isReceiverUp, arrive) => {
+    if (isSenderUp() && isReceiverUp()) arrive();
+  });
   private readonly records = recordsInMemory();
   private timers: { atMs: number; run: () => void; of: SmallNode }[] = [];
 
@@ -165,21 +139,5 @@ function reachable(records: Records, isUp: () => boolean, scheduler: Scheduler):
       check();
       return records.put(...write);
     },
-  };
-}
-
-function recordsInMemory(): Records {
-  const records = new Map<string, StoredRecord>();
-  const notUsed = (): Promise<never> => Promise.reject(new Error("not used"));
-  return {
-    get: async (key) => records.get(key),
-    put: async (key, value, expected) => {
-      const revision = records.get(key)?.revision ?? 0;
-      if (expected !== null && expected !== revision) return { kind: "conflict", revision };
-      records.set(key, { key, value, revision: revision + 1 });
-      return { kind: "written", revision: revision + 1 };
-    },
-    delete: notUsed,
-    list: notUsed,
   };
 }
