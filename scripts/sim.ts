@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
-import { Coverage } from "../test/sim/coverage.ts";
+import { type Branch, Coverage } from "../test/sim/coverage.ts";
 import { EXIT_CORRECTNESS } from "../test/sim/failure.ts";
 import { simulate } from "../test/sim/simulate.ts";
 
@@ -33,6 +33,7 @@ function commit(): string {
 
 const startMs = performance.now();
 const coverage = new Coverage();
+const repeated = new Set<boolean>();
 for (let seed = first; seed < first + seeds; seed++) {
   const result = await simulate(seed);
   coverage.add(result.coverage);
@@ -42,7 +43,11 @@ for (let seed = first; seed < first + seeds; seed++) {
     console.log(`Again: npm run sim -- --seeds 1 --seed ${seed}`);
     process.exit(failure.exitCode);
   }
-  if (seed === first && (await simulate(seed)).hash !== result.hash) {
+  // Runs the first seed of a single node twice, and the first one of a cluster.
+  const isCluster = result.coverage.counts.has("cluster started");
+  const isFirst = !repeated.has(isCluster);
+  repeated.add(isCluster);
+  if (isFirst && (await simulate(seed)).hash !== result.hash) {
     console.log(`SEED ${seed} at commit ${commit()}: twice the same seed, not the same frames`);
     process.exit(EXIT_CORRECTNESS);
   }
@@ -52,6 +57,12 @@ for (let seed = first; seed < first + seeds; seed++) {
 console.log(coverage.table());
 const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
 console.log(`\n${seeds} seeds from ${first} in ${seconds} s, commit ${commit()}`);
+const count = (branch: Branch): number => coverage.counts.get(branch) ?? 0;
+console.log(
+  `${count("cluster started")} of them with a whole cluster: ${count("node elected")} elections, ` +
+    `${count("leader replaced")} changes of the leader, ` +
+    `${count("partition given to another node")} moves of partitions`,
+);
 const missing = seeds >= COVERAGE_SEEDS_MIN ? coverage.missing() : [];
 if (missing.length > 0) console.log(`Never came up: ${missing.join(", ")}`);
 process.exit(missing.length > 0 ? 1 : 0);

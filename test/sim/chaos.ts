@@ -12,6 +12,8 @@ import type { Timeline } from "./timeline.ts";
 
 /** Possible sizes of a clock jump: seconds, hours and years. */
 const CLOCK_JUMPS_MS = [3000, 10_000_000, 1e12];
+/** Faults that take a node away from the others. */
+const ABSENCES = new Set<Fault>(["kills", "powerLosses", "takeovers", "cleanRestarts"]);
 /** Maximum time after an election until no frame waits any more. */
 const RESUMED_MS = 10_000;
 
@@ -59,6 +61,7 @@ export class Chaos {
     const { coverage, random, cluster, log, sends, operator, timeline, swarm } = this.ports;
     const node = cluster.some(random);
     if (node === undefined) return;
+    if (ABSENCES.has(fault) && cluster.absent >= swarm.absentMax) return;
     switch (fault) {
       case "kills":
         coverage.hit("process killed");
@@ -81,12 +84,13 @@ export class Chaos {
         void cluster.stop(node);
         return;
       case "moves":
-        if (!cluster.isAlone) cluster.move(random.below(swarm.partitions));
+        if (!cluster.isAlone) cluster.move(node);
         return;
       case "clockJumps": {
         const jumpMs = (random.nextFloat() - 0.5) * pick(random, CLOCK_JUMPS_MS);
         coverage.hit(jumpMs < 0 ? "clock set back" : "clock set forward");
         timeline.jump(jumpMs);
+        if (!cluster.isAlone) cluster.setClock(node.id);
         return;
       }
       case "stalls":

@@ -4,6 +4,7 @@ import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { envelopeParts } from "../../src/actors/message/envelope.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import type { PackedResult } from "../../src/actors/worker/worker-protocol.ts";
+import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import { EPHEMERAL } from "./agents.ts";
 import type { Clients } from "./clients.ts";
 import type { Branch, Coverage } from "./coverage.ts";
@@ -19,6 +20,8 @@ import type { Swarm } from "./swarm.ts";
 
 /** Share of the commits after which the live state is compared with the log. */
 const COMPARED = 0.02;
+/** Wall clocks show whole milliseconds, so each new owner of a partition may gain one. */
+const ROUNDING_MS = 100;
 /** Faults that end processes. */
 const CRASHES = ["kills", "powerLosses", "workerKills", "takeovers"] as const;
 
@@ -56,6 +59,18 @@ export class Checks {
   durable(durable: Durable): void {
     this.history.add(durable);
     this.apply(durable);
+    this.checkElapsed(durable);
+  }
+
+  /** Checks that a difference between the clocks of two nodes does not count as time when a partition moves. */
+  private checkElapsed({ partition, frame }: Durable): void {
+    const { swarm, coverage } = this.ports;
+    if (swarm.faults.has("clockJumps") || coverage.counts.has("opened with unknown clocks")) return;
+    const [{ elapsedMs }, nowMs] = [readFrameHeader(frame), this.ports.nowMs()];
+    promise(
+      elapsedMs <= nowMs + ROUNDING_MS,
+      () => `${elapsedMs} ms have passed in partition ${partition}, but only ${nowMs} in the run`,
+    );
   }
 
   private apply({ partition, sequence, frame }: Durable): void {

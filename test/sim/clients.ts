@@ -1,6 +1,7 @@
 /**
  * Simulated clients. They send and ask, time out, repeat messages with the same id, and check the results. Some
  * messages get their id from a count for each client and actor, so that different clients use the same ids.
+ * In a cluster, most clients call any node, whose router finds the owner. The others call the partition directly.
  *
  * 1. A repeat within the window gets the first result. Another message with the same id is refused.
  * 2. Every request is answered in the end.
@@ -28,6 +29,7 @@ const RETRY_MS_MAX = 1500;
  * Maximum time until a send is answered. Storage counts as unreachable after 5 s, and each append may take another 5 s.
  */
 const SEND_MS_MAX = 15_000;
+const ASK_TIMEOUTS_MS = [100, 3000, 20_000];
 /** Failures after which the message is kept. A later ask with the same id may then get a reply. */
 const KEPT_FAILURES = new Set(["AGENT_SUSPENDED", "ACTOR_QUARANTINED"]);
 const FINAL_REFUSALS = new Set(["AGENT_NOT_FOUND", "MESSAGE_TOO_LARGE"]);
@@ -43,6 +45,11 @@ interface Request {
   readonly chosenId: boolean;
   readonly asks: boolean;
   readonly remembered: boolean;
+  /** Position among the messages from its sender to its receiver. */
+  readonly place: number;
+  readonly isRouted: boolean;
+  /** True if the client sent its next message to the receiver without waiting for the result of this one. */
+  isConcurrent: boolean;
   firstSentMs: number;
   tries: number;
   repeatsLeft: number;
@@ -57,6 +64,8 @@ export interface ClientPorts {
   readonly coverage: Coverage;
   /** Returns a node that accepts messages for the partition. */
   at(partition: number): SimNode | undefined;
+  /** Returns a node of a cluster that passes calls to the owners of partitions. */
+  entrance(): SimNode | undefined;
   /** Whether an operator retried the dead letter of the message. Repeats then get the outcome of the retry. */
   isRetried(token: string): boolean;
 }
@@ -65,7 +74,8 @@ export class Clients {
   private readonly ports: ClientPorts;
   private readonly workload: Workload;
   private readonly requests = new Map<string, Request>();
-  private readonly places = new Map<string, number>();
+  /** The newest request from each sender to each receiver. */
+  private readonly newest = new Map<string, Request>();
   readonly poison = new Set<string>();
   /** Tokens of acknowledged sends. */
   readonly acked = new Set<string>();
@@ -103,7 +113,9 @@ export class Clients {
   }
 
   isOutOfOrder(token: string): boolean {
-    return (this.requests.get(token)?.tries ?? 0) > 1;
+    const request = this.requests.get(token);
+    if (request === undefined) return false;
+    return request.tries > 1 || (request.isRouted && request.isConcurrent);
   }
 
   firstSentMs(token: string): number {
@@ -122,9 +134,11 @@ export class Clients {
     if (poison) this.poison.add(token);
     const asks = random.chance(0.4);
     const chosenId = random.chance(0.6);
-    const sender = `client-${random.below(CLIENTS)}`;
-    const place = (this.places.get(`${sender} ${receiver}`) ?? 0) + 1;
-    this.places.set(`${sender} ${receiver}`, place);
+    const client = random.below(CLIENTS);
+    const sender = `client-${client}`;
+    const previous = this.newest.get(`${sender} ${receiver}`);
+    if (previous !== undefined && previous.outcome === undefined) previous.isConcurrent = true;
+    const place = (previous?.place ?? 0) + 1;
     const counts = chosenId && random.chance(0.5);
     const envelope = encodeEnvelope({
       flags: FLAG_CLIENT | (asks ? FLAG_WANTS_REPLY : 0),
@@ -142,12 +156,16 @@ export class Clients {
       chosenId,
       asks,
       remembered: (chosenId || asks) && !receiver.startsWith(EPHEMERAL),
+      place,
+      isRouted: swarm.nodes > 1 && client > 0 && canRoute(receiver),
+      isConcurrent: false,
       firstSentMs: this.ports.timeline.nowMs,
       tries: 0,
       repeatsLeft: chosenId ? random.below(3) : 0,
       outcome: undefined,
     };
     this.requests.set(token, request);
+    this.newest.set(`${sender} ${receiver}`, request);
     return request;
   }
 
@@ -164,10 +182,14 @@ export class Clients {
   private attempt(request: Request): void {
     const { coverage, random, timeline } = this.ports;
     const { partition, token, chosenId, asks } = request;
-    const node = this.ports.at(partition);
+    const node = request.isRouted ? this.ports.entrance() : this.ports.at(partition);
     request.tries++;
     if (node === undefined) {
       this.retry(request);
+      return;
+    }
+    if (request.isRouted) {
+      this.route(request, node);
       return;
     }
     const sentAtMs = timeline.nowMs;
@@ -184,7 +206,7 @@ export class Clients {
       this.answered(request, answer, reply);
     });
     if (!asks) return;
-    timeline.after(pick(random, [100, 3000, 20_000]), () => {
+    timeline.after(pick(random, ASK_TIMEOUTS_MS), () => {
       if (isOver) return;
       isOver = true;
       coverage.hit("client gave up waiting");
@@ -193,6 +215,15 @@ export class Clients {
       // new message.
       if (request.remembered && !this.waitsForNobody(request)) this.attempt(request);
       else this.finish(request);
+    });
+  }
+
+  /** Sends a request through the router of a node, which ends it at its timeout. */
+  private route(request: Request, { member }: SimNode): void {
+    const timeoutMs = request.asks ? pick(this.ports.random, ASK_TIMEOUTS_MS) : undefined;
+    member!.requests.submit(request.envelope, timeoutMs, (answer, reply) => {
+      if (answer.kind === "lost" && this.waitsForNobody(request)) this.finish(request);
+      else this.answered(request, answer, reply);
     });
   }
 
@@ -292,4 +323,12 @@ export class Clients {
       );
     });
   }
+}
+
+/**
+ * The router repeats calls, and an ephemeral agent would take a repeat for a new message. The long keys of `addressOf` are
+ * escaped in a way that no client can write.
+ */
+function canRoute(receiver: string): boolean {
+  return !receiver.startsWith(EPHEMERAL) && !receiver.includes("~");
 }

@@ -141,7 +141,8 @@ export class Operator {
       if (node === undefined || state === undefined) continue;
       node.attempt(this.reconcile(node, p));
       // A node that runs alone notices at its next write that another process has taken over its partitions.
-      if (node.isSuperseded(p)) this.do(p, { kind: "resume", agent: WORK });
+      const isReplaced = node.member === undefined && node.isSuperseded(p);
+      if (isReplaced) this.do(p, { kind: "resume", agent: WORK });
       for (const { name, suspended } of state.agents.values()) {
         if (suspended !== undefined) this.do(p, { kind: "resume", agent: name });
       }

@@ -64,7 +64,7 @@ export class SendStream {
   private readonly firstMs = new Map<string, number>();
   private readonly repeated = new Set<string>();
   private readonly losses: SeededRandom;
-  private unpublished = 0;
+  private unpublished: number;
   private published = 0;
   private trimmed = 0;
   private nowS = 1_700_000_000;
@@ -72,6 +72,7 @@ export class SendStream {
   constructor(ports: SendStreamPorts) {
     this.ports = ports;
     const { swarm } = ports;
+    this.unpublished = swarm.streamed;
     // Leaves out poison messages, because the total number of poison messages is limited. Only the other clients send
     // them: see poisonsOf.
     const faults = new Set([...swarm.faults].filter((fault) => fault !== "poison"));
@@ -82,7 +83,6 @@ export class SendStream {
   start(): void {
     const { swarm, timeline, random } = this.ports;
     for (let i = 0; i < swarm.streamed; i++) {
-      this.unpublished++;
       timeline.after(random.nextFloat() * swarm.loadMs, () => {
         this.unpublished--;
         this.publish(i);
@@ -269,9 +269,9 @@ export class SimStreamReader {
   }
 
   private readOn(): void {
-    const { timeline, random, swarm } = this.stream.ports;
-    timeline.after(random.nextFloat() * 2 * READ_EVERY_MS, () => {
-      if (!this.node.alive || this.stream.isDone) return;
+    const { random, swarm } = this.stream.ports;
+    this.node.after(random.nextFloat() * 2 * READ_EVERY_MS, () => {
+      if (this.stream.isDone) return;
       for (let partition = 0; partition < swarm.partitions; partition++) this.read(partition);
       this.readOn();
     });

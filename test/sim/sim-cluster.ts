@@ -1,37 +1,42 @@
 /**
- * The nodes of a run. Either one node runs alone and owns all partitions, or several nodes form a cluster, and a table
- * says which node owns which partition.
+ * The nodes of a run. Either one node runs alone and owns all partitions, or several nodes form a cluster. These elect
+ * their leader and place the partitions by themselves.
  *
- * Owns the processes and the table. It does the work of the cluster's leader, without the election and the planner.
- * 1. An ended process is replaced by another one with the same id. In a cluster, its partitions may go to other nodes.
- * 2. Each node learns of a new table at another time.
- * 3. Messages between nodes can be lost, delayed and repeated, and can overtake each other.
+ * Owns the processes, and what outlives them: the records, the data directories and the wall clocks.
+ * 1. An ended process is replaced by another one with the same id.
+ * 2. The wall clocks of the nodes of a cluster differ by up to an hour.
  */
-import type { BetweenPartitions } from "../../src/actors/pool/cluster-port.ts";
-import type { PartitionPlacement, PlacementTable } from "../../src/cluster/placement/plan.ts";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { SeededRandom } from "../../src/base/random.ts";
-import type { Coverage } from "./coverage.ts";
-import type { SimLog } from "./sim-log.ts";
+import { readTable, type StampedTable } from "../../src/cluster/placement/table-record.ts";
+import type { Records } from "../../src/storage/port.ts";
+import { recordsInMemory } from "../support/records-in-memory.ts";
+import type { Membership } from "./sim-member.ts";
+import { SimNetwork, type SimNetworkPorts } from "./sim-network.ts";
 import type { SimNode } from "./sim-node.ts";
 import { pick } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
-import type { Timeline } from "./timeline.ts";
 
 const BOOT_MS_MAX = 60;
-const LEAD_EVERY_MS = 100;
-const PROBE_EVERY_MS = 500;
-const HOP_MS_MAX = 20;
-/** Time after which a node no longer waits until another node has closed a partition. */
-const RELEASE_MS_MAX = 100;
-/** Maximum time for which a node is cut off. */
-const CUT_OFF_MS_MAX = 1500;
+/** Maximum time for which a process continues after another one has replaced it. */
+const REPLACED_MS_MAX = 1500;
+/**
+ * Possible times for which a node of a cluster is down, cut off or drained, each give or take a half. A node counts as dead
+ * after a second, and nodes without a leader replace the voters after ten.
+ */
+const ABSENCES_MS = [50, 1000, 2000, 2000, 3000, 3000, 3000, 3000, 10_000];
+/** Time after which another node usually writes to the partitions of a node that is cut off. */
+const CUT_MS_MIN = 1500;
+/** Maximum pause of a process. Its clients must still get their answers in time. */
+const PAUSE_MS_MAX = 3000;
+const CLOCKS_APART_MS_MAX = 3_600_000;
+/** A directory in memory, if there is one: each vote is synced to a file. */
+const TEMPORARY = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 
-export interface SimClusterPorts {
+export interface SimClusterPorts extends SimNetworkPorts {
   readonly swarm: Swarm;
-  readonly timeline: Timeline;
-  readonly random: SeededRandom;
-  readonly coverage: Coverage;
-  readonly log: SimLog;
   /** Creates a process. */
   create(id: string): SimNode;
 }
@@ -42,15 +47,19 @@ export class SimCluster {
   readonly running = new Set<SimNode>();
   /** The newest process of each node, by the node's id. */
   private readonly current = new Map<string | undefined, SimNode>();
-  /** Nodes of the cluster that are cut off. */
-  private readonly unreachable = new Set<SimNode>();
-  private table: PlacementTable;
+  private readonly ids: readonly string[];
+  private readonly network: SimNetwork;
+  private readonly records = recordsInMemory();
+  private readonly clocksAheadMs = new Map<string, number>();
+  private directory: string | undefined;
+  /** The placement table in the records. */
+  private table: StampedTable | undefined;
 
   constructor(ports: SimClusterPorts) {
     this.ports = ports;
-    const { partitions, nodes } = ports.swarm;
-    const owners = Array.from({ length: partitions }, (_, p) => placement(String(p % nodes)));
-    this.table = { version: 1, partitions: owners };
+    this.ids = Array.from({ length: ports.swarm.nodes }, (_, id) => String(id));
+    this.network = new SimNetwork(ports);
+    for (const id of this.isAlone ? [] : this.ids) this.setClock(id);
   }
 
   get isAlone(): boolean {
@@ -60,16 +69,30 @@ export class SimCluster {
   // --- Processes ----------------------------------------------------------------------------------------
 
   start(): void {
-    for (let id = 0; id < this.ports.swarm.nodes; id++) this.boot(String(id), true);
-    if (!this.isAlone) this.lead();
+    if (!this.isAlone) this.ports.coverage.hit("cluster started");
+    for (const id of this.ids) this.boot(id, true);
   }
 
   private boot(id: string, wasClean: boolean): void {
     const node = this.ports.create(id);
     this.running.add(node);
     this.current.set(id, node);
-    node.start(wasClean);
-    if (!this.isAlone) node.follow(this.table);
+    if (this.isAlone) node.start(wasClean);
+    else node.join(this.membershipOf(node));
+  }
+
+  private membershipOf(node: SimNode): Membership {
+    this.directory ??= mkdtempSync(join(TEMPORARY, "caxton-sim-"));
+    const put: Records["put"] = async (...write) => {
+      const written = await this.records.put(...write);
+      this.placed((await readTable({ records: this.records })).table);
+      return written;
+    };
+    return {
+      connection: this.network.connect(node),
+      directory: join(this.directory, node.id),
+      records: { ...this.records, put },
+    };
   }
 
   /** Ends a process. Another one replaces it some time later. */
@@ -77,23 +100,16 @@ export class SimCluster {
     const { timeline, random } = this.ports;
     node.stop(withPower);
     this.running.delete(node);
-    this.unreachable.delete(node);
     if (!this.isCurrent(node)) return;
     this.current.delete(node.id);
-    timeline.after(random.nextFloat() * BOOT_MS_MAX, () => {
+    timeline.after(this.isAlone ? random.nextFloat() * BOOT_MS_MAX : this.absenceMs(), () => {
       this.boot(node.id, wasClean);
     });
   }
 
   /** Ends a process as an operator does. In a cluster, other nodes take over its partitions before. */
   async stop(node: SimNode): Promise<void> {
-    // A node that runs alone keeps its partitions, even if another process has replaced it.
-    const others = this.isAlone ? [] : this.living.filter((other) => other !== node);
-    this.table.partitions.forEach(({ owner }, partition) => {
-      if (owner === node.id && others.length > 0) {
-        this.place(partition, pick(this.ports.random, others));
-      }
-    });
+    if (node.member?.isServing === false) return;
     await node.stopCleanly();
     this.down(node, false, true);
   }
@@ -103,18 +119,10 @@ export class SimCluster {
     for (const node of this.running) this.down(node, true);
   }
 
-  /** Lets other nodes take over the partitions of a node that continues to work. */
-  cutOff(node: SimNode): void {
-    const { timeline, random, swarm } = this.ports;
-    if (!this.isCurrent(node) || this.unreachable.has(node)) return;
-    // The next worker then finds that other nodes have opened its partitions.
-    const { workers, faults } = swarm;
-    if (faults.has("workerKills") && random.chance(0.5)) node.killWorker(random.below(workers));
-    if (this.isAlone) this.boot(node.id, false);
-    else this.unreachable.add(node);
-    timeline.after(random.nextFloat() ** 2 * CUT_OFF_MS_MAX, () => {
-      if (!this.unreachable.delete(node)) this.down(node, false);
-    });
+  /** Ends the run. Otherwise, the timers of the processes keep its memory. */
+  close(): void {
+    for (const node of this.running) node.stop(true);
+    if (this.directory !== undefined) rmSync(this.directory, { recursive: true });
   }
 
   isCurrent(node: SimNode): boolean {
@@ -126,16 +134,87 @@ export class SimCluster {
     return this.running.size === 0 ? undefined : pick(random, [...this.running]);
   }
 
-  /** The nodes that can send messages to each other. */
-  private get living(): SimNode[] {
-    return [...this.current.values()].filter((node) => !this.unreachable.has(node));
+  // --- Faults -------------------------------------------------------------------------------------------
+
+  /** Lets others take over the partitions of a process that does not end. */
+  cutOff(node: SimNode): void {
+    const { timeline, random, swarm, coverage } = this.ports;
+    if (!this.isCurrent(node)) return;
+    // The next worker then finds that other nodes have opened its partitions.
+    const { workers, faults } = swarm;
+    if (faults.has("workerKills") && random.chance(0.5)) node.killWorker(random.below(workers));
+    if (this.isAlone) {
+      this.boot(node.id, false);
+      timeline.after(random.nextFloat() ** 2 * REPLACED_MS_MAX, () => {
+        this.down(node, false);
+      });
+    } else if (random.chance(0.25)) {
+      coverage.hit("node paused");
+      node.pause(Math.min(this.absenceMs(), PAUSE_MS_MAX));
+    } else {
+      const others = this.ids.filter((id) => id !== node.id);
+      const other = random.chance(0.15) ? pick(random, others) : undefined;
+      this.network.cut(node, other, CUT_MS_MIN + this.absenceMs());
+    }
+  }
+
+  /** Asks a node of a cluster to make some node the leader, or to drain it for a while. The request may get lost. */
+  move(asked: SimNode): void {
+    const { timeline, random, coverage } = this.ports;
+    const id = pick(random, this.ids);
+    if (random.chance(0.25)) {
+      asked.operate((cluster) => cluster.transferLeadership(id));
+      return;
+    }
+    asked.operate(async (cluster) => {
+      await cluster.setDraining(id, true);
+      coverage.hit("node drained");
+    });
+    timeline.after(this.absenceMs(), () => {
+      this.current.get(id)?.operate((cluster) => cluster.setDraining(id, false));
+    });
+  }
+
+  /** Number of nodes that are down, starting, stopping, paused or cut off. */
+  get absent(): number {
+    return this.ids.filter((id) => {
+      const node = this.current.get(id);
+      return node?.member?.isServing !== true || node.isPaused || this.network.isCut(id);
+    }).length;
+  }
+
+  private absenceMs(): number {
+    const { random } = this.ports;
+    return (0.5 + random.nextFloat()) * pick(random, ABSENCES_MS);
+  }
+
+  /** Sets the wall clock of a node of a cluster to a random time. */
+  setClock(id: string): void {
+    this.clocksAheadMs.set(id, this.ports.random.below(CLOCKS_APART_MS_MAX));
+  }
+
+  wallMs(id: string): number {
+    return this.ports.timeline.wallMs + (this.clocksAheadMs.get(id) ?? 0);
   }
 
   // --- Partitions ---------------------------------------------------------------------------------------
 
+  /** Called with the placement table after each write of a record. */
+  private placed(table: StampedTable | undefined): void {
+    const { coverage } = this.ports;
+    const before = this.table;
+    this.table = table;
+    if (before === undefined || table === undefined) return;
+    if (table.leader !== before.leader) coverage.hit("leader replaced");
+    table.partitions.forEach(({ owner }, partition) => {
+      if (owner === before.partitions[partition]!.owner) return;
+      coverage.hit("partition given to another node");
+    });
+  }
+
   /** Returns the node that owns the partition, if the partition is open there. */
   owner(partition: number): SimNode | undefined {
-    const node = this.current.get(this.table.partitions[partition]!.owner);
+    const node = this.current.get(this.isAlone ? "0" : this.table?.partitions[partition]!.owner);
     return node?.isReady(partition) === true ? node : undefined;
   }
 
@@ -145,103 +224,28 @@ export class SimCluster {
     return ready.length === 0 ? undefined : pick(this.ports.random, ready);
   }
 
-  /** Gives a partition to a node, or for a while to none. */
-  move(partition: number): void {
-    this.place(partition, pick(this.ports.random, [undefined, ...this.living]));
+  /** Returns a node of a cluster that passes the calls of clients to the owners of partitions. */
+  entrance(): SimNode | undefined {
+    const serving = [...this.running].filter(({ member }) => member?.isServing === true);
+    return serving.length === 0 ? undefined : pick(this.ports.random, serving);
   }
 
-  private place(partition: number, owner: SimNode | undefined): void {
-    const standbys = this.living.filter((node) => node !== owner && this.ports.random.chance(0.5));
-    const ids = standbys.map(({ id }) => id);
-    const partitions = this.table.partitions.with(partition, placement(owner?.id, ids));
-    this.table = { version: this.table.version + 1, partitions };
-    for (const node of this.living) {
-      this.send(node, () => {
-        node.follow(this.table);
-      });
-    }
+  /**
+   * True if a cluster has recovered from its faults: all nodes serve, know the leader that wrote the table, and have only
+   * their own partitions open.
+   */
+  get isSettled(): boolean {
+    if (this.isAlone) return true;
+    const isSettled = (node: SimNode): boolean =>
+      node.member!.cluster.status().leader === this.table!.leader &&
+      this.table!.partitions.every(({ owner }, p) => node.isReady(p) === (owner === node.id));
+    return this.absent === 0 && [...this.running].every(isSettled);
   }
 
-  /** Gives partitions without a living owner to other nodes, and repeats the newest table to all nodes. */
-  private lead(): void {
-    const { timeline, random, coverage } = this.ports;
-    timeline.after(random.nextFloat() * 2 * LEAD_EVERY_MS, () => {
-      const { living } = this;
-      this.table.partitions.forEach(({ owner }, partition) => {
-        if (living.length === 0 || living.some(({ id }) => id === owner)) return;
-        coverage.hit("partition given to another node");
-        this.place(partition, pick(random, living));
-      });
-      for (const node of living) {
-        node.follow(this.table);
-        node.followLogs();
-        if (random.chance(LEAD_EVERY_MS / PROBE_EVERY_MS)) node.probe();
-      }
-      this.lead();
-    });
+  /** Describes how each node sees the cluster, for error texts. */
+  describe(): string[] {
+    return [...this.running].flatMap(({ member }) =>
+      member === undefined ? [] : JSON.stringify(member.cluster.status()),
+    );
   }
-
-  /** Asks the other nodes to close a partition. Resolves to false if one of them may not have closed it. */
-  async release(asking: SimNode, partition: number): Promise<boolean> {
-    const { coverage } = this.ports;
-    const owners = this.living.filter((node) => node !== asking && node.hosts(partition));
-    const released = await Promise.all(owners.map((node) => this.closed(asking, node, partition)));
-    const isClean = released.length > 0 && !released.includes(false);
-    if (isClean) coverage.hit("partition released");
-    return isClean;
-  }
-
-  private closed(asking: SimNode, node: SimNode, partition: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      asking.after(RELEASE_MS_MAX, () => {
-        resolve(false);
-      });
-      this.send(node, () => {
-        node.follow(this.table);
-        void node.settle(partition).then(() => {
-          this.send(asking, () => {
-            resolve(true);
-          });
-        });
-      });
-    });
-  }
-
-  // --- Messages between nodes ---------------------------------------------------------------------------
-
-  /** Passes a message to the nodes that own its partitions, as far as the sender knows. */
-  deliver(from: SimNode, message: BetweenPartitions): void {
-    if (this.unreachable.has(from)) return;
-    const partitions =
-      message.kind === "relay"
-        ? message.relays.map(({ destination }) => destination)
-        : [message.source];
-    // A message of an ephemeral actor has no number, so a repeat would be a new message.
-    const isNumbered = message.kind !== "relay" || message.relays.every(({ n }) => n > 0);
-    for (const id of new Set(partitions.map((partition) => from.ownerOf(partition)))) {
-      const node = this.current.get(id);
-      if (node === undefined) continue;
-      const arrive = (): void => {
-        node.deliver(message);
-      };
-      this.send(node, arrive);
-      if (!isNumbered || !this.ports.log.strikes("messagesLost")) continue;
-      this.ports.coverage.hit("message between nodes repeated");
-      this.send(node, arrive);
-    }
-  }
-
-  private send(to: SimNode, arrive: () => void): void {
-    const { log, random, coverage } = this.ports;
-    if (log.strikes("messagesLost")) coverage.hit("message between nodes lost");
-    else {
-      to.after(random.nextFloat() ** 2 * HOP_MS_MAX, () => {
-        if (!this.unreachable.has(to)) arrive();
-      });
-    }
-  }
-}
-
-function placement(owner: string | undefined, standbys: string[] = []): PartitionPlacement {
-  return { owner, standbys };
 }

@@ -20,6 +20,8 @@ import type { Timeline } from "./timeline.ts";
 export interface Writer {
   readonly alive: boolean;
   readonly bornAtMs: number;
+  /** Runs the action at once, or when the pause of the process is over. Does nothing if the process has ended by then. */
+  run(action: () => void): void;
   /** Whether another process has opened the partition since. */
   isSuperseded(partition: number): boolean;
 }

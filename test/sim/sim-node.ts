@@ -1,11 +1,10 @@
 /**
- * A simulated process: the real worker pool with simulated threads and storage. In a cluster, the real `Hosting` opens
+ * A simulated process: the real worker pool with simulated threads and storage. In a cluster, its `SimMember` opens
  * and closes its partitions. The rest of the process works like src/actors/node-kernel.ts.
  */
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
-import type { BetweenPartitions } from "../../src/actors/pool/cluster-port.ts";
 import { HttpRequests } from "../../src/actors/pool/http-requests.ts";
 import { WorkerBlobs } from "../../src/actors/pool/worker-blobs.ts";
 import { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
@@ -15,28 +14,23 @@ import type { Control } from "../../src/actors/partition/control.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import type { Query } from "../../src/actors/partition/queries.ts";
 import type { FromWorker, ToWorker } from "../../src/actors/worker/worker-protocol.ts";
-import { Hosting } from "../../src/cluster/hosting.ts";
-import type { PlacementTable } from "../../src/cluster/placement/plan.ts";
+import type { ClusterOperations } from "../../src/cluster/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
-import { CaxtonError, ensureError } from "../../src/base/errors.ts";
+import { ensureError, hasCode } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/log/log.ts";
 import type { Scheduler } from "../../src/base/scheduler.ts";
 import type { Outside } from "./outside.ts";
 import type { Writer } from "./sim-log.ts";
-import { SimRequests, type SimRequestsPorts } from "./sim-requests.ts";
+import { type Membership, SimMember } from "./sim-member.ts";
+import { isLost, SimRequests, type SimRequestsPorts } from "./sim-requests.ts";
 import { SimStorage, type SimStoragePorts } from "./sim-storage.ts";
 import { SimWorker, type SimWorkerPorts } from "./sim-worker.ts";
-
-const STOP_CHECK_MS = 5;
-const STOP_MS_MAX = 500;
-/** Errors of requests to a partition that is not open, or not any more. */
-const LOST: ReadonlySet<string> = new Set(["PARTITION_UNAVAILABLE", "NOT_READY"]);
-/** Errors of a partition that can't be recovered. */
-const BROKEN: ReadonlySet<string> = new Set(["INTERNAL", "STORAGE_CORRUPT"]);
+import { Standstill } from "./standstill.ts";
 
 export interface SimNodePorts
   extends SimWorkerPorts, SimStoragePorts, Pick<SimRequestsPorts, "leaving"> {
   readonly incarnation: number;
+  wallMs(): number;
   /** The revisions of all agents, as the storage has them. */
   readonly revisions: ReadonlyMap<number, AgentRevision>;
   ephemeralAgents(): readonly string[];
@@ -50,10 +44,6 @@ export interface SimNodePorts
   failed(node: SimNode, error: Error): void;
   escalate(agent: string, reason: string): void;
   streamed(node: SimNode, message: Extract<FromWorker, { kind: "streamed" }>): void;
-  /** Asks the other nodes to close a partition. Resolves to false if one of them may not have closed it. */
-  release(node: SimNode, partition: number): Promise<boolean>;
-  /** Passes a message to partitions that this node does not own. */
-  elsewhere(node: SimNode, message: BetweenPartitions): void;
   readonly outside: Outside;
 }
 
@@ -62,24 +52,27 @@ export class SimNode implements Writer {
   readonly bornAtMs: number;
   alive = true;
   readonly requests: SimRequests;
+  readonly clock: Clock;
+  /** Undefined if the node runs alone. */
+  member: SimMember | undefined;
   private readonly ports: SimNodePorts;
-  private readonly clock: Clock;
+  private readonly standstill: Standstill;
   private readonly scheduler: Scheduler;
   private readonly log: Logger;
   private readonly threads: SimWorker[] = [];
   private readonly storage: SimStorage;
+  private readonly appender: LogAppender;
   private readonly pool: WorkerPool;
-  private readonly hosting: Hosting;
   private readonly httpRequests: HttpRequests;
   private readonly revisions = new Map<number, AgentRevision>();
-  private table: PlacementTable | undefined;
 
   constructor(id: string, ports: SimNodePorts) {
     this.id = id;
     this.ports = ports;
     const { timeline, random, coverage } = ports;
     this.bornAtMs = timeline.nowMs;
-    this.clock = { wallMs: () => timeline.wallMs, monotonicMs: () => timeline.nowMs };
+    this.clock = { wallMs: () => ports.wallMs(), monotonicMs: () => timeline.nowMs };
+    this.standstill = new Standstill(timeline);
     const soon: (() => void)[] = [];
     this.scheduler = {
       soon: (run) => {
@@ -103,8 +96,9 @@ export class SimNode implements Writer {
         ports.leaving(result, reply);
       },
     });
+    const { log } = this.storage.storage;
+    this.appender = new LogAppender(log, this.log, this.requests, this.clock, this.scheduler);
     this.pool = this.createPool();
-    this.hosting = this.createHosting();
     this.httpRequests = this.createHttpRequests();
   }
 
@@ -113,6 +107,7 @@ export class SimNode implements Writer {
     const { coverage } = this.ports;
     const report = ({ err }: { readonly err?: unknown }, text: string): void => {
       if (err instanceof PartitionContended) coverage.hit("recovery of a partition repeated");
+      if (text === "became the leader") coverage.hit("node elected");
       coverage.hitNamed(`log: ${text}`);
     };
     return { info: report, warn: report, error: report } as unknown as Logger;
@@ -141,7 +136,7 @@ export class SimNode implements Writer {
       watcher: NO_WATCHER,
       startThread: (start, listener) =>
         (this.threads[start.worker] = new SimWorker(start, listener, this, ports)),
-      appender: new LogAppender(storage.log, log, requests, clock, scheduler),
+      appender: this.appender,
       blobs: new WorkerBlobs(storage, log, retention, options),
       registry: {
         allRevisions: () => [...this.revisions.values()],
@@ -163,16 +158,16 @@ export class SimNode implements Writer {
       },
       takenOver: (partition, error) => {
         ports.coverage.hit("partition taken over");
-        if (this.isAlone) ports.failed(this, error);
-        else this.hosting.takenOver(partition);
+        if (this.member === undefined) ports.failed(this, error);
+        else this.member.cluster.takenOver(partition);
       },
-      clocksAheadMs: () => [],
+      clocksAheadMs: () => this.member?.cluster.clocksAheadMs() ?? [],
       refreshAgents: () => {
         this.refreshAgents();
         return Promise.resolve();
       },
       elsewhere: (message) => {
-        ports.elsewhere(this, message);
+        this.member?.cluster.calls.deliver(message);
       },
       failed: (error) => {
         ports.failed(this, error);
@@ -191,60 +186,40 @@ export class SimNode implements Writer {
     });
   }
 
-  private createHosting(): Hosting {
-    const { ports, pool, clock, scheduler, log } = this;
-    return new Hosting({
-      self: this.id,
-      host: {
-        open: async (partition, wasClean) => {
-          await this.unlessBroken(pool.open(partition, wasClean));
-        },
-        reconcile: async (partition) => {
-          this.refreshAgents();
-          await ports.reconcile(this, partition);
-        },
-        follow: async (partition) => {
-          const isCaughtUp = await this.unlessBroken(pool.follow(partition));
-          if (isCaughtUp) ports.coverage.hit("partition followed");
-          else ports.coverage.hit("partition followed from scratch again");
-          return isCaughtUp;
-        },
-        close: (partition) => pool.close(partition),
-      },
-      log,
-      clock,
-      scheduler,
-      release: (partition) => ports.release(this, partition),
-      changed: () => undefined,
+  // --- Life ---------------------------------------------------------------------------------------------
+
+  /** Starts a process that runs alone, and opens all partitions. */
+  start(wasClean: boolean): void {
+    const partitions = Array.from({ length: this.ports.swarm.partitions }, (_, p) => p);
+    this.startWith(partitions, wasClean, () => {
+      this.ports.opened(this);
     });
   }
 
-  /** `Hosting` tries again if a partition can't be recovered. Here this is a fault, unless the partition is contended. */
-  private async unlessBroken<T>(work: Promise<T>): Promise<T> {
-    try {
-      return await work;
-    } catch (error) {
-      if (error instanceof CaxtonError && BROKEN.has(error.code)) this.ports.failed(this, error);
-      throw error;
-    }
+  /** Starts a process of a cluster. */
+  join(membership: Membership): void {
+    const { ports, pool, appender, clock, scheduler, log } = this;
+    const { swarm, random, coverage } = ports;
+    const member = new SimMember({
+      ...{ ...membership, records: this.storage.records(membership.records), faults: ports.log },
+      ...{ node: this, pool, appender, clock, scheduler, log, swarm, random, coverage },
+      reconcile: async (partition) => {
+        this.refreshAgents();
+        await ports.reconcile(this, partition);
+      },
+      failed: (error) => {
+        ports.failed(this, error);
+      },
+    });
+    this.member = member;
+    this.startWith([], false, () => member.start());
   }
 
-  private get isAlone(): boolean {
-    return this.ports.swarm.nodes === 1;
-  }
-
-  // --- Life ---------------------------------------------------------------------------------------------
-
-  /** Starts the process. If the node runs alone, it opens all partitions. */
-  start(wasClean: boolean): void {
-    const { swarm } = this.ports;
-    const partitions = this.isAlone ? Array.from({ length: swarm.partitions }, (_, p) => p) : [];
+  private startWith(partitions: number[], wasClean: boolean, then: () => unknown): void {
     this.refreshAgents();
     this.pool
       .start(partitions, wasClean)
-      .then(() => {
-        if (this.isAlone) this.ports.opened(this);
-      })
+      .then(then)
       .catch((error: unknown) => {
         this.ports.failed(this, ensureError(error));
       });
@@ -258,23 +233,42 @@ export class SimNode implements Writer {
     void this.pool.stop();
     this.ports.log.writerDied(this, withPower);
     this.requests.lose();
+    this.member?.requests.lose();
   }
 
   /** Ends the work of the process. In a cluster, waits some time until other nodes have taken over the partitions. */
   async stopCleanly(): Promise<void> {
-    const endMs = this.clock.monotonicMs() + STOP_MS_MAX;
-    while (this.hosting.open.length > 0 && this.clock.monotonicMs() < endMs) {
-      await new Promise<void>((resolve) => this.after(STOP_CHECK_MS, resolve));
-    }
-    await this.hosting.stop();
+    await this.member?.stop();
     await this.pool.stop();
   }
 
   /** Runs the action later, unless the process ends first. */
   after(delayMs: number, action: () => void): () => void {
-    return this.ports.timeline.after(delayMs, () => {
+    let isCancelled = false;
+    const cancel = this.ports.timeline.after(delayMs, () => {
+      this.run(() => {
+        if (!isCancelled) action();
+      });
+    });
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  }
+
+  run(action: () => void): void {
+    this.standstill.run(() => {
       if (this.alive) action();
     });
+  }
+
+  get isPaused(): boolean {
+    return !this.standstill.isOver;
+  }
+
+  /** Stops all threads for some time. The clocks go on. */
+  pause(forMs: number): void {
+    this.standstill.begin(forMs);
   }
 
   crashed(): void {
@@ -300,32 +294,6 @@ export class SimNode implements Writer {
 
   // --- Partitions ---------------------------------------------------------------------------------------
 
-  /** Takes the newest placement of the partitions. */
-  follow(table: PlacementTable): void {
-    if (!this.alive || table.version <= (this.table?.version ?? 0)) return;
-    this.table = table;
-    this.attempt(this.hosting.apply(table));
-  }
-
-  /** Reads on in the logs of the partitions for which this node is a standby. */
-  followLogs(): void {
-    this.hosting.follow(0.5);
-  }
-
-  /** Returns the id of the partition's owner, as far as this node knows. */
-  ownerOf(partition: number): string | undefined {
-    return this.table?.partitions[partition]?.owner;
-  }
-
-  hosts(partition: number): boolean {
-    return this.hosting.open.includes(partition);
-  }
-
-  /** Resolves when the partition is open or closed as the newest table says. */
-  settle(partition: number): Promise<void> {
-    return this.hosting.settle(partition);
-  }
-
   isReady(partition: number): boolean {
     return this.alive && this.pool.isReady(partition);
   }
@@ -333,14 +301,6 @@ export class SimNode implements Writer {
   isSuperseded(partition: number): boolean {
     const epoch = this.processor(partition)?.frames.epoch ?? 0;
     return this.ports.log.frames.newestEpoch(partition) > epoch;
-  }
-
-  deliver(message: BetweenPartitions): void {
-    this.pool.deliver(message);
-  }
-
-  probe(): void {
-    void this.pool.probe();
   }
 
   /** Reads the revisions that were deployed meanwhile, and sends them to the workers. */
@@ -368,6 +328,17 @@ export class SimNode implements Writer {
     });
   }
 
+  /** Runs an operation on the cluster, if this node serves. The other node may be unreachable. */
+  operate(operation: (cluster: ClusterOperations) => Promise<void>): void {
+    this.run(() => {
+      if (this.member?.isServing !== true) return;
+      const operated = operation(this.member.cluster).catch((error: unknown) => {
+        if (!hasCode(error, "NODE_NOT_FOUND")) throw error;
+      });
+      this.attempt(operated);
+    });
+  }
+
   /** Reports a broken promise, which would get lost in the pool. */
   private guarded(action: () => void): void {
     try {
@@ -380,8 +351,7 @@ export class SimNode implements Writer {
   /** Lets work continue that fails if its partition is lost meanwhile. */
   attempt(work: Promise<unknown>): void {
     work.catch((error: unknown) => {
-      const isLost = error instanceof CaxtonError && LOST.has(error.code);
-      if (!isLost) this.ports.failed(this, ensureError(error));
+      if (!isLost(error)) this.ports.failed(this, ensureError(error));
     });
   }
 

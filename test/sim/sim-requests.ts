@@ -9,6 +9,7 @@ import type {
   PackedSubmission,
   ToWorker,
 } from "../../src/actors/worker/worker-protocol.ts";
+import { hasCode } from "../../src/base/errors.ts";
 import type { Coverage } from "./coverage.ts";
 
 /** Time after which clients get the error that storage is unreachable: see src/storage/storage-availability.ts. */
@@ -16,7 +17,7 @@ const AWAY_LONG_MS = 5000;
 
 export type ClientAnswer = PackedResult | { readonly kind: "lost" };
 export type Submission = Omit<PackedSubmission, "requestId" | "offset" | "length">;
-type Answered = (answer: ClientAnswer, reply: Buffer | undefined) => void;
+export type Answered = (answer: ClientAnswer, reply: Buffer | undefined) => void;
 
 export interface SimRequestsPorts {
   readonly coverage: Coverage;
@@ -98,6 +99,11 @@ export class SimRequests {
     this.unreachableSinceMs = Infinity;
     this.cancelLong();
   }
+}
+
+/** Returns true for the errors of requests to a partition that is not open, or not any more. */
+export function isLost(error: unknown): boolean {
+  return hasCode(error, "PARTITION_UNAVAILABLE") || hasCode(error, "NOT_READY");
 }
 
 function refusal(requestId: number): PackedResult {

@@ -4,6 +4,7 @@
  * 1. A trim or a deletion may take effect after its process has ended.
  */
 import type { Blobs, Log, LogRecord, Storage } from "../../src/storage/index.ts";
+import type { Records } from "../../src/storage/port.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Coverage } from "./coverage.ts";
@@ -39,6 +40,15 @@ export class SimStorage {
 
   get storage(): Storage {
     return { log: this.log(), blobs: this.blobs() } as Storage;
+  }
+
+  /** Returns the shared records as this process sees them. */
+  records(shared: Records): Records {
+    return {
+      ...shared,
+      get: async (key) => this.read(() => shared.get(key)),
+      put: async (...write) => this.read(() => shared.put(...write)),
+    };
   }
 
   private log(): Log {
@@ -132,7 +142,7 @@ export class SimStorage {
 
   private after(delayMs: number, action: () => void): void {
     this.ports.timeline.after(delayMs, () => {
-      if (this.process.alive) action();
+      this.process.run(action);
     });
   }
 
@@ -142,7 +152,7 @@ export class SimStorage {
     return this.call((done) => {
       timeline.after(log.leaderlessMs + random.nextFloat() ** 2 * TRIM_MS_MAX, () => {
         if (log.generation === generation) change();
-        if (this.process.alive) done();
+        done();
       });
     });
   }
@@ -152,7 +162,13 @@ export class SimStorage {
   ): Promise<T> {
     this.unanswered++;
     try {
-      return await new Promise<T>(start);
+      return await new Promise<T>((resolve, reject) => {
+        start((value) => {
+          this.process.run(() => {
+            resolve(value);
+          });
+        }, reject);
+      });
     } finally {
       this.unanswered--;
     }

@@ -7,13 +7,13 @@ import type { ThreadListener, WorkerThread } from "../../src/actors/pool/worker-
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
 import type { FromWorker, ToWorker, WorkerStart } from "../../src/actors/worker/worker-protocol.ts";
+import type { Clock } from "../../src/base/clock.ts";
 import { CaxtonError, ensureError } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Coverage } from "./coverage.ts";
 import { EXIT_CRASH, SimFailure } from "./failure.ts";
 import { ProcessCrash } from "./script.ts";
 import { ScriptedExecutor } from "./scripted-executor.ts";
-import type { Timeline } from "./timeline.ts";
 
 /**
  * Possible amounts of memory for frames that are kept until their actors are replayed: enough for one frame, for a few
@@ -25,7 +25,6 @@ const TAIL_BYTES_MAX = [0, 8192, 128 * 1024 * 1024];
 const LONG_TURN_MS_MAX = 50;
 
 export interface SimWorkerPorts {
-  readonly timeline: Timeline;
   readonly random: SeededRandom;
   readonly coverage: Coverage;
   /** Called when a replay had other effects than the logged turn. */
@@ -38,6 +37,7 @@ export interface SimWorkerPorts {
 
 /** The process that the thread belongs to. */
 export interface ThreadOwner {
+  readonly clock: Clock;
   /** Runs the action later, unless the process ends first. */
   after(delayMs: number, action: () => void): () => void;
   /** Called when a message has crashed the process. */
@@ -64,12 +64,12 @@ export class SimWorker implements WorkerThread {
     this.listener = listener;
     this.owner = owner;
     this.ports = ports;
-    const { random, timeline } = ports;
+    const { random } = ports;
     const seed = random.nextUint32();
     this.shard = new Shard(
       { ...start, replayBytesMax: TAIL_BYTES_MAX[seed % TAIL_BYTES_MAX.length]! },
       {
-        clock: { wallMs: () => timeline.wallMs, monotonicMs: () => timeline.nowMs },
+        clock: owner.clock,
         scheduler: {
           soon: (run) => {
             this.after(random.nextFloat() * 0.1, run);

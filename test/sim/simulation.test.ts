@@ -2,21 +2,27 @@ import { describe, expect, test } from "vitest";
 import { Coverage } from "./coverage.ts";
 import { simulate } from "./simulate.ts";
 
-/** The shortest range in which every fault and every branch comes up. `npm run sim` runs any number of seeds. */
-const FIRST_SEED = 1061;
-const SEEDS = 42;
+function seedsFrom(first: number, last: number): number[] {
+  return Array.from({ length: last - first + 1 }, (_, i) => first + i);
+}
+
 /**
- * The seeds run in small portions, so that the name of a failed test shows which seeds failed. Some mutants in test/mutants
- * use these names.
+ * A few seeds in which every fault and every branch comes up. `npm run sim` runs any number of seeds. Some mutants in
+ * test/mutants use the names of these portions.
  */
-const PORTION = 14;
+const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
+  ["seeds 1061 to 1074", seedsFrom(1061, 1074)],
+  ["seeds 1075 to 1088", seedsFrom(1075, 1088)],
+  ["seeds with rare branches", [1139, 1165, 1207, 1317, 1353, 1418]],
+  ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
+];
 
 const coverage = new Coverage();
 
 describe("every promise holds, whatever fails", () => {
-  for (let first = FIRST_SEED; first < FIRST_SEED + SEEDS; first += PORTION) {
-    test(`seeds ${first} to ${first + PORTION - 1}`, async () => {
-      for (let seed = first; seed < first + PORTION; seed++) {
+  for (const [name, seeds] of PORTIONS) {
+    test(name, async () => {
+      for (const seed of seeds) {
         const result = await simulate(seed);
         coverage.add(result.coverage);
         expect(result.failure?.message, `npm run sim -- --seeds 1 --seed ${seed}`).toBeUndefined();
@@ -29,9 +35,14 @@ describe("every promise holds, whatever fails", () => {
   });
 });
 
-test("the same seed gives the same frames", async () => {
-  const [first, second] = [await simulate(7), await simulate(7)];
+test.each([
+  ["a single node", 1139, 0],
+  ["a cluster", 1157, 1],
+])("the same seed gives the same run of %s", async (_, seed, clusters) => {
+  const [first, second] = [await simulate(seed), await simulate(seed)];
+  expect(first.coverage.counts.get("cluster started") ?? 0).toBe(clusters);
   expect(first.hash).not.toBe(0);
   expect(second.hash).toBe(first.hash);
-  expect((await simulate(8)).hash).not.toBe(first.hash);
+  expect(second.coverage.counts).toEqual(first.coverage.counts);
+  expect((await simulate(seed + 1)).hash).not.toBe(first.hash);
 });

@@ -2,7 +2,7 @@
  * Random parameters of a run, drawn from its seed: size, load, limits, and kinds of faults. Some runs have no faults or
  * only one kind, because a mixture can hide bugs.
  */
-import type { NodeLimits, SnapshotConfig } from "../../src/base/config/config-schema.ts";
+import type { Config, NodeLimits, SnapshotConfig } from "../../src/base/config/config-schema.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 
 export const FAULTS = [
@@ -25,10 +25,36 @@ export const FAULTS = [
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
+/** Faults that make the partitions of a cluster move. */
+const MOVING: readonly Fault[] = [
+  "kills",
+  "takeovers",
+  "takeovers",
+  "takeovers",
+  "cleanRestarts",
+  "moves",
+];
+/** Share of the runs that have a cluster. Such a run takes about twice as long as that of a single node. */
+const CLUSTER_SHARE = 0.2;
+const ALONE = {
+  nodes: 1,
+  mode: "distributed",
+  standbys: 0,
+  absentMax: Infinity,
+  loadAtMs: 0,
+} as const;
+
 export interface Swarm {
   readonly seed: number;
   /** Number of nodes. A single node runs without a cluster. */
   readonly nodes: number;
+  readonly mode: Config["cluster"]["mode"];
+  readonly standbys: number;
+  /**
+   * Number of nodes that may be down, paused or cut off at the same time. With many, a cluster has no leader until the
+   * faults end, and no partition moves.
+   */
+  readonly absentMax: number;
   readonly partitions: number;
   /** Number of streams that the partitions share. Each stream loses its newest frames separately. */
   readonly streams: number;
@@ -37,6 +63,8 @@ export interface Swarm {
   readonly requests: number;
   /** Number of messages that clients publish to the stream. */
   readonly streamed: number;
+  /** Time at which the load and the faults begin. */
+  readonly loadAtMs: number;
   readonly loadMs: number;
   /** Kinds of faults that occur in this run. */
   readonly faults: ReadonlySet<Fault>;
@@ -79,9 +107,10 @@ export function drawSwarm(seed: number): Swarm {
   const crashesPerMessageMax = pick(random, [1, 2, 3]);
   const tight = random.chance(0.4);
   const loadMs = pick(random, [200, 2000, 8000]);
-  return {
+  const isAlone = random.chance(1 - CLUSTER_SHARE);
+  const swarm: Swarm = {
+    ...ALONE,
     seed,
-    nodes: pick(random, [1, 1, 2, 3]),
     partitions,
     streams: pick(random, [1, 2]),
     workers: pick(
@@ -140,6 +169,29 @@ export function drawSwarm(seed: number): Swarm {
     badHandlers: pick(random, [0, 0.05, 0.3]),
     drifters: random.chance(0.15),
     crashesPerMessageMax,
+  };
+  return isAlone ? swarm : asCluster(swarm);
+}
+
+function asCluster(swarm: Swarm): Swarm {
+  const random = fork(swarm.seed, "swarm of a cluster");
+  // A takeover begins a second or two after its cause, and should meet messages in flight.
+  const loadMs = pick(random, [2000, 4000]);
+  // A cluster in which no partition moves and no message is lost would show little.
+  const faults = new Set([...swarm.faults, pick(random, MOVING)]);
+  if (random.chance(0.4)) faults.add("messagesLost");
+  return {
+    ...swarm,
+    nodes: pick(random, [2, 2, 3, 3, 3, 3, 3, 5]),
+    mode: random.chance(0.2) ? "active-passive" : "distributed",
+    standbys: pick(random, [0, 1, 1, 2]),
+    absentMax: pick(random, [1, 1, Infinity]),
+    // A cluster forms in less than two seconds, if nothing disturbs it.
+    loadAtMs: random.chance(0.1) ? 0 : 2000,
+    loadMs,
+    requests: pick(random, [25, 60]),
+    faults,
+    faultEveryMs: loadMs / pick(random, [4, 12, 30]),
   };
 }
 

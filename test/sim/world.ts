@@ -63,6 +63,7 @@ export class World {
     this.clients = new Clients({
       ...parts("clients"),
       at,
+      entrance: () => this.cluster.entrance(),
       isRetried: (token) => retried.has(token),
     });
     this.sends = new SendStream(parts("sends"));
@@ -112,6 +113,7 @@ export class World {
       ...{ swarm, timeline, coverage, log, readsAt, revisions: operator.revisions },
       random: fork(swarm.seed, `node ${this.processes++}`),
       incarnation: INCARNATION,
+      wallMs: () => cluster.wallMs(id),
       outside: this.outside,
       ephemeralAgents: () => [EPHEMERAL],
       opened: () => {
@@ -124,10 +126,6 @@ export class World {
       },
       failed: (_, error) => {
         this.failed(node, error);
-      },
-      release: (_, partition) => cluster.release(node, partition),
-      elsewhere: (_, message) => {
-        cluster.deliver(node, message);
       },
       escalate: (agent, reason) => {
         coverage.hit("agent suspended for its crashes");
@@ -193,15 +191,19 @@ export class World {
   async run(): Promise<void> {
     const { timeline, swarm } = this;
     this.cluster.start();
-    this.clients.start();
-    this.sends.start();
-    this.chaos.start();
     const faultsMs = swarm.loadMs * 1.5;
-    timeline.after(faultsMs, () => {
-      this.isHealing = true;
-      this.chaos.end();
-      this.mend();
-    });
+    const begin = (): void => {
+      this.clients.start();
+      this.sends.start();
+      this.chaos.start();
+      timeline.after(faultsMs, () => {
+        this.isHealing = true;
+        this.chaos.end();
+        this.mend();
+      });
+    };
+    if (swarm.loadAtMs === 0) begin();
+    else timeline.after(swarm.loadAtMs, begin);
     while (!this.isDone()) {
       if (timeline.nowMs > faultsMs + PROGRESS_MS || timeline.steps > STEPS_MAX) {
         throw new SimFailure(
@@ -234,10 +236,9 @@ export class World {
     }
   }
 
-  /** Ends the nodes. Otherwise, their timers keep the memory of the run. */
   close(): void {
     this.isClosed = true;
-    for (const node of this.cluster.running) node.stop(true);
+    this.cluster.close();
   }
 
   private mend(): void {
@@ -262,13 +263,15 @@ export class World {
     return (
       processors.length === swarm.partitions &&
       processors.every((processor) => isIdle(processor) && this.checks.isAtEnd(processor)) &&
-      [...cluster.running].every((node) => node.isQuiet && cluster.isCurrent(node))
+      [...cluster.running].every((node) => node.isQuiet && cluster.isCurrent(node)) &&
+      cluster.isSettled
     );
   }
 
   private stuck(): string {
     const processors = this.processors();
-    const states = processors.filter((processor) => !isIdle(processor)).map(describe);
+    const busy = processors.filter((processor) => !isIdle(processor));
+    const states = [...busy.map(describe), ...this.cluster.describe()];
     const open = processors.filter((each) => this.checks.isAtEnd(each)).map(({ id }) => id);
     return `${this.clients.active} requests open, unsettled: ${this.sends.unsettled}; partitions at the end of their logs: ${open.join()}\n${states.join("\n")}`;
   }
