@@ -183,6 +183,13 @@ describe("client ids", () => {
     }
   });
 
+  test.each(["retried", "other"])("a retry stores its id although %s has expired unseen", (key) => {
+    const ids = new ClientIds(1, 10_000, 1000);
+    ids.accept(sent(key), 0, 1);
+    ids.reopen(sent("retried"), 1000);
+    expect(ids.get("retried")?.keptFromMs).toBe(1000);
+  });
+
   test("one that is accepted again is the newest, and takes no room twice", () => {
     const ids = new ClientIds(3, 10_000, 1000);
     ids.accept(sent("again"), 500, 1);

@@ -87,6 +87,8 @@ export class ClientIds {
    * outcome. Stores the id again if it was forgotten.
    */
   reopen(message: ClientMessage, nowMs: number): void {
+    // A recovery may still have expired ids that live processing had deleted. They must not change the result.
+    this.expire(nowMs);
     const entry = this.entries.get(message.key);
     // The message is durable already, so repeats need not wait for a frame.
     if (entry === undefined && this.entries.size < this.countMax) this.accept(message, nowMs, 0);
