@@ -92,6 +92,7 @@ const stream: SendStream = {
 
 const ingress: Ingress = {
   position: (partition) => Promise.resolve(positions.get(partition)!),
+  floor: (partition) => Promise.resolve(positions.get(partition)!.floor),
   rewind: (partition, incarnation, n) => {
     expect(incarnation).toBe(INCARNATION);
     return Promise.resolve(setPosition(partition, n, positions.get(partition)!.upToS));
