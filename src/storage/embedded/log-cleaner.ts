@@ -3,7 +3,8 @@
  *
  * Segments are removed in order, the oldest first. The newest frame of each partition is kept, so an idle partition
  * could stop the removal of the oldest segment and of all segments after it. Therefore, if only few frames of a segment
- * are still needed, they are copied to the end of the log, and the segment is removed.
+ * are still needed, they are copied to the end of the log, and the segment is removed. Copies delay new frames, and busy
+ * partitions soon trim their old frames themselves. So larger copies wait until the space is needed.
  */
 import { CaxtonError } from "../../base/errors.ts";
 import type { WriteGate } from "../write-gate.ts";
@@ -17,6 +18,12 @@ import type { SegmentStore } from "./segment-store.ts";
  * copied to the end of the log.
  */
 const COPY_FRACTION_MAX = 1 / 4;
+/** Size of the copies that are made at once. */
+const CHEAP_COPY_BYTES = 1024 * 1024;
+/** Larger copies are made if more than this share of the log's space is used. */
+const FULL_SHARE = 1 / 2;
+/** They are also made if less than this share of all segments is needed, because a start reads all segments. */
+const NEEDED_SHARE = 1 / 3;
 const COPY_BATCH_FRAMES = 64;
 
 interface LogCleanerPorts {
@@ -24,7 +31,7 @@ interface LogCleanerPorts {
   readonly segments: SegmentStore;
   readonly gate: WriteGate;
   readonly reader: LogReader;
-  readonly log: Pick<EmbeddedLog, "copyToEnd">;
+  readonly log: Pick<EmbeddedLog, "copyToEnd" | "usage">;
 }
 
 export class LogCleaner {
@@ -54,6 +61,7 @@ export class LogCleaner {
         const live = index.live(number);
         if (live.frames > 0) {
           if (live.bytes > bytes * COPY_FRACTION_MAX) return;
+          if (live.bytes > CHEAP_COPY_BYTES && !this.#needsSpace()) return;
           await this.#copyFramesOf(number);
           if (index.live(number).frames > 0) return;
         }
@@ -66,6 +74,13 @@ export class LogCleaner {
       if (error instanceof CaxtonError && error.code !== "STORAGE_CORRUPT") return;
       gate.fail(error);
     }
+  }
+
+  #needsSpace(): boolean {
+    const { index, segments, log } = this.#ports;
+    const { oldest, newest } = segments;
+    const usedBytes = (newest.number - oldest.number + 1) * newest.bytes;
+    return log.usage().fullShare > FULL_SHARE || index.liveBytes < usedBytes * NEEDED_SHARE;
   }
 
   async #copyFramesOf(segment: number): Promise<void> {

@@ -57,6 +57,11 @@ export class LogIndex {
     return this.#live.get(segment) ?? { frames: 0, bytes: 0 };
   }
 
+  /** Size of the needed frames in all segments. */
+  get liveBytes(): number {
+    return this.#live.values().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
   has(partition: number, sequence: number): boolean {
     const run = this.#runs.get(partition);
     return run !== undefined && sequence >= run.first && sequence <= run.last;
