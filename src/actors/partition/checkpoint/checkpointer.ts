@@ -20,8 +20,13 @@ import type { Pack } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PartitionProcessor, RecoveredPartition } from "../processor.ts";
 
-/** Maximum number of images taken in one step. A small image costs tens of microseconds. */
-const IMAGES_PER_STEP = 64;
+/**
+ * Number of images taken in one step. A small image costs about 0.1 ms, during which no turn runs. With many actors the
+ * steps are larger, so that the checkpoint ends before the log has grown much.
+ */
+const IMAGES_PER_STEP_MIN = 4;
+const IMAGES_PER_STEP_MAX = 64;
+const STEPS = 32;
 /** Size of the images after which a step takes no more. Writing them takes about one millisecond. */
 const IMAGE_BYTES_PER_STEP = 1024 * 1024;
 /** Number of bytes of the captured state that one step copies. This takes about half a millisecond. */
@@ -212,7 +217,8 @@ export class Checkpointer {
   }
 
   private takeImages(phase: Extract<Phase, { kind: "imaging" }>): void {
-    const until = Math.min(phase.actors.length, phase.next + IMAGES_PER_STEP);
+    const share = Math.min(Math.ceil(phase.actors.length / STEPS), IMAGES_PER_STEP_MAX);
+    const until = Math.min(phase.actors.length, phase.next + Math.max(share, IMAGES_PER_STEP_MIN));
     let bytes = 0;
     while (phase.next < until && bytes < IMAGE_BYTES_PER_STEP && this.ports.canStore()) {
       bytes += this.images.take(phase.actors[phase.next++]!);
