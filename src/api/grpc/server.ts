@@ -41,6 +41,8 @@ export async function startGrpc(
     "grpc.max_receive_message_length": requestBytesMax,
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": listener.streamsMax,
+    // Channelz would count each call for a service that the node does not offer.
+    "grpc.enable_channelz": 0,
     interceptors: [admission(api)],
     ...connectionOptions(listener),
   });
