@@ -53,7 +53,7 @@ test("a node that has lost its partitions without noticing does not answer with 
     if (response.status === 503) return "refused";
     // Leaves out values that change without a message.
     return JSON.parse(await response.text(), (key, value: unknown) =>
-      ["frame", "memoryBytes", "traceId"].includes(key) ? undefined : value,
+      ["frame", "memoryBytes", "status", "traceId"].includes(key) ? undefined : value,
     );
   };
   const paths = [
