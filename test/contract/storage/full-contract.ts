@@ -69,7 +69,7 @@ export function fullContract(small: SmallLog): void {
       storage.log.append(0, last, frameOf("begun", small.begunBytes), 1, "most");
     expect(await begun()).toEqual(ackedAt(last + 1));
     last++;
-    while ((await codeOf(begun())) === "resolved") last++;
+    while ((await codeOf(begun())) === "resolved") last = await storage.log.lastSequence(0);
     const rest = frameOf("checkpoint", small.restBytes);
     expect(await storage.log.append(0, last, rest, 1, "all")).toEqual(ackedAt(last + 1));
   });

@@ -59,7 +59,9 @@ export async function fillLog(
   bytes: number,
   epoch = 1,
 ): Promise<number> {
-  for (let sequence = await log.lastSequence(partition); ; sequence++) {
+  for (;;) {
+    // Asks the log each time. A replicated log may leave an outcome unknown, and would refuse all frames after a missing one.
+    const sequence = await log.lastSequence(partition);
     const code = await codeOf(log.append(partition, sequence, frameOf("f", bytes), epoch));
     if (code !== "resolved") {
       expect(code).toBe("STORAGE_FULL");
