@@ -10,6 +10,7 @@ import type { ScannedFrame, ScanRange } from "./log-scan.ts";
 import { committedMessages } from "../message/frame-messages.ts";
 import type { LogCursor } from "./resume-token.ts";
 import type { MessageEvent, MessageSubscriber } from "../contract/watch.ts";
+import type { PartitionFrames } from "../pool/message-feed.ts";
 import { decodeMessage } from "../message/envelope.ts";
 
 /**
@@ -17,6 +18,8 @@ import { decodeMessage } from "../message/envelope.ts";
  * of its scan.
  */
 const STALL_MS_MAX = 30_000;
+/** Time after which frames that a subscriber got from another node are no longer expected to reach this node. */
+const LAG_MS_MAX = 2000;
 
 export interface CatchUpPorts {
   readonly log: Log;
@@ -28,6 +31,8 @@ export interface CatchUpPorts {
   published(): readonly number[] | undefined;
   /** Resolves when the result of `published` may have changed. */
   changed(): Promise<void>;
+  /** Reports durable frames that were never published on this node. They count as published afterwards. */
+  missed(frames: PartitionFrames): void;
   matches(event: MessageEvent): boolean;
   tokenOf(cursor: LogCursor): string;
   hasLeft(): boolean;
@@ -44,10 +49,18 @@ export async function catchUp(
   cursor: LogCursor,
   ports: CatchUpPorts,
 ): Promise<void> {
+  let overdue: Promise<"overdue"> | undefined;
   while (!ports.hasLeft()) {
     const published = ports.published();
-    if (published === undefined || isAhead(cursor, published)) {
+    if (published === undefined) {
       await ports.changed();
+      continue;
+    }
+    const ahead = framesAhead(cursor, published);
+    if (ahead.length > 0) {
+      overdue ??= wait(LAG_MS_MAX, "overdue", { ref: false });
+      if ((await Promise.race([ports.changed(), overdue])) === "overdue")
+        await skipTo(ahead, ports);
       continue;
     }
     const ranges = published
@@ -66,13 +79,20 @@ export async function catchUp(
   }
 }
 
-/** Returns true if the subscriber has got frames from another node that have not reached this node yet. */
-function isAhead(
-  { frames, partition, messages }: LogCursor,
-  published: readonly number[],
-): boolean {
-  const isInUnknownFrame = messages > 0 && frames[partition]! >= published[partition]!;
-  return isInUnknownFrame || frames.some((frame, each) => frame > published[each]!);
+/** Returns the frames that the subscriber has got from another node, and that have not reached this node yet. */
+function framesAhead(cursor: LogCursor, published: readonly number[]): PartitionFrames {
+  return cursor.frames.flatMap((whole, partition) => {
+    const newest = partition === cursor.partition && cursor.messages > 0 ? whole + 1 : whole;
+    return newest > published[partition]! ? [[partition, newest] as const] : [];
+  });
+}
+
+/** Stops waiting for frames. Throws RESUME_TOKEN_EXPIRED if the log lacks one, as it does after a restore. */
+async function skipTo(frames: PartitionFrames, ports: CatchUpPorts): Promise<void> {
+  for (const [partition, frame] of frames) {
+    if (frame > (await ports.log.lastSequence(partition))) throw expired();
+  }
+  if (!ports.hasLeft()) ports.missed(frames);
 }
 
 /**

@@ -95,6 +95,7 @@ export class Subscriptions implements FrameWatcher {
       partitions,
       published: () => this.publishedFrames(),
       changed: () => new Promise((resolve) => this.waiting.push(resolve)),
+      missed: (frames) => this.began(frames),
       matches: (event) => matches(subscriber.filter, event),
       tokenOf: (at) => encodeResumeToken(at, incarnation),
       hasLeft: () => !this.catchingUp.has(subscriber),

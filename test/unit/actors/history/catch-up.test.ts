@@ -27,6 +27,7 @@ class Partitions {
   readonly subscriptions = new Subscriptions({
     log: {
       scan: (partition: number, from: number) => this.scan(partition, from),
+      lastSequence: async (partition: number) => this.logs[partition]!.length,
     } as unknown as Log,
     partitions: PARTITIONS,
     incarnation: 7,
@@ -145,6 +146,27 @@ test("a subscriber that resumes on a node that lags behind gets nothing twice", 
     publish();
   }
   await expect.poll(() => idsOf(back.seen)).toEqual(["a3"]);
+});
+
+test("a subscriber does not wait for ever for frames that never reach the node", async () => {
+  const [lagging, restored] = [new Partitions(), new Partitions()];
+  const live = lagging.subscribe();
+  lagging.commit(0, 10, ["a1", "a2"])();
+  live.leave();
+  const token = live.seen[0]!.resumeToken;
+  lagging.reported = [
+    [0, 0],
+    [1, 0],
+  ];
+
+  const back = lagging.subscribe(token);
+  const refused = new Promise((closed) => {
+    const subscriber = { filter: {}, deliver: () => true, drained: async () => undefined, closed };
+    restored.subscriptions.add(subscriber, token);
+  });
+
+  await expect.poll(() => idsOf(back.seen)).toEqual(["a2"]);
+  expect(await refused).toMatchObject({ code: "RESUME_TOKEN_EXPIRED" });
 });
 
 test("a message has a token before the owners of all partitions have reported their frames", async () => {
