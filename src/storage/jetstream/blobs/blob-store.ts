@@ -71,7 +71,7 @@ export class JetStreamBlobs implements Blobs {
 
   async list(): Promise<string[]> {
     const { blobStream, allBlobHeads, hashOfBlob } = this.#subjects;
-    const heads = await this.#api.subjectsIn(blobStream, allBlobHeads);
+    const { subjects: heads } = await this.#api.subjectsIn(blobStream, allBlobHeads);
     return heads.map(hashOfBlob);
   }
 

@@ -73,7 +73,8 @@ async function chunksWithoutHead(
 ): Promise<Map<string, string[]>> {
   const chunks = new Map<string, string[]>();
   const whole = new Set<string>();
-  for (const subject of await api.subjectsIn(blobStream, allBlobMessages)) {
+  const { subjects: stored } = await api.subjectsIn(blobStream, allBlobMessages);
+  for (const subject of stored) {
     const sha256 = hashOfBlob(subject);
     if (subject === blobHead(sha256)) whole.add(sha256);
     else chunks.set(sha256, [...(chunks.get(sha256) ?? []), subject]);

@@ -113,19 +113,28 @@ export class JetStreamApi {
     return ifFound(STREAM_NOT_FOUND, this.streamInfo(stream));
   }
 
-  /** Returns the subjects that match the filter and have a message. */
-  async subjectsIn(stream: string, filter: string): Promise<string[]> {
+  /** Returns the subjects that match the filter and have a message up to the stream sequence `upTo`, or a later one. */
+  async subjectsIn(stream: string, filter: string): Promise<{ subjects: string[]; upTo: number }> {
     const subjects: string[] = [];
+    let upTo = Infinity;
     for (;;) {
       const request = { subjects_filter: filter, offset: subjects.length };
-      const response = await this.#call<StreamInfo & ApiResponse & { total?: number }>(
+      const {
+        cluster,
+        state,
+        total = 0,
+      } = await this.#call<StreamInfo & ApiResponse & { total?: number }>(
         "STREAM.INFO",
         stream,
         request,
       );
-      const page = Object.keys(response.state.subjects ?? {});
+      // While a stream has no leader, followers answer this request. They may lack the newest subjects.
+      if (cluster !== undefined && !cluster.leader)
+        throw serversUnavailable(`${stream} has no leader`);
+      const page = Object.keys(state.subjects ?? {});
       subjects.push(...page);
-      if (page.length === 0 || subjects.length >= (response.total ?? 0)) return subjects;
+      upTo = Math.min(upTo, state.last_seq);
+      if (page.length === 0 || subjects.length >= total) return { subjects, upTo };
     }
   }
 

@@ -82,27 +82,28 @@ export class JetStreamRecords implements Records {
   }
 
   async list(prefix: string): Promise<StoredRecord[]> {
-    const { last_seq: upTo } = (await this.#api.streamInfo(this.#subjects.recordStream)).state;
-    const records = (await this.#readChanges(prefix, upTo)) ?? (await this.#readAll(prefix));
-    this.#listings.set(prefix, { records, upTo });
-    return [...records];
+    const before = this.#listings.get(prefix);
+    const listing =
+      (before && (await this.#readChanges(prefix, before))) ?? (await this.#readAll(prefix));
+    this.#listings.set(prefix, listing);
+    return [...listing.records];
   }
 
   /**
-   * Returns the last listing with all later writes. `streamEnd` is the newest sequence of the stream. Returns undefined if
-   * it is better to read all records, because there is no listing or very many records have changed.
+   * Returns the listing with all later writes. Returns undefined if so many records have changed that it is faster to read
+   * all of them.
    */
-  async #readChanges(prefix: string, streamEnd: number): Promise<StoredRecord[] | undefined> {
+  async #readChanges(prefix: string, before: Listing): Promise<Listing | undefined> {
     const { recordStream, allRecords, keyOfRecord } = this.#subjects;
-    const listing = this.#listings.get(prefix);
-    if (listing === undefined || listing.upTo > streamEnd) return undefined;
-    const records = new Map(listing.records.map((record) => [record.key, record]));
-    // Does not stop at `streamEnd`. A write meanwhile removes the key's earlier message from the stream, and while the stream
-    // has no leader, a follower may have reported an old end.
-    for (let seq = listing.upTo + 1, reads = 0; reads <= listing.records.length; reads++) {
-      const message = await this.#api.message(recordStream, { seq, next_by_subj: allRecords });
-      if (message === undefined) return [...records.values()].sort(byKey);
-      seq = message.streamSequence + 1;
+    const records = new Map(before.records.map((record) => [record.key, record]));
+    // Reads until nothing follows, because a write meanwhile removes the key's earlier message from the stream.
+    for (let { upTo } = before, reads = 0; reads <= before.records.length; reads++) {
+      const message = await this.#api.message(recordStream, {
+        seq: upTo + 1,
+        next_by_subj: allRecords,
+      });
+      if (message === undefined) return { records: [...records.values()].sort(byKey), upTo };
+      upTo = message.streamSequence;
       const key = keyOfRecord(message.subject);
       const record = key.startsWith(prefix) ? toRecord(key, message) : undefined;
       if (record === undefined) records.delete(key);
@@ -111,16 +112,16 @@ export class JetStreamRecords implements Records {
     return undefined;
   }
 
-  async #readAll(prefix: string): Promise<StoredRecord[]> {
+  async #readAll(prefix: string): Promise<Listing> {
     const { recordStream, allRecords, keyOfRecord } = this.#subjects;
-    const subjects = await this.#api.subjectsIn(recordStream, allRecords);
+    const { subjects, upTo } = await this.#api.subjectsIn(recordStream, allRecords);
     const keys = subjects.map(keyOfRecord).filter((key) => key.startsWith(prefix));
     const records: StoredRecord[] = [];
     for (let from = 0; from < keys.length; from += READS_AT_ONCE) {
       const some = keys.slice(from, from + READS_AT_ONCE).map((key) => this.get(key));
       for (const record of await Promise.all(some)) if (record !== undefined) records.push(record);
     }
-    return records.sort(byKey);
+    return { records: records.sort(byKey), upTo };
   }
 
   async #write(
