@@ -154,6 +154,7 @@ export class Deployer {
     const { source } = request;
     const before = registry.find(manifest.namespace, manifest.name);
     await this.checkMemory(manifest, code, before, request.resetMemory);
+    if (before === undefined) await this.finishDeletion(`${manifest.namespace}/${manifest.name}`);
     const language = source.kind === "source" ? source.language : "wasm";
     const revision = await registry.addVersion({ version, manifest, original, code });
     // Announces the revision first, because the write of the record may fail and still take effect.
@@ -223,6 +224,12 @@ export class Deployer {
       "MEMORY_STATE_WOULD_BE_LOST",
       `The memory of ${actors} of ${agent} would be lost: ${[...missing].join(", and ")}.`,
     );
+  }
+
+  /** Removes the actors that partitions still have of a deleted agent. A new agent with this name must not get them. */
+  private async finishDeletion(agent: string): Promise<void> {
+    if ((await this.sharesOf(agent)).length === 0) return;
+    await this.ports.partitions.controlAll({ kind: "remove", agent });
   }
 
   private async sharesOf(agent: string): Promise<AgentShareInfo[]> {
