@@ -89,7 +89,7 @@ export class LocalKernel implements RunningKernel {
   private readonly feed: MessageFeed;
   private readonly subscriptions: Subscriptions;
   private readonly blobSweep: BlobSweep;
-  /** A cluster leaves unused versions to its leader, and a node alone has no changes of other nodes. */
+  /** The regular check of the agents. In a cluster, the leader deletes unused versions. */
   private readonly agentCheck: UnusedVersions | InterruptedChanges;
   private readonly slowTurns: SlowTurns;
   private readonly memory: MemoryWatch;
@@ -251,9 +251,8 @@ export class LocalKernel implements RunningKernel {
       },
       follow: (partition) => this.pool.follow(partition),
       close: async (partition) => {
-        this.open.delete(partition);
-        this.feed.closing(partition);
-        await Promise.all([this.pool.close(partition), this.events.closed(partition)]);
+        const saved = this.closing(partition);
+        await Promise.all([this.pool.close(partition), saved]);
       },
       newestFrame: (partition) => this.appender.newestFrame(partition),
       watchMessages: (watcher) => this.feed.watch(watcher),
@@ -274,11 +273,16 @@ export class LocalKernel implements RunningKernel {
       this.failed(error);
       return;
     }
-    // The NATS gateway must stop reading for the partition. If it went on, messages would be skipped when the partition
-    // is opened here again.
-    this.open.delete(partition);
-    void this.events.closed(partition);
+    void this.closing(partition);
     this.cluster.takenOver(partition);
+  }
+
+  /** Called when a partition leaves this node. Resolves when the next owner can continue the delivery of its events. */
+  private closing(partition: number): Promise<void> {
+    // Stops the NATS gateway. If it went on reading, messages would be skipped when the partition is opened here again.
+    this.open.delete(partition);
+    this.feed.closing(partition);
+    return this.events.closed(partition);
   }
 
   private opened(partitions: readonly number[]): void {

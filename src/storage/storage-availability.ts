@@ -10,7 +10,7 @@ import { CaxtonError } from "../base/errors.ts";
 
 /** Time after which an outage counts as long, and waiting requests are rejected. */
 const LONG_MS = 5000;
-/** The same for replicated streams. Their servers need up to 12 s to replace a lost one, and callers should only wait. */
+/** Time until a long outage of replicated streams. Their servers need up to 12 s to elect leaders, and callers wait for that. */
 export const REPLICATED_LONG_MS = 15_000;
 const RETRY_AFTER_MS = 1000;
 

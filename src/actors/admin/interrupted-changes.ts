@@ -24,7 +24,7 @@ export interface InterruptedChangesPorts {
 
 export class InterruptedChanges extends PeriodicCheck {
   readonly #ports: InterruptedChangesPorts;
-  /** The records with which the partitions were last compared. A comparison is slow, because it counts all actors. */
+  /** The registry's mark when the partitions were last compared. A comparison is slow, because it counts all actors. */
   #compared = "";
   #isChecking = false;
 
@@ -39,9 +39,9 @@ export class InterruptedChanges extends PeriodicCheck {
     const { registry, announcer, agents, open, own, log } = this.#ports;
     try {
       await announcer.refresh();
-      const records = JSON.stringify(registry.all());
-      if (records !== this.#compared) await agents.reconcile(open.all, own);
-      this.#compared = records;
+      const { changeMark } = registry;
+      if (changeMark !== this.#compared) await agents.reconcile(open.all, own);
+      this.#compared = changeMark;
     } catch (error) {
       log.debug({ err: ensureError(error) }, "delayed the check for changed agents");
     } finally {

@@ -146,6 +146,11 @@ export class AgentRegistry {
     return [...this.agents.values()].map(({ value }) => value);
   }
 
+  /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */
+  get changeMark(): string {
+    return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();
+  }
+
   find(namespace: string, name: string): AgentRecord | undefined {
     return this.agents.get(`${namespace}/${name}`)?.value;
   }

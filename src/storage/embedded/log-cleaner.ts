@@ -18,7 +18,7 @@ import type { SegmentStore } from "./segment-store.ts";
  * copied to the end of the log.
  */
 const COPY_FRACTION_MAX = 1 / 4;
-/** Size of the copies that are made at once. */
+/** Size up to which the needed frames are copied without delay. */
 const CHEAP_COPY_BYTES = 1024 * 1024;
 /** Larger copies are made if more than this share of the log's space is used. */
 const FULL_SHARE = 1 / 2;

@@ -40,7 +40,7 @@ const DIFFERENCE_ERROR_MS_MAX = 5000;
 /**
  * Converts the wall time of a partition's newest frame to the clock of this node, which shows `nowMs`.
  *
- * A frame does not say which node wrote it. It need not be the last known owner: a node may write its epoch frame, and
+ * A frame does not say which node wrote it. The writer need not be the last known owner: a node may write its epoch frame, and
  * then fail or repeat its recovery. So this tries the clocks of all nodes, and returns the latest time that is not in the
  * future. A wrong choice shortens the time without an owner, but never makes a timer fire early.
  */
