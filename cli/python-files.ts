@@ -4,9 +4,9 @@
  */
 import { existsSync, globSync, readFileSync, readdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { pythonEntry } from "../src/base/python-entry.ts";
+import { pythonEntry } from "../src/base/bundling/python-entry.ts";
 import { readText } from "../src/base/read-text.ts";
-import { isStandardModule } from "../src/base/python-modules.ts";
+import { isStandardModule } from "../src/base/bundling/python-modules.ts";
 
 const ENVIRONMENTS = [".venv", "venv"];
 const PACKAGES = "lib/python3*/site-packages";

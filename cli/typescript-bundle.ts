@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { BuildFailure } from "esbuild";
-import { bundleAgent, bundleFinding } from "../src/base/bundling.ts";
+import { bundleAgent, bundleFinding } from "../src/base/bundling/bundling.ts";
 import { CaxtonError, ensureError } from "../src/base/errors.ts";
 import { readText } from "../src/base/read-text.ts";
 import { UsageError } from "./usage-error.ts";

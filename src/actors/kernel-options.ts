@@ -1,7 +1,7 @@
 /** The configuration of a kernel, and the services that it uses. */
 import type { Config, NodeLimits, RetentionConfig } from "../base/config/config-schema.ts";
 import type { Logger } from "../base/log/log.ts";
-import type { SpanSink } from "../base/trace.ts";
+import type { SpanSink } from "../base/tracing/trace.ts";
 import type { Storage, StorageAvailability } from "../storage/index.ts";
 import type { KernelWatcher } from "./contract/kernel-watcher.ts";
 import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";

@@ -1,5 +1,5 @@
 /** The kernel of one node. Creates the node's parts, starts and stops them, and passes the workers' messages to them. */
-import { residentBytes } from "../base/resident-bytes.ts";
+import { residentBytes } from "./pool/resident-bytes.ts";
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";

@@ -13,13 +13,13 @@ import {
   parseTraceparent,
   type Span,
   type SpanSink,
-} from "../base/trace.ts";
+} from "../base/tracing/trace.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
 import type { ApiMetrics } from "./metrics/api-metrics.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import type { Receiving } from "./http/receiving.ts";
-import type { ServerCertificate } from "../base/server-certificate.ts";
+import type { ServerCertificate } from "../base/tls/server-certificate.ts";
 
 export interface ApiContext {
   readonly kernel: NodeKernel;

@@ -1,5 +1,6 @@
 /** Exit codes of Caxton's programs. Scripts can rely on them. */
-import { CaxtonError, ERRORS, type GrpcStatusName } from "./errors.ts";
+import type { GrpcStatusName } from "./error-codes/definition.ts";
+import { CaxtonError, ERRORS } from "./errors.ts";
 
 export const EXIT = {
   ok: 0,

@@ -14,7 +14,7 @@
  */
 import type { BetweenPartitions, Cluster, FrameWatcher, PartitionHost } from "../actors/index.ts";
 import { CaxtonError, ensureError, usedId } from "../base/errors.ts";
-import { nodeSubjectsOf } from "../base/nats-subjects.ts";
+import { nodeSubjectsOf } from "../base/nats/subjects.ts";
 import { SeededRandom } from "../base/random.ts";
 import { pause } from "../base/scheduler.ts";
 import { withTimeout } from "../base/with-timeout.ts";

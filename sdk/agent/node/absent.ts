@@ -1,4 +1,4 @@
-import { otherWay } from "../../../src/base/other-ways.ts";
+import { otherWay } from "../../../src/base/bundling/other-ways.ts";
 
 /**
  * Returns an object that stands for something of Node.js that agents don't have. All its functions and classes exist, and

@@ -19,7 +19,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 import { join } from "node:path";
 import * as z from "zod";
 import type { Logger } from "../../base/log/log.ts";
-import { Queue } from "../../base/queue.ts";
+import { Queue } from "../../base/collections/queue.ts";
 import { LineFiles } from "../../storage/index.ts";
 import { agentOf } from "../message/address.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";

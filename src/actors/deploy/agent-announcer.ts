@@ -1,5 +1,5 @@
 /** Notifies the workers of changes in the registry, whether this node or another one has made them. */
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { sharingRuns } from "../pool/sharing-runs.ts";
 import { type AgentRevision, templateKeyOf } from "../agent/agent-revision.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import type { AgentRegistry } from "./agent-registry.ts";

@@ -13,7 +13,7 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import type { RetentionConfig } from "../../base/config/config-schema.ts";
-import { Queue } from "../../base/queue.ts";
+import { Queue } from "../../base/collections/queue.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import type { Log } from "../../storage/index.ts";
 

@@ -14,7 +14,7 @@
  * 4. For some time after a crash, new messages are suspected as well. A client may repeat the message that crashed the
  *    server, and without a crash marker this message would run before it is durable.
  */
-import { Queue } from "../../base/queue.ts";
+import { Queue } from "../../base/collections/queue.ts";
 import { plainAddress } from "../message/address.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";

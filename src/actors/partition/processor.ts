@@ -13,7 +13,7 @@ import { encodeControl } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { MinHeap } from "../../base/heap.ts";
+import { MinHeap } from "../../base/collections/heap.ts";
 import { ACCEPTED_OVERHEAD_BYTES, SOURCE_TIMER } from "../../storage/frame-codec.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { SCHEDULED_MESSAGE_BYTES_MAX } from "../agent/scheduled-message.ts";

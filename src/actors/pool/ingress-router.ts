@@ -5,7 +5,7 @@
  * together.
  */
 import type { Workers } from "./worker-pool.ts";
-import { Batches } from "../../base/batches.ts";
+import { Batches } from "../../base/collections/batches.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   SendInput,

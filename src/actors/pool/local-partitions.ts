@@ -14,7 +14,7 @@ import { unavailable } from "./unavailable.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 import { randomUUID } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
-import { Batches } from "../../base/batches.ts";
+import { Batches } from "../../base/collections/batches.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { ERRORS } from "../../base/errors.ts";

@@ -4,7 +4,7 @@
  *
  * Owns the checks in flight, at most one for each partition. Callers share a check only if it begins after their call.
  */
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { sharingRuns } from "./sharing-runs.ts";
 import type { Log } from "../../storage/index.ts";
 import type { LogAppender } from "../log/log-appender.ts";
 

@@ -7,7 +7,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { sharingRuns } from "./sharing-runs.ts";
 import { Calendar } from "../agent/calendar.ts";
 import type { Schedule } from "../agent/schedules.ts";
 import type { ScheduleShare } from "../partition/queries.ts";

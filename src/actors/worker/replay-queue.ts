@@ -11,7 +11,7 @@
  *    dropped.
  * 4. A partition's frames are dropped only when no replay in progress needs them.
  */
-import { Queue } from "../../base/queue.ts";
+import { Queue } from "../../base/collections/queue.ts";
 import type { FrameRange } from "../../storage/index.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { ActorImages } from "../partition/checkpoint/actor-images.ts";

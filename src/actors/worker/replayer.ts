@@ -6,7 +6,7 @@
 import type { FrameRange } from "../../storage/index.ts";
 import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
 import { isDeadLetter, readTurnEntry, readUpgradeEntry } from "../../storage/frame-entries.ts";
-import { Queue } from "../../base/queue.ts";
+import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
 import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";

@@ -4,7 +4,7 @@
  * Owns the messages of the current round of the worker's loop, and the pending requests for log ranges and blobs.
  */
 import { copyOf } from "../../base/bytes.ts";
-import type { Span } from "../../base/trace.ts";
+import type { Span } from "../../base/tracing/trace.ts";
 import type { FrameRange } from "../../storage/index.ts";
 import { LOG_ERROR } from "../contract/watch.ts";
 import { LogQuota } from "./log-quota.ts";

@@ -13,7 +13,7 @@ import { AnnouncedAgents } from "./announced-agents.ts";
 import type { Clock } from "../../base/clock.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
-import type { Span } from "../../base/trace.ts";
+import type { Span } from "../../base/tracing/trace.ts";
 import { partitionOf } from "../message/address.ts";
 import { isEventToken } from "../message/event-token.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";

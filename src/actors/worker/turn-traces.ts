@@ -2,7 +2,7 @@
  * Records trace spans for turns whose messages belong to a sampled trace. There are three spans: the message's time in
  * the mailbox, the turn, and the commit. Used only if spans are exported.
  */
-import { type Span, newSpanId, type TraceContext } from "../../base/trace.ts";
+import { type Span, newSpanId, type TraceContext } from "../../base/tracing/trace.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { PartitionProcessor } from "../partition/processor.ts";
 import type { TurnBatch } from "../partition/turns/turn-batch.ts";

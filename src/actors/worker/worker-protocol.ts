@@ -19,7 +19,7 @@
 import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
-import type { Span } from "../../base/trace.ts";
+import type { Span } from "../../base/tracing/trace.ts";
 import type { Control } from "../partition/control.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { ClientSubmission } from "../partition/intake/client-intake.ts";

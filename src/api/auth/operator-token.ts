@@ -2,7 +2,7 @@
 import type { LiveConfig } from "../../base/config/live-config.ts";
 import { invalidConfig } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { WatchedFiles } from "../../base/watched-files.ts";
+import { WatchedFiles } from "../../base/tls/watched-files.ts";
 import { sha256Of } from "./token.ts";
 
 const VARIABLE = "CAXTON_OPERATOR_TOKEN";

@@ -1,5 +1,5 @@
 import { ServerCredentials } from "@grpc/grpc-js";
-import type { ServerCertificate } from "../../base/server-certificate.ts";
+import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 
 /** Returns the credentials of the gRPC listener: TLS if the node has a certificate. */
 export function credentialsOf(certificate: ServerCertificate | undefined): ServerCredentials {

@@ -1,6 +1,7 @@
 /** Converts errors to a gRPC status, with the details in a trailer. */
 import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { type CaxtonError, ERRORS, type GrpcStatusName, shorten } from "../../base/errors.ts";
+import type { GrpcStatusName } from "../../base/error-codes/definition.ts";
+import { type CaxtonError, ERRORS, shorten } from "../../base/errors.ts";
 import { ErrorDetail } from "../../gen/caxton/v1/error.ts";
 
 export const ERROR_TRAILER = "caxton-error-bin";

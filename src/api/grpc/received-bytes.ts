@@ -5,7 +5,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { CaxtonError } from "../../base/errors.ts";
-import { newTraceId } from "../../base/trace.ts";
+import { newTraceId } from "../../base/tracing/trace.ts";
 import type { Receiving } from "../http/receiving.ts";
 import { toServiceError } from "./errors.ts";
 

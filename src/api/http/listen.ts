@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import type { ListenerConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { hostPort } from "../../base/host-port.ts";
-import type { ServerCertificate } from "../../base/server-certificate.ts";
+import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 
 /** Common causes by a part of their error text, with the setting to change. */
 const LISTEN_PROBLEMS = [

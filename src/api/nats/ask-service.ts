@@ -8,7 +8,7 @@
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
 import { unescapeAddress } from "../../actors/index.ts";
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
-import { addressOf, ASK_SUBJECTS, isClientSubject } from "../../base/nats-subjects.ts";
+import { addressOf, ASK_SUBJECTS, isClientSubject } from "../../base/nats/subjects.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { AskRequest, AskResponse } from "../../gen/caxton/v1/message.ts";

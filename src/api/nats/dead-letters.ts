@@ -6,7 +6,7 @@ import type { JetStreamClient, JsMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
 import { type CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { DEAD_LETTER_SUBJECT, isClientSubject } from "../../base/nats-subjects.ts";
+import { DEAD_LETTER_SUBJECT, isClientSubject } from "../../base/nats/subjects.ts";
 import {
   ERROR_CODE_HEADER,
   ERROR_TO_HEADER,

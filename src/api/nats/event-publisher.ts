@@ -6,7 +6,7 @@ import type { JetStreamClient } from "@nats-io/jetstream";
 import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-node";
 import type { EmittedEvent } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { eventSubjectOf, topicSubjectOf } from "../../base/nats-subjects.ts";
+import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
 import { MESSAGE_ID_HEADER, oneLine } from "./envelope-headers.ts";
 
 /** Space for the headers of an event without its topic. */

@@ -16,8 +16,8 @@ import {
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { CaxtonError } from "../../base/errors.ts";
-import { STATUS_UNAVAILABLE } from "../../base/jetstream-errors.ts";
-import { gatewaySubjectsOf } from "../../base/nats-subjects.ts";
+import { STATUS_UNAVAILABLE } from "../../base/nats/jetstream-errors.ts";
+import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";

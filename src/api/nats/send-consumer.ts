@@ -20,7 +20,7 @@ import {
   unescapeAddress,
 } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
-import { addressOf, sendSubjectOf, sentPartitionOf } from "../../base/nats-subjects.ts";
+import { addressOf, sendSubjectOf, sentPartitionOf } from "../../base/nats/subjects.ts";
 import { pause } from "../../base/scheduler.ts";
 import type { OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";

@@ -8,7 +8,7 @@ import {
   type StoredMsg,
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
-import type { GatewaySubjects } from "../../base/nats-subjects.ts";
+import type { GatewaySubjects } from "../../base/nats/subjects.ts";
 
 export interface SendStream {
   readonly name: string;

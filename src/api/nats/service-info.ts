@@ -4,7 +4,7 @@
  * Owns the counters that STATS returns.
  */
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
-import { isClientSubject } from "../../base/nats-subjects.ts";
+import { isClientSubject } from "../../base/nats/subjects.ts";
 
 export interface ServiceIdentity {
   readonly name: string;

@@ -17,14 +17,14 @@ import {
   STREAM_NOT_FOUND,
   streamRefused,
   SUBJECTS_OVERLAP,
-} from "../../base/jetstream-errors.ts";
+} from "../../base/nats/jetstream-errors.ts";
 import {
   DEAD_LETTER_SUBJECT,
   type GatewaySubjects,
   EVENT_SUBJECTS,
   SEND_SUBJECTS,
   TOPIC_SUBJECTS,
-} from "../../base/nats-subjects.ts";
+} from "../../base/nats/subjects.ts";
 
 export interface StreamSizes {
   readonly sendBytesMax: number;

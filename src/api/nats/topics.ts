@@ -10,7 +10,7 @@ import type { MsgHdrs } from "@nats-io/transport-node";
 import { agentOf, type AgentTopics, isTopic, matchesTopic } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { topicOf } from "../../base/nats-subjects.ts";
+import { topicOf } from "../../base/nats/subjects.ts";
 import type { RateLimiter } from "../../base/rate-limiter.ts";
 import type { SendMessageRequest } from "../../gen/caxton/v1/message.ts";
 import type { Caller } from "../auth/caller.ts";

@@ -8,7 +8,7 @@ import { closeHttp, createHttpServer, listenHttp } from "../http/listen.ts";
 import type { ApiMetrics } from "../metrics/api-metrics.ts";
 import type { ReadinessProbe } from "../readiness.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
-import type { ServerCertificate } from "../../base/server-certificate.ts";
+import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 
 export interface HttpListener {
   readonly port: number;

@@ -1,5 +1,5 @@
 /** Keeps the newest log lines in memory, for diagnostic reports. */
-import { Queue } from "../queue.ts";
+import { Queue } from "../collections/queue.ts";
 
 const RECENT_LOG_BYTES_MAX = 1024 * 1024;
 

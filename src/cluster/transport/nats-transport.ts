@@ -8,7 +8,7 @@
 import { deserialize, serialize } from "node:v8";
 import type { NatsConnection, Subscription } from "@nats-io/transport-node";
 import { asCaxtonError, CaxtonError, type ErrorCode, type Finding } from "../../base/errors.ts";
-import type { NodeSubjects } from "../../base/nats-subjects.ts";
+import type { NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { EVERYONE } from "../raft/messages.ts";

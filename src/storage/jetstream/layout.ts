@@ -13,8 +13,8 @@ import {
   STREAM_NAME_IN_USE,
   streamRefused,
   SUBJECTS_OVERLAP,
-} from "../../base/jetstream-errors.ts";
-import type { Subjects } from "../../base/nats-subjects.ts";
+} from "../../base/nats/jetstream-errors.ts";
+import type { Subjects } from "../../base/nats/subjects.ts";
 import {
   type JetStreamApi,
   JetStreamRefusal,

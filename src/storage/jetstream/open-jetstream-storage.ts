@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
-import { inboxPrefixOf, subjectsOf } from "../../base/nats-subjects.ts";
+import { inboxPrefixOf, subjectsOf } from "../../base/nats/subjects.ts";
 import type { Durability, Storage } from "../port.ts";
 import { WriteGate } from "../write-gate.ts";
 import { JetStreamBlobs } from "./blobs/blob-store.ts";

@@ -1,5 +1,5 @@
 /** Stores in the record stream whether the last node that used the streams has stopped cleanly. */
-import type { Subjects } from "../../base/nats-subjects.ts";
+import type { Subjects } from "../../base/nats/subjects.ts";
 import type { JetStreamApi } from "./client/jetstream-api.ts";
 import { publishUntilAcked } from "./client/publisher.ts";
 

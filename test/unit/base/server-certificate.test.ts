@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, expect, test } from "vitest";
-import { ServerCertificate } from "../../../src/base/server-certificate.ts";
+import { ServerCertificate } from "../../../src/base/tls/server-certificate.ts";
 import { makeCertificate } from "../../support/certificates.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-certificate-"));

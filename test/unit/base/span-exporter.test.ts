@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createLogger } from "../../../src/base/log/log.ts";
-import { SpanExporter } from "../../../src/base/span-exporter.ts";
-import { newSpanId, newTraceId, type Span } from "../../../src/base/trace.ts";
+import { SpanExporter } from "../../../src/base/tracing/span-exporter.ts";
+import { newSpanId, newTraceId, type Span } from "../../../src/base/tracing/trace.ts";
 import { startCollector } from "../../support/collector.ts";
 
 function span(name: string): Span {

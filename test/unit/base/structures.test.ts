@@ -11,8 +11,8 @@ import {
 } from "../../../src/actors/partition/state/turn-index.ts";
 import { MessageQueue } from "../../../src/actors/partition/state/message-queue.ts";
 import { PendingMessage } from "../../../src/actors/partition/state/pending-message.ts";
-import { MinHeap } from "../../../src/base/heap.ts";
-import { Queue } from "../../../src/base/queue.ts";
+import { MinHeap } from "../../../src/base/collections/heap.ts";
+import { Queue } from "../../../src/base/collections/queue.ts";
 
 describe("queue", () => {
   test("behaves like an array", () => {

@@ -4,7 +4,7 @@ import {
   newSpanId,
   newTraceId,
   parseTraceparent,
-} from "../../../src/base/trace.ts";
+} from "../../../src/base/tracing/trace.ts";
 
 const traceId = "4bf92f3577b34da6a3ce929d0e0e4736";
 const spanId = "00f067aa0ba902b7";

@@ -5,7 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Plugin } from "esbuild";
-import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling.ts";
+import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling/bundling.ts";
 import { localeModule } from "./locale-data.ts";
 import { timeZoneModule } from "./time-zones.ts";
 import { webGlobalsOf } from "./web-globals.ts";

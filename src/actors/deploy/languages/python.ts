@@ -2,8 +2,8 @@
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Finding } from "../../../base/errors.ts";
-import { pythonEntry } from "../../../base/python-entry.ts";
-import { isStandardModule } from "../../../base/python-modules.ts";
+import { pythonEntry } from "../../../base/bundling/python-entry.ts";
+import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
 type ProgramResult =

@@ -4,7 +4,7 @@
  */
 import { isAbsolute, posix, resolve, sep } from "node:path";
 import type { Message, OnResolveArgs, OnResolveResult, Plugin, PluginBuild } from "esbuild";
-import { ASKED } from "../../../base/node-modules.ts";
+import { ASKED } from "../../../base/bundling/node-modules.ts";
 
 export function onlyFilesIn(folder: string): Plugin {
   return {

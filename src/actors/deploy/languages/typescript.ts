@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { BuildFailure, Message } from "esbuild";
-import { BUNDLE_MARK, bundleAgent, bundleFinding } from "../../../base/bundling.ts";
+import { BUNDLE_MARK, bundleAgent, bundleFinding } from "../../../base/bundling/bundling.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { type LinkedProgram, withRuntime } from "./agent-runtime.ts";
 import { checkSourceFiles, withoutSourceMap } from "./source-files.ts";

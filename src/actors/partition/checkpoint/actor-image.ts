@@ -4,8 +4,8 @@
  */
 import type { ReplayBase } from "../turns/turn-batch.ts";
 import { crc32 } from "node:zlib";
-import { BinaryReader } from "../../../base/binary.ts";
-import type { BinaryWriter } from "../../../base/binary.ts";
+import { BinaryReader } from "../../message/binary.ts";
+import type { BinaryWriter } from "../../message/binary.ts";
 import { Handler } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 

@@ -8,7 +8,7 @@
  * 2. A new image of an actor replaces the actor's older image when the pack with the new image is durable. Until then,
  *    the actor's turn index keeps all turns since the older image.
  */
-import type { BinaryWriter } from "../../../base/binary.ts";
+import type { BinaryWriter } from "../../message/binary.ts";
 import type { TurnExecutor } from "../turns/turn-batch.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { writeActorImage } from "./actor-image.ts";

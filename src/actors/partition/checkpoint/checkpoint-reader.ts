@@ -1,5 +1,5 @@
 /** Restores a partition's state from a checkpoint that checkpoint-writer.ts has written. */
-import { BinaryReader } from "../../../base/binary.ts";
+import { BinaryReader } from "../../message/binary.ts";
 import { invariant } from "../../../base/assert.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText } from "../../message/address.ts";

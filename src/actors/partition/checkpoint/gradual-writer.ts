@@ -2,7 +2,7 @@
  * Writes binary data whose large blocks are copied later, a part at a time. So no other work has to wait until all of a
  * partition's state is copied.
  */
-import { BinaryWriter } from "../../../base/binary.ts";
+import { BinaryWriter } from "../../message/binary.ts";
 
 /** Smaller blocks are copied at once, because a reference to a block costs memory, too. */
 const REFERENCED_BYTES_MIN = 1024;

@@ -13,7 +13,7 @@
 import type { PendingAsk } from "../state/actor.ts";
 import type { ClientResult } from "../state/client-result.ts";
 import { invariant } from "../../../base/assert.ts";
-import { Queue } from "../../../base/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 import { CHECKPOINT_ENTRY_BYTES, FRAME_FLAG_EPOCH } from "../../../storage/frame-codec.ts";
 import type { CheckpointFields, FrameWriter } from "../../../storage/frame-codec.ts";
 import { OpenFrame, type Written } from "./open-frame.ts";

@@ -9,7 +9,7 @@
  *    may overtake the waiting message as soon as a log entry records that it waits.
  * 3. A message is reported as settled when the log entry that accepts or settles the message is durable.
  */
-import { Queue } from "../../../base/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";

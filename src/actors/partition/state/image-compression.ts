@@ -6,7 +6,7 @@
  * The pack has each dictionary twice. So damage at one place costs at most one actor, as without compression.
  */
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import type { BinaryWriter } from "../../../base/binary.ts";
+import type { BinaryWriter } from "../../message/binary.ts";
 
 const MAGIC = 0x315a5843; // "CXZ1"
 const HEAD_BYTES = 16;

@@ -6,7 +6,7 @@
  *    content.
  * 2. An image is read from memory until its pack is durable, and from the pack's blob after that.
  */
-import { BinaryWriter } from "../../../base/binary.ts";
+import { BinaryWriter } from "../../message/binary.ts";
 import { ImageCompressor, type PackRange } from "./image-compression.ts";
 
 const PACK_MAGIC = 0x31505843; // "CXP1"

@@ -12,7 +12,7 @@
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
-import { MinHeap } from "../../../base/heap.ts";
+import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";

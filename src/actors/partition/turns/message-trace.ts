@@ -2,7 +2,11 @@
  * Reads and writes the trace contexts of messages, which are in the header `traceparent`. The messages that a turn
  * sends continue the trace of the message that the turn handles.
  */
-import { formatTraceparent, parseTraceparent, type TraceContext } from "../../../base/trace.ts";
+import {
+  formatTraceparent,
+  parseTraceparent,
+  type TraceContext,
+} from "../../../base/tracing/trace.ts";
 import type { Handler } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { TAG_HEADER } from "../../message/envelope-codes.ts";

@@ -2,7 +2,7 @@
  * Queue of the actors of a partition that have something to handle. The agents take turns, and the actors of each agent
  * take turns as well.
  */
-import { Queue } from "../../../base/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 import type { Actor } from "../state/actor.ts";
 import type { Account, FairShares } from "./fair-shares.ts";
 

@@ -7,7 +7,7 @@
  *    passed.
  * 2. If the new code can't import the state, the actor is quarantined and keeps its old memory.
  */
-import { MinHeap } from "../../../base/heap.ts";
+import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { Actor } from "../state/actor.ts";
 import { SMALL_ENTRY_BYTES } from "../mail/mail.ts";

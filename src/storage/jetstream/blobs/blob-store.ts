@@ -10,7 +10,7 @@
  *    new owner has stored since.
  */
 import { CaxtonError } from "../../../base/errors.ts";
-import type { Subjects } from "../../../base/nats-subjects.ts";
+import type { Subjects } from "../../../base/nats/subjects.ts";
 import { BlobPuts, checkHash, hashOf } from "../../blob-puts.ts";
 import type { Blobs } from "../../port.ts";
 import type { WriteGate } from "../../write-gate.ts";

@@ -1,7 +1,7 @@
 /**
  * Deletes the chunks that interrupted puts have left behind. These chunks have no head, so no other code finds them.
  */
-import type { Subjects } from "../../../base/nats-subjects.ts";
+import type { Subjects } from "../../../base/nats/subjects.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
 
 /**

@@ -9,7 +9,7 @@ import {
 } from "@nats-io/transport-node";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { inboxPrefixOf } from "../../../base/nats-subjects.ts";
+import { inboxPrefixOf } from "../../../base/nats/subjects.ts";
 import { connectFailure, isWithoutResponder } from "./connect-failure.ts";
 import { ConnectionWatch, reconnectDelayMs } from "./connection-watch.ts";
 import { readGreeting } from "./greeting.ts";

@@ -11,7 +11,7 @@ import {
   MESSAGE_NOT_FOUND,
   STATUS_UNAVAILABLE,
   STREAM_NOT_FOUND,
-} from "../../../base/jetstream-errors.ts";
+} from "../../../base/nats/jetstream-errors.ts";
 import type { NatsLink } from "./nats-link.ts";
 
 const RETRY_MS_MIN = 25;

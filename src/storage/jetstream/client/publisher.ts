@@ -6,7 +6,7 @@ import {
   INSUFFICIENT_STORAGE,
   STORE_FAILED,
   WRONG_LAST_SEQUENCE,
-} from "../../../base/jetstream-errors.ts";
+} from "../../../base/nats/jetstream-errors.ts";
 import { serversUnavailable } from "./jetstream-api.ts";
 import type { RequestOutcome, NatsLink } from "./nats-link.ts";
 

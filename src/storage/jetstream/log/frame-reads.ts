@@ -7,7 +7,7 @@
  *    reads wait in order.
  * 2. Frames never change. So a frame that is in the cache, or is being read into it, is not requested again.
  */
-import { Queue } from "../../../base/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 
 const READS_AT_ONCE = 64;
 const READ_BYTES_MAX = 8 * 1024 * 1024;

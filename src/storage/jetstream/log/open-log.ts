@@ -1,6 +1,6 @@
 /** Opens the log of the JetStream engine: creates its parts and loads their indexes from the streams. */
 import type { NatsConnection } from "@nats-io/transport-node";
-import type { LogStreamName, Subjects } from "../../../base/nats-subjects.ts";
+import type { LogStreamName, Subjects } from "../../../base/nats/subjects.ts";
 import type { WriteGate } from "../../write-gate.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
 import { JetStreamLog, type LogCounts } from "./jetstream-log.ts";

@@ -6,7 +6,7 @@ import type { ClusterConfig } from "../../../base/config/config-cluster.ts";
 import { itemsOf } from "../../../base/config/setting-types.ts";
 import { invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { type CertificateAndKey, ServerCertificate } from "../../../base/server-certificate.ts";
+import { type CertificateAndKey, ServerCertificate } from "../../../base/tls/server-certificate.ts";
 import { hostOf } from "../client/server-address.ts";
 
 /** Object identifiers of the uses that a certificate can allow: everything, TLS servers, and TLS clients. */

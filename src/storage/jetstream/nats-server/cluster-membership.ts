@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../../base/config/config-cluster.ts";
 import { isLoopback } from "../../../base/config/config.ts";
 import type { Config } from "../../../base/config/config-schema.ts";
 import { itemsOf } from "../../../base/config/setting-types.ts";
-import type { ServerCertificate } from "../../../base/server-certificate.ts";
+import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
 import { clusterKeys, readClusterSecret } from "./cluster-keys.ts";
 import { markCluster } from "./cluster-mark.ts";
 import type { ServerCluster } from "./managed-config.ts";

@@ -9,7 +9,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { inboxPrefixOf, subjectsOf } from "../../../base/nats-subjects.ts";
+import { inboxPrefixOf, subjectsOf } from "../../../base/nats/subjects.ts";
 import { replaceFile } from "../../../base/replace-file.ts";
 import type { NatsTarget } from "../client/connect.ts";
 import { JetStreamApi, serversUnavailable } from "../client/jetstream-api.ts";

@@ -9,8 +9,8 @@ import {
   ERROR_SUBJECTS,
   SEND_SUBJECTS,
   TOPIC_SUBJECTS,
-} from "../../../base/nats-subjects.ts";
-import type { ServerCertificate } from "../../../base/server-certificate.ts";
+} from "../../../base/nats/subjects.ts";
+import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
 
 export const NODE_USER = "caxton";
 const CLIENT_USER = "client";

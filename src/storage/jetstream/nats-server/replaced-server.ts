@@ -4,7 +4,7 @@
  */
 import { invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { subjectsOf } from "../../../base/nats-subjects.ts";
+import { subjectsOf } from "../../../base/nats/subjects.ts";
 import type { NatsTarget } from "../client/connect.ts";
 import type { ServerCluster } from "./managed-config.ts";
 import { askRunningServers } from "./running-servers.ts";

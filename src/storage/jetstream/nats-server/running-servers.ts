@@ -1,6 +1,6 @@
 /** Asks the running nats-servers of a cluster about their data, before this node's server joins them. */
 import type { Logger } from "../../../base/log/log.ts";
-import { inboxPrefixOf } from "../../../base/nats-subjects.ts";
+import { inboxPrefixOf } from "../../../base/nats/subjects.ts";
 import { connectNats, type NatsTarget } from "../client/connect.ts";
 import { JetStreamApi } from "../client/jetstream-api.ts";
 import { NatsLink } from "../client/nats-link.ts";

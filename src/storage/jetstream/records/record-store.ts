@@ -11,7 +11,7 @@
  */
 import { nuid } from "@nats-io/transport-node";
 import { CaxtonError } from "../../../base/errors.ts";
-import type { Subjects } from "../../../base/nats-subjects.ts";
+import type { Subjects } from "../../../base/nats/subjects.ts";
 import type { Records, RecordWrite, StoredRecord } from "../../port.ts";
 import type { WriteGate } from "../../write-gate.ts";
 import {

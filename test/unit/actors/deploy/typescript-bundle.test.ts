@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { BUNDLE_MARK, RUNTIME_VARIABLE } from "../../../../src/base/bundling.ts";
+import { BUNDLE_MARK, RUNTIME_VARIABLE } from "../../../../src/base/bundling/bundling.ts";
 import { compileTypeScript } from "../../../../src/actors/deploy/languages/typescript.ts";
 
 const HANDLER = "export const onMessage = () => 1;\n";

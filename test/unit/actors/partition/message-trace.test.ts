@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { committedMessages } from "../../../../src/actors/message/frame-messages.ts";
 import { decodeMessage } from "../../../../src/actors/message/envelope.ts";
-import { parseTraceparent } from "../../../../src/base/trace.ts";
+import { parseTraceparent } from "../../../../src/base/tracing/trace.ts";
 import { type DrivenAgent, ShardDriver } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { PartitionClock } from "../../../../src/actors/partition/state/partition-clock.ts";
-import { MinHeap } from "../../../../src/base/heap.ts";
+import { MinHeap } from "../../../../src/base/collections/heap.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import type { CertificateAndKey } from "../../../../src/base/server-certificate.ts";
+import type { CertificateAndKey } from "../../../../src/base/tls/server-certificate.ts";
 import {
   checkPeers,
   refuseNamesake,

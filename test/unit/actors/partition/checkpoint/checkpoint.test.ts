@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { hashAddressText } from "../../../../../src/actors/message/address.ts";
 import { compileManifest } from "../../../../../src/actors/agent/manifest.ts";
 import { Handler } from "../../../../../src/actors/partition/state/actor.ts";
-import { BinaryWriter } from "../../../../../src/base/binary.ts";
+import { BinaryWriter } from "../../../../../src/actors/message/binary.ts";
 import {
   decodeActorImage,
   writeActorImage,

@@ -4,7 +4,7 @@
  * Clients use the subjects below `caxton.v1`. The subjects below `_caxton.<cluster>` are reserved: only nodes write
  * there, and NATS servers that map messages of clients to these subjects.
  */
-import { CaxtonError } from "./errors.ts";
+import { CaxtonError } from "../errors.ts";
 
 const ROOT = "caxton.v1";
 const NODES_ROOT = "_caxton";

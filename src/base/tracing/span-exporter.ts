@@ -6,11 +6,11 @@
  *    collector.
  * 2. One request is in flight at a time. Spans of a failed request are dropped and counted.
  */
-import { ensureError } from "./errors.ts";
-import type { Logger } from "./log/log.ts";
-import { RateLimiter } from "./rate-limiter.ts";
+import { ensureError } from "../errors.ts";
+import type { Logger } from "../log/log.ts";
+import { RateLimiter } from "../rate-limiter.ts";
 import type { Span, SpanSink } from "./trace.ts";
-import { VERSION } from "./version.ts";
+import { VERSION } from "../version.ts";
 
 const WAITING_MAX = 8192;
 const REQUEST_SPANS_MAX = 512;

@@ -1,5 +1,5 @@
 /** Reads and writes flat binary data, little-endian and without padding. */
-import { invariant } from "./assert.ts";
+import { invariant } from "../../base/assert.ts";
 
 const INITIAL_BYTES = 4096;
 /** Larger buffers grow by a quarter, because half of a doubled one could stay unused. */

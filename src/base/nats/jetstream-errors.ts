@@ -1,5 +1,5 @@
 /** Numbers of JetStream's errors, and their meaning for the operator. */
-import { CaxtonError } from "./errors.ts";
+import { CaxtonError } from "../errors.ts";
 
 export const MESSAGE_NOT_FOUND = 10037;
 /** Too few servers are there for the replicas. This can be temporary, while servers join the cluster. */

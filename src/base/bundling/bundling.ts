@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, posix } from "node:path";
 import type { BuildFailure, BuildOptions, Message, Plugin } from "esbuild";
-import type { Finding } from "./errors.ts";
+import type { Finding } from "../errors.ts";
 import { absentImports, explainNodeModule, NODE_GLOBALS, nodeModules } from "./node-modules.ts";
 
 /** First line of a finished bundle. A node adds the runtime to it and does not bundle it again. */

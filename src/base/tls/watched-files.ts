@@ -10,17 +10,17 @@
  */
 import { readFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
-import type { LiveConfig } from "./config/live-config.ts";
+import type { LiveConfig } from "../config/live-config.ts";
 import {
   asCaxtonError,
   CaxtonError,
   ensureError,
   invalidConfig,
   unreadableFile,
-} from "./errors.ts";
-import { failureOf } from "./failure-text.ts";
-import type { Logger } from "./log/log.ts";
-import { PeriodicCheck } from "./periodic-check.ts";
+} from "../errors.ts";
+import { failureOf } from "../failure-text.ts";
+import type { Logger } from "../log/log.ts";
+import { PeriodicCheck } from "../periodic-check.ts";
 
 const CHECK_MS = 1000;
 

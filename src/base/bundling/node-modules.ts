@@ -18,7 +18,7 @@ const OWN_MODULES = [
   ...["async_hooks", "buffer", "crypto", "events", "perf_hooks", "timers", "timers/promises"],
   ...["url", "util"],
 ];
-const OWN = new URL("../../sdk/agent/node/", import.meta.url);
+const OWN = new URL("../../../sdk/agent/node/", import.meta.url);
 
 const PROVIDED = new Set([...LIBRARY_MODULES, ...OWN_MODULES]);
 

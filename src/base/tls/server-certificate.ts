@@ -7,9 +7,9 @@
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
-import { ensureError, invalidConfig } from "./errors.ts";
-import type { Logger } from "./log/log.ts";
-import { PeriodicCheck } from "./periodic-check.ts";
+import { ensureError, invalidConfig } from "../errors.ts";
+import type { Logger } from "../log/log.ts";
+import { PeriodicCheck } from "../periodic-check.ts";
 import { WatchedFiles, type WatchedFilesOptions } from "./watched-files.ts";
 
 const DAY_MS = 86_400_000;
