@@ -60,7 +60,7 @@ export const STORAGE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "A node of a cluster can't back up the partitions of other nodes.",
-    hint: "Back up the streams of the NATS servers, as docs/cluster.md describes.",
+    hint: "Stop all nodes. Then copy their data directories, or the streams if you run the NATS servers yourself. docs/cluster-operations.md has the steps.",
   },
   STORAGE_LOCKED: {
     grpc: "FAILED_PRECONDITION",

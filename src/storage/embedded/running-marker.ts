@@ -3,7 +3,7 @@
  * moments, so the copy can be inconsistent.
  *
  * The file `IN_USE` exists from a node's start to its clean stop and contains its own inode number. A copy of the file
- * has another inode.
+ * has another inode. The file is not synced, so any other content is what a power loss has left of it.
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { CaxtonError } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ export function refuseCopyOfRunning(directory: string): void {
     if (errorCodeOf(error) === "ENOENT" || errorCodeOf(error) === "ENOTDIR") return;
     throw directoryError(directory, error);
   }
-  if (text === "" || text === inodeOf(path)) return;
+  if (!/^inode \d+\n$/.test(text) || text === inodeOf(path)) return;
   const found = `${directory} was copied while a node used it, or after the node had crashed.`;
   throw new CaxtonError("STORAGE_COPIED", found);
 }

@@ -7,7 +7,7 @@ import {
   STORE_FAILED,
   WRONG_LAST_SEQUENCE,
 } from "../../../base/nats/jetstream-errors.ts";
-import { serversUnavailable } from "./jetstream-api.ts";
+import { serversUnavailable, type StreamInfo } from "./jetstream-api.ts";
 import type { RequestOutcome, NatsLink } from "./nats-link.ts";
 
 export type PublishOutcome =
@@ -36,7 +36,7 @@ const RETRY_TOTAL_MS_MAX = 15_000;
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 1000;
 
-interface PublishResponse {
+interface PublishResponse extends Pick<StreamInfo, "cluster"> {
   readonly seq?: number;
   readonly stream?: string;
   readonly error?: {
@@ -65,7 +65,8 @@ export async function publish(
 
 /**
  * Returns the reason why a request was lost. After a timeout, sends a second request to the stream's leader. If the
- * leader answers the second request, the leader is reachable but can't store anything.
+ * leader answers it and has no replicas to wait for, it can't store anything. With replicas, the network is the more
+ * likely cause.
  */
 async function explainLostRequest(
   link: NatsLink,
@@ -75,6 +76,10 @@ async function explainLostRequest(
   if (isTimeout !== true) return cause;
   const info = await link.request(`$JS.API.STREAM.INFO.${stream}`, "", { stream });
   if (info.kind === "lost" || parse(info).error !== undefined) return cause;
+  if (parse(info).cluster?.replicas !== undefined) {
+    const advice = "Check the network between the NATS servers, and if this lasts, their disks";
+    return `${cause} from ${stream}: a majority of its servers did not confirm the write. ${advice}`;
+  }
   link.stuck.timedOut(stream);
   const why = "its leader responds but stores nothing";
   return `${cause} from ${stream}: ${why}. Check its log: if its disk was full, free some space and restart it`;

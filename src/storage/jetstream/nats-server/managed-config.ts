@@ -26,6 +26,11 @@ const STORE_BYTES_MAX = 1024 ** 5;
 const LOG_FILE_BYTES_MAX = 8 * 1024 * 1024;
 /** Time for a TLS handshake. The default of 2 s is too short for a busy machine. */
 const TLS_TIMEOUT_S = 10;
+/**
+ * Closes a route that has been silent for 3 to 4 s. With the default of 90 s, a server keeps a dead route after the network
+ * is repaired, sends into it, and refuses the new one as a duplicate.
+ */
+const ROUTE_PINGS = { ping_interval: "1s", ping_max: 3 };
 
 export interface ManagedPaths {
   /** Folder of the server. Its subfolder `jetstream` contains all data. */
@@ -154,6 +159,7 @@ function clusterOf(cluster: ServerCluster): object {
     // A server on all interfaces would advertise all its addresses to clients, also those that other machines can't
     // reach.
     no_advertise: isWildcard(host),
+    ...ROUTE_PINGS,
     // Both servers of a connection then need a certificate.
     ...tlsOf(cluster),
   };
