@@ -39,7 +39,7 @@ function reasonOf({ id, reachable, draining, leader }: ClusterMember, { mode }: 
   return mode === "active-passive" && !leader ? "cluster.mode is active-passive" : "";
 }
 
-export function balanceText({ moves, nodes }: Balance, { leader }: ClusterStatus): string {
+export function balanceText({ moves, nodes }: Balance, { leader }: ClusterStatus): string[] {
   const counts = nodes.map(({ node, partitions }) => `${node} ${partitions}`).join(", ");
   const when =
     leader === "" ? "There is no leader that could move them." : "The leader moves them.";
@@ -50,5 +50,5 @@ export function balanceText({ moves, nodes }: Balance, { leader }: ClusterStatus
     ...nodes
       .filter(({ reason }) => reason !== "")
       .map(({ node, reason }) => `${node} gets none, because ${reason}.`),
-  ].join("\n");
+  ];
 }

@@ -1,11 +1,12 @@
 /** Describes a cluster in words, for `caxton cluster`. */
+import { printableCell } from "../src/base/printable.ts";
 import type {
   ClusterMember,
   ClusterPartition,
   ClusterStatus,
 } from "../src/gen/caxton/v1/cluster.ts";
 import { type Column, many, tableLines } from "./output.ts";
-import { printable, styled } from "./style.ts";
+import { styled } from "./style.ts";
 
 const BAR_WIDTH_MAX = 32;
 
@@ -16,10 +17,10 @@ export function clusterLines(cluster: ClusterStatus): string[] {
   const isFine = isWorking && incompleteCopies.length === 0;
   const notes = [...partitionNotes(cluster), ...copyNotes(cluster)];
   return [
-    styled(isFine ? "green" : "yellow", printable(headline(cluster))),
+    styled(isFine ? "green" : "yellow", printableCell(headline(cluster))),
     "",
     ...tableLines(cluster.nodes, overviewColumns(cluster)),
-    ...(notes.length === 0 ? [] : ["", ...notes.map(printable)]),
+    ...(notes.length === 0 ? [] : ["", ...notes.map(printableCell)]),
   ];
 }
 

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline/promises";
 import type { Command } from "commander";
+import { printableCell } from "../src/base/printable.ts";
 import { Declined } from "./usage-error.ts";
 
 interface Terminal {
@@ -26,7 +27,10 @@ export async function confirm(
   if (yes || input.isTTY !== true || output.isTTY !== true) return;
   const terminal = createInterface({ input, output });
   const ended = once(terminal, "close").then(() => "");
-  const answer = await Promise.race([terminal.question(`${question} [y/N] `), ended]);
+  const answer = await Promise.race([
+    terminal.question(`${printableCell(question)} [y/N] `),
+    ended,
+  ]);
   terminal.close();
   if (!/^y(es)?$/i.test(answer.trim())) throw new Declined("Nothing was changed.");
 }

@@ -3,6 +3,7 @@ import { EXIT, exitCodeOf, exitCodeOfStatus } from "../src/base/exit-codes.ts";
 import { ensureError } from "../src/base/errors.ts";
 import { type Failure, failureOf, failureText } from "../src/base/failure-text.ts";
 import { CaxtonError } from "../sdk/client-ts/index.ts";
+import { writeError } from "./terminal.ts";
 import { Declined, UsageError } from "./usage-error.ts";
 
 export interface Ending {
@@ -26,6 +27,6 @@ export function endingOf(thrown: unknown): Ending {
 /** Prints the failure and returns the exit code of the command. */
 export function reportFailure(thrown: unknown): number {
   const { failure, exitCode } = endingOf(thrown);
-  process.stderr.write(failureText(failure));
+  writeError(failureText(failure));
   return exitCode;
 }

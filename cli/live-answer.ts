@@ -11,34 +11,46 @@ import { failureText } from "../src/base/failure-text.ts";
 import { endingOf } from "./failure.ts";
 import type { Output } from "./output-format.ts";
 import { Printer } from "./output.ts";
+import { controlScreen, writeOut } from "./terminal.ts";
 
-const CLEAR = "\x1b[2J\x1b[H";
+/** Texts and contents, which are escaped differently. */
+type Answer = readonly (string | Uint8Array)[];
 
 export async function watchAnswer(
   output: Output,
   intervalMs: number,
   work: (printer: Printer) => Promise<void>,
 ): Promise<never> {
-  let last = await answerText(output, work);
-  process.stdout.write(process.stdout.isTTY ? `${CLEAR}${last}` : last);
+  let last = await answerOf(output, work);
+  show(last);
   for (;;) {
     await delay(intervalMs);
-    const next = await answerText(output, work).catch((error: unknown) =>
+    const next = await answerOf(output, work).catch((error: unknown) => [
       failureText(endingOf(error).failure),
-    );
-    if (next === last) continue;
-    process.stdout.write(process.stdout.isTTY ? `${CLEAR}${next}` : changes(output, last, next));
+    ]);
+    const [before, after] = [textOf(last), textOf(next)];
+    if (after === before) continue;
+    show(process.stdout.isTTY ? next : [Buffer.from(changes(output, before, after))]);
     last = next;
   }
 }
 
-async function answerText(
+async function answerOf(
   output: Output,
   work: (printer: Printer) => Promise<void>,
-): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  await work(new Printer(output, (chunk) => chunks.push(Buffer.from(chunk))));
-  return Buffer.concat(chunks).toString();
+): Promise<Answer> {
+  const chunks: (string | Uint8Array)[] = [];
+  await work(new Printer(output, (chunk) => chunks.push(chunk)));
+  return chunks;
+}
+
+function show(answer: Answer): void {
+  if (process.stdout.isTTY) controlScreen("clear");
+  for (const chunk of answer) writeOut(chunk);
+}
+
+function textOf(answer: Answer): string {
+  return Buffer.concat(answer.map((chunk) => Buffer.from(chunk))).toString();
 }
 
 function changes(output: Output, last: string, next: string): string {

@@ -1,9 +1,16 @@
 /** Prints answers: tables for people, JSON and YAML for programs. */
 import { type ScalarTag, stringify } from "yaml";
 import { type ExactNumber, isExactNumber } from "../src/base/exact-json.ts";
+import {
+  isPrintable,
+  printableCell,
+  printableEntry,
+  printableJson,
+} from "../src/base/printable.ts";
 import { type Output, valueAt } from "./output-format.ts";
-import { enumName, plain, textOf } from "./plain.ts";
-import { bold, printable, statusStyled } from "./style.ts";
+import { enumName, plain } from "./plain.ts";
+import { bold, statusStyled } from "./style.ts";
+import { writeError, writeOut } from "./terminal.ts";
 
 export interface Column<T> {
   readonly title: string;
@@ -52,45 +59,41 @@ export class Printer {
     }
   }
 
-  /** Prints `text` for people. If the output format is JSON or YAML, prints the whole answer instead. */
-  sentence(text: string, answer: unknown): void {
+  /** Prints a sentence or several lines for people. If the output format is JSON or YAML, prints the whole answer instead. */
+  sentence(text: string | readonly string[], answer: unknown): void {
     if (this.isForPrograms) this.document(answer);
-    else this.#line(printable(text));
+    else for (const line of [text].flat()) this.#line(printableEntry(line));
   }
 
-  /** Prints the bytes unchanged. If the output format is JSON or YAML, prints the whole answer instead. */
+  /** Prints a content, which only a terminal gets escaped. If the output format is JSON or YAML, prints the whole answer instead. */
   content(bytes: Uint8Array, answer: unknown): void {
-    if (this.isForPrograms) {
-      this.document(answer);
-      return;
-    }
-    this.#write(bytes);
-    if (process.stdout.isTTY && textOf(bytes)?.endsWith("\n") === false) this.#write("\n");
+    if (this.isForPrograms) this.document(answer);
+    else this.#write(bytes);
   }
 
   /** Prints an event of a stream. In JSON, each event is one line. */
   event(text: string, answer: unknown): void {
     const output = this.#output;
-    if (output.kind === "json") this.#line(JSON.stringify(plain(answer)));
+    if (output.kind === "json") this.#line(printableJson(JSON.stringify(plain(answer))));
     else if (output.kind === "yaml") this.#write(`---\n${yamlOf(answer)}`);
     else if (output.kind === "custom-columns") {
       const row = plain(answer);
       this.#line(output.columns.map(({ path }) => cell(valueAt(row, path))).join("  "));
-    } else this.#line(printable(text));
+    } else this.#line(printableEntry(text));
   }
 
   lines(lines: readonly string[]): void {
-    for (const line of lines) this.#line(printable(line));
+    for (const line of lines) this.#line(printableCell(line));
   }
 
-  /** Prints lines that contain styles. The caller must have escaped the control characters in all other text. */
+  /** Prints lines that contain styles. The caller must have passed texts from outside through `printableCell`. */
   drawn(lines: readonly string[]): void {
     for (const line of lines) this.#line(line);
   }
 
   document(answer: unknown): void {
     if (this.#output.kind === "yaml") this.#write(yamlOf(answer));
-    else this.#line(JSON.stringify(plain(answer), undefined, 2));
+    else this.#line(printableJson(JSON.stringify(plain(answer), undefined, 2)));
   }
 
   /**
@@ -102,7 +105,7 @@ export class Printer {
     if (output.kind === "name") {
       const names = columns.filter(({ isName }) => isName === true);
       for (const row of rows) {
-        this.#line(names.map(({ value }) => printable(String(value(row)))).join("/"));
+        this.#line(names.map(({ value }) => printableCell(String(value(row)))).join("/"));
       }
       return true;
     }
@@ -133,13 +136,24 @@ const EXACT_NUMBER: ScalarTag = {
   stringify: ({ value }) => (value as ExactNumber).rawJSON,
 };
 
+/** Writes a text in double quotes, the only form of YAML that has escapes. */
+const UNPRINTABLE_TEXT: ScalarTag = {
+  tag: "tag:yaml.org,2002:str",
+  default: true,
+  identify: (value) => typeof value === "string" && !isPrintable(value),
+  resolve: String,
+  stringify: ({ value }) => printableJson(JSON.stringify(value)),
+};
+
 function yamlOf(answer: unknown): string {
-  return stringify(plain(answer), { customTags: [EXACT_NUMBER] });
+  return stringify(plain(answer), {
+    customTags: (tags) => [UNPRINTABLE_TEXT, ...tags, EXACT_NUMBER],
+  });
 }
 
 /** Prints a text to standard error, because standard output is for results only. */
 export function note(text: string): void {
-  process.stderr.write(`${printable(text)}\n`);
+  writeError(`${printableEntry(text)}\n`);
 }
 
 /** Prints a text to standard error while it grows. Its parts can end anywhere, such as after each word. */
@@ -148,12 +162,12 @@ export class GrowingText {
 
   write(part: string): void {
     if (part === "") return;
-    process.stderr.write(printable(part));
+    writeError(part);
     this.#isLineOpen = !part.endsWith("\n");
   }
 
   end(): void {
-    if (this.#isLineOpen) process.stderr.write("\n");
+    if (this.#isLineOpen) writeError("\n");
   }
 }
 
@@ -189,13 +203,9 @@ export function tableLines<T>(rows: readonly T[], columns: readonly Column<T>[])
   return [head, ...body];
 }
 
-function writeOut(chunk: string | Uint8Array): void {
-  process.stdout.write(chunk);
-}
-
 function cell(value: string | number | boolean): string {
   const text = typeof value === "string" ? enumName(value) : String(value);
-  return text === "" ? "-" : printable(text).replaceAll("\n", "\\n");
+  return text === "" ? "-" : printableCell(text);
 }
 
 /** Formats a number with a noun, such as `1 node` or `3 nodes`. */

@@ -21,6 +21,7 @@ import { topCommand } from "./commands/top.ts";
 import { versionCommand } from "./commands/version.ts";
 import { withConnection } from "./connection.ts";
 import { OUTPUTS, outputFormat, TABLE } from "./output-format.ts";
+import { writeError, writeOut } from "./terminal.ts";
 
 const HELP_WIDTH = 100;
 /** Programs that run in their own processes, because the command line imports no code of the server. */
@@ -69,6 +70,7 @@ export function createProgram(showGlobalOptions = true): Command {
   everyCommand(program, (command) => {
     command
       .configureHelp({ helpWidth: HELP_WIDTH, showGlobalOptions, optionDescription })
+      .configureOutput({ writeOut, writeErr: writeError })
       .showHelpAfterError("(--help lists commands and options)")
       .exitOverride((error) => process.exit(error.exitCode === 0 ? EXIT.ok : EXIT.usage));
   });

@@ -7,13 +7,7 @@
  */
 import { emitKeypressEvents } from "node:readline";
 import { styled } from "./style.ts";
-
-/** Escape codes that switch to the alternate screen, hide the cursor and cut long lines. */
-const ENTER = "\x1b[?1049h\x1b[?25l\x1b[?7l";
-const LEAVE = "\x1b[?7h\x1b[?25h\x1b[?1049l";
-const HOME = "\x1b[H";
-const CLEAR_LINE = "\x1b[K";
-const CLEAR_BELOW = "\x1b[J";
+import { controlScreen, writeScreen } from "./terminal.ts";
 
 export class Screen {
   /** Number of lines that fit above the footer. */
@@ -22,8 +16,8 @@ export class Screen {
   }
 
   open(onKey: (key: string) => void): void {
-    process.stdout.write(ENTER);
-    process.once("exit", () => process.stdout.write(LEAVE));
+    controlScreen("enter");
+    process.once("exit", () => controlScreen("leave"));
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
       process.once(signal, () => onKey("q"));
     }
@@ -35,7 +29,6 @@ export class Screen {
   }
 
   draw(lines: readonly string[], footer: string): void {
-    const drawn = [...lines, styled("dim", footer)].map((line) => `${line}${CLEAR_LINE}`);
-    process.stdout.write(`${HOME}${drawn.join("\r\n")}${CLEAR_BELOW}`);
+    writeScreen([...lines, styled("dim", footer)]);
   }
 }

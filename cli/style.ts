@@ -35,11 +35,3 @@ export function statusStyled(text: string): string {
   const style = STATUS_STYLE[/^[a-z]+/.exec(text)?.[0] ?? ""];
   return style === undefined ? text : styled(style, text);
 }
-
-/** Escapes control characters, so that texts of agents and clients can't control the terminal. */
-export function printable(text: string): string {
-  return text.replace(
-    /[\x00-\x08\x0b-\x1f\x7f-\x9f]/g,
-    (control) => `\\x${control.charCodeAt(0).toString(16).padStart(2, "0")}`,
-  );
-}

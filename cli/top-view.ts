@@ -1,6 +1,7 @@
 /** Formats the data of `caxton top` as lines of text. */
+import { printableCell } from "../src/base/printable.ts";
 import { type Column, exactTimeText, many, tableLines } from "./output.ts";
-import { bold, printable, statusStyled, styled } from "./style.ts";
+import { bold, statusStyled, styled } from "./style.ts";
 import type { NodeStatus } from "../src/gen/caxton/v1/node.ts";
 import type { AgentRow, LoadRow, NodeRow, TopData } from "./top-data.ts";
 
@@ -119,12 +120,12 @@ function titleOf(nodes: readonly NodeStatus[], atMs: number): string {
   if (nodes.length === 1) {
     const { nodeId, version, startedAtMs } = node!;
     const upText = `up ${durationText(atMs - startedAtMs)}`;
-    const state = statusStyled(printable(readyText(node!, "ready")));
-    return [bold(printable(nodeId)), version, upText, state].join("   ");
+    const state = statusStyled(printableCell(readyText(node!, "ready")));
+    return [bold(printableCell(nodeId)), version, upText, state].join("   ");
   }
   const waiting = nodes.filter(({ ready }) => !ready).map(({ nodeId }) => nodeId);
   const state = waiting.length === 0 ? "ready" : `no: ${waiting.join(", ")}`;
-  return `${bold(many(nodes.length, "node"))}   ${statusStyled(printable(state))}`;
+  return `${bold(many(nodes.length, "node"))}   ${statusStyled(printableCell(state))}`;
 }
 
 function readyText({ ready, notReady }: NodeStatus, yes: string): string {

@@ -81,7 +81,7 @@ function init({ printer }: Session, name: string, language: Language): void {
     "caxton agent deploy . --watch --reset-memory     # in a third one",
     `caxton message ask --to default/${name}/door --content Ada`,
   ];
-  const text = [`Created ${name} in ${language.name}. Next:`, ...next].join("\n  ");
+  const text = [`Created ${name} in ${language.name}. Next:`, ...next.map((step) => `  ${step}`)];
   printer.sentence(text, { name, files, next });
 }
 

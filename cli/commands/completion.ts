@@ -2,8 +2,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { printableCell } from "../../src/base/printable.ts";
 import { type Candidate, completionOf, type NameSource } from "../completion.ts";
 import { connectTo, type ConnectionOptions } from "../connection.ts";
+import { writeOut } from "../terminal.ts";
 
 const SHELLS = ["bash", "zsh", "fish"];
 const SCRIPTS = join(import.meta.dirname, "../shells");
@@ -23,7 +25,7 @@ export function completionCommand(): Command {
     .addArgument(new Argument("<shell>", "the shell").choices(SHELLS))
     .addHelpText("after", INSTALLING)
     .action((shell: string) => {
-      process.stdout.write(readFileSync(join(SCRIPTS, `caxton.${shell}`)));
+      writeOut(readFileSync(join(SCRIPTS, `caxton.${shell}`)));
     });
 }
 
@@ -37,11 +39,14 @@ export function completeCommand(program: Command): Command {
     const common = { ...program.opts<ConnectionOptions>(), ...Object.fromEntries(options) };
     const names = source === undefined ? [] : await namesFrom(common, source);
     const at = words.at(-1) ?? "";
-    const matching = names.filter(({ word }) => word.startsWith(at));
-    const lines = [...candidates, ...matching].map(
-      ({ word, description }) => `${word}\t${description}\n`,
+    // Leaves out names that need escapes, because the shell would insert the escapes as they are.
+    const matching = names.filter(
+      ({ word }) => word.startsWith(at) && printableCell(word) === word,
     );
-    process.stdout.write(lines.join(""));
+    const lines = [...candidates, ...matching].map(
+      ({ word, description }) => `${word}\t${printableCell(description)}\n`,
+    );
+    writeOut(lines.join(""));
     // Ends the process explicitly, because idle connections would keep the process alive.
     process.exit();
   });

@@ -2,6 +2,7 @@
 import { Command } from "commander";
 import type { ConfigSources } from "../../src/base/config/config.ts";
 import type { Setting as KnownSetting } from "../../src/base/config/schema.ts";
+import { settingText } from "../../src/base/hidden-keys.ts";
 import type { Setting, SettingChange } from "../../src/gen/caxton/v1/node.ts";
 import type { Column } from "../output.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
@@ -66,7 +67,7 @@ export function configCommand(): Command {
         const wanted = loadConfig(sourcesOf(file));
         const { settings } = await client.node.getConfig({});
         const differences = settings.flatMap(({ key, value, reloadable }) => {
-          const inFile = JSON.stringify(valueAt(wanted, key) ?? null);
+          const inFile = settingText(valueAt(wanted, key));
           return inFile === value ? [] : [{ key, running: value, file: inFile, reloadable }];
         });
         printer.rows(differences, DIFFERENCES);
@@ -107,9 +108,12 @@ function changesBy(isReloadable: boolean): string {
   return isReloadable ? "reload" : "restart";
 }
 
-function reloadText(applied: readonly SettingChange[], waiting: readonly SettingChange[]): string {
+function reloadText(
+  applied: readonly SettingChange[],
+  waiting: readonly SettingChange[],
+): string[] {
   const line = ({ key, before, after }: SettingChange): string => `  ${key}: ${before} -> ${after}`;
   const lines = [applied.length === 0 ? "Nothing has changed." : "Changed:", ...applied.map(line)];
   if (waiting.length > 0) lines.push("Needs a restart:", ...waiting.map(line));
-  return lines.join("\n");
+  return lines;
 }

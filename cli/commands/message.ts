@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { CaxtonError, type Content } from "../../sdk/client-ts/index.ts";
 import { ensureError, shorten } from "../../src/base/errors.ts";
+import { printableCell } from "../../src/base/printable.ts";
 import type {
   OutgoingMessage,
   SubscribeMessagesResponse,
@@ -179,7 +180,7 @@ function eventText({ message, partition, frame }: SubscribeMessagesResponse): st
   const { sender, receiver, performative, content } = message!;
   const text = textOf(content) ?? `${content.length} bytes`;
   const short = shorten(text, STREAMED_CONTENT_LENGTH_MAX);
-  return `${partition}:${frame} ${sender} -> ${receiver} ${performative} ${short.replaceAll("\n", "\\n")}`;
+  return printableCell(`${partition}:${frame} ${sender} -> ${receiver} ${performative} ${short}`);
 }
 
 function outgoing(options: MessageOptions, stdin: string | undefined): OutgoingMessage {

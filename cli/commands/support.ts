@@ -3,11 +3,12 @@ import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import { createTarGzip } from "nanotar";
 import { ensureError } from "../../src/base/errors.ts";
+import { printableJson } from "../../src/base/printable.ts";
 import { VERSION } from "../../src/base/version.ts";
-import type { GetDiagnosticsResponse } from "../../src/gen/caxton/v1/node.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { note } from "../output.ts";
 import { plain } from "../plain.ts";
+import { keyHider, publicAgent } from "../private-data.ts";
 import { inSession } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -23,7 +24,6 @@ interface BundlePart {
 const PARTS: readonly BundlePart[] = [
   { name: "nodes.json", read: ({ node }) => node.listNodes({}) },
   { name: "config.json", read: ({ node }) => node.getConfig({}) },
-  { name: "agents.json", read: agents },
   {
     name: "supervisor.json",
     read: ({ supervisor }) => supervisor.getTree({ actorsMax: ACTORS_MAX }),
@@ -46,7 +46,7 @@ export function supportCommand(): Command {
         const version = await client.node.getVersion({});
         const { nodeId = "node" } = (await client.node.getStatus({})).status ?? {};
         const { files, failures } = await collect(client);
-        files.set("versions.json", json({ client: VERSION, server: version }));
+        files.set("versions.json", json({ client: VERSION, server: version }, String));
         if (failures.length > 0) files.set("failures.txt", `${failures.join("\n")}\n`);
         for (const failure of failures) note(`left out: ${failure}`);
         const at = new Date().toISOString().slice(0, 19).replaceAll(":", "");
@@ -66,39 +66,29 @@ async function collect(
 ): Promise<{ files: Map<string, string>; failures: string[] }> {
   const files = new Map<string, string>();
   const failures: string[] = [];
+  let hide = keyHider([]);
   const attempt = async (name: string, work: () => Promise<void>): Promise<void> => {
     try {
       await work();
     } catch (error) {
-      failures.push(`${name}: ${ensureError(error).message}`);
+      failures.push(`${name}: ${hide(ensureError(error).message)}`);
     }
   };
+  await attempt("agents.json", async () => {
+    const { agents } = await client.agents.listAgents(EVERY_AGENT);
+    hide = keyHider(agents);
+    files.set("agents.json", json(agents.map(publicAgent), hide));
+  });
   for (const { name, read } of PARTS) {
-    await attempt(name, async () => void files.set(name, json(await read(client))));
+    await attempt(name, async () => void files.set(name, json(await read(client), hide)));
   }
   await attempt("diagnostics", async () => {
-    for (const [name, text] of diagnostics(await client.node.getDiagnostics({}))) {
-      files.set(name, text);
-    }
+    const { metrics, logLines, ...machine } = await client.node.getDiagnostics({});
+    files.set("metrics.txt", metrics);
+    files.set("server.log", logLines.map((line) => json(JSON.parse(line), hide, 0)).join(""));
+    files.set("machine.json", json(machine, hide));
   });
   return { files, failures };
-}
-
-function diagnostics({ metrics, logLines, ...machine }: GetDiagnosticsResponse) {
-  return [
-    ["metrics.txt", metrics],
-    ["server.log", logLines.map((line) => `${line}\n`).join("")],
-    ["machine.json", json(machine)],
-  ] as const;
-}
-
-/** Returns all agents without their configuration values, because some values may be secret. */
-async function agents({ agents: service }: CaxtonClient): Promise<unknown> {
-  const found = await service.listAgents(EVERY_AGENT);
-  return found.agents.map((agent) => {
-    const config = Object.keys(agent.manifest?.config ?? {});
-    return { ...agent, manifest: { ...agent.manifest, config } };
-  });
 }
 
 /**
@@ -125,6 +115,9 @@ async function write(path: string, files: ReadonlyMap<string, string>): Promise<
   }
 }
 
-function json(value: unknown): string {
-  return `${JSON.stringify(plain(value), undefined, 2)}\n`;
+/** Hides keys before the texts are escaped, because an escaped key would not be found. */
+function json(value: unknown, hide: (text: string) => string, indent = 2): string {
+  const hiding = (_: string, inner: unknown): unknown =>
+    typeof inner === "string" ? hide(inner) : inner;
+  return `${printableJson(JSON.stringify(plain(value), hiding, indent))}\n`;
 }

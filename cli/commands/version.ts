@@ -24,7 +24,7 @@ async function printVersions({ client, printer }: Session): Promise<void> {
   try {
     const server = await client.node.getVersion({});
     const abi = `API ${server.apiVersion}, agent ABI ${server.abiVersion}`;
-    printer.sentence(`${OWN_TEXT}\nserver ${server.version} (${abi})`, { ...OWN, server });
+    printer.sentence([OWN_TEXT, `server ${server.version} (${abi})`], { ...OWN, server });
   } catch (error) {
     if (!(error instanceof CaxtonError)) throw error;
     printer.sentence(OWN_TEXT, OWN);

@@ -1,5 +1,6 @@
 /** Formats a failure for a terminal: message, findings, hint, code and trace. */
 import { CaxtonError, ERRORS, type Finding } from "./errors.ts";
+import { printableEntry } from "./printable.ts";
 
 export interface Failure {
   readonly message: string;
@@ -34,12 +35,12 @@ export function failureText(failure: Failure): string {
   if (retryAfterMs > 0) lines.push(`  retry after: ${retryAfterMs} ms`);
   if (failure.code !== "") lines.push(`  code: ${failure.code}`);
   if (traceId !== "") lines.push(`  trace: ${traceId}`);
-  return `${lines.join("\n")}\n`;
+  return `${lines.map(printableEntry).join("\n")}\n`;
 }
 
 function findingText({ at, message, hint }: Finding): string {
   // A traceback ends with a line of its own.
-  const gap = message.includes("\n") ? "\n    " : " ";
+  const gap = message.includes("\n") ? "\n" : " ";
   const fix = hint === undefined || hint === "" ? "" : `${gap}(${hint})`;
   return `  - ${at}: ${message}${fix}`;
 }

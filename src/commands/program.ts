@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { ensureError } from "../base/errors.ts";
 import { EXIT, exitCodeOf } from "../base/exit-codes.ts";
 import { failureOf, failureText } from "../base/failure-text.ts";
+import { printable } from "../base/printable.ts";
 
 const HELP_WIDTH = 100;
 
@@ -14,6 +15,7 @@ export interface ConfigOptions {
 export function createProgram(name: string): Command {
   return new Command(name)
     .configureHelp({ helpWidth: HELP_WIDTH })
+    .configureOutput({ writeErr: (text) => process.stderr.write(printable(text)) })
     .exitOverride((error) => process.exit(error.exitCode === 0 ? EXIT.ok : EXIT.usage));
 }
 

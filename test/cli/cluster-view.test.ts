@@ -82,7 +82,7 @@ test("says how evenly the partitions are spread, and why a node gets none", () =
   const textsOf = (nodes: Nodes, owners: string, mode = "distributed"): string[] => {
     const partitions = Array.from(owners, (owner) => ({ owner }));
     const cluster = { ...clusterOf("a", nodes, partitions), mode };
-    return balanceText(balanceOf(cluster), cluster).split("\n");
+    return balanceText(balanceOf(cluster), cluster);
   };
   expect(textsOf({ a: {}, b: {}, c: {} }, "aabbc")).toEqual([
     "No partition must move: a 2, b 2, c 1.",

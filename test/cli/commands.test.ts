@@ -1,10 +1,11 @@
 import { spawn, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Command } from "commander";
 import { parseTarGzip } from "nanotar";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parse } from "yaml";
 import { createProgram } from "../../cli/program.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -319,11 +320,34 @@ describe("with an agent", () => {
 test("a support bundle has diagnostics and no private data", async () => {
   const path = join(folder, "bundle.tar.gz");
   const manifest = join(folder, "secretive.yaml");
+  const spec = {
+    config: { token: 'tell-nobody-"1"' },
+    egress: [
+      {
+        host: "example.com",
+        paths: ["/tell-nobody-2"],
+        headers: { authorization: "Token tell-nobody-3" },
+      },
+    ],
+    http: [{ path: "/tell-nobody-4", public: true }],
+    tools: [{ name: "look", description: "Looks.", content: "tell-nobody-5" }],
+    attemptsMax: 1,
+  };
+  const metadata = { name: "secretive" };
   writeFileSync(
     manifest,
-    "apiVersion: caxton/v1\nkind: Agent\nmetadata: {name: secretive}\nspec: {config: {token: tell-nobody}}\n",
+    JSON.stringify({ apiVersion: "caxton/v1", kind: "Agent", metadata, spec }),
   );
   await caxton("agent", "deploy", fixturePath("probe"), "--manifest", manifest);
+  const token = `caxton_${"0".repeat(56)}`;
+  const told = [
+    ...['tell-nobody-"1"', "tell-nobody-3", "Bearer tell-nobody-6", token],
+    "https://me:tell-nobody@example.com/hook/tell-nobody-a-long-key?key=tell-nobody",
+    "/events/default/secretive/a/tell-nobody",
+  ].join(" ");
+  for (const verb of ["log 3", "fail"]) {
+    await caxton("message", "ask", "--to", "default/secretive/b", "--content", `${verb} ${told}`);
+  }
   const secret = ["--to", "default/secretive/a", "--content", "put key tell-nobody-either"];
   await caxton("message", "send", ...secret);
   const { files } = (await json("support", "bundle", "--file", path)) as { files: string[] };
@@ -336,8 +360,87 @@ test("a support bundle has diagnostics and no private data", async () => {
   ]);
   expect(texts.get("agents.json")).toContain('"token"');
   expect(texts.get("metrics.txt")).toContain("caxton_ready 1");
-  expect([...texts.values()].join("")).not.toContain("tell-nobody");
+  expect(texts.get("agents.json")).toContain('"authorization"');
+  expect(texts.get("server.log")).toContain("https://(hidden)@example.com/hook/(hidden)?(hidden)");
+  expect([...texts.values()].join("")).not.toMatch(new RegExp(`.{0,80}(tell-nobody|${token})`));
   expect(await caxton("support", "bundle", "--file", path)).toMatchObject({ code: EXIT.usage });
+});
+
+describe("texts of agents and clients", () => {
+  const HOSTILE =
+    "\x1b[31mred\x1b]0;title\x07\x9b2J\u202eexe\u2066\rover\nerror: forged\n  code: FORGED";
+  const RAW = /[\x00-\x09\x0b-\x1f\x7f-\x9f\u202e\u2066]|^(error: forged| {2}code: FORGED)/m;
+  const to = "default/hostile/a\u202eb";
+  const ask = (content: string) => ["message", "ask", "--to", to, "--content", content];
+  const key = "k\x1b[2J\u202e\nerror:";
+
+  beforeAll(async () => {
+    await caxton("agent", "deploy", fixturePath("probe"), "--name", "hostile");
+    await caxton(...ask(`put ${key} ${HOSTILE}`));
+    await caxton(...ask(`log 3 ${HOSTILE}`));
+  });
+
+  test("can't control the terminal or forge lines, in any format", async () => {
+    for (const args of [
+      ask(`fail ${HOSTILE}`),
+      ["agent", "logs", "hostile"],
+      ["agent", "suspend", "hostile", "--reason", HOSTILE],
+      ["agent", "inspect", "hostile"],
+      ["agent", "resume", "hostile"],
+      ["state", "list", to],
+      ["actor", "list"],
+      ["supervisor", "tree"],
+      ["agent", "\x1b[31m"],
+    ]) {
+      for (const format of ["table", "name", "json", "yaml"]) {
+        const { stdout, stderr } = await caxton(...args, "-o", format);
+        expect(stdout + stderr, `${args[1]} as ${format}`).toMatch(/./);
+        expect(stdout + stderr, `${args[1]} as ${format}`).not.toMatch(RAW);
+      }
+    }
+    expect((await caxton("agent", "logs", "hostile")).stdout).toContain(
+      "\\x0dover\n    error: forged",
+    );
+  });
+
+  test("keep their values in JSON and YAML", async () => {
+    const entry = { key, value: HOSTILE };
+    expect(await json("state", "get", to, key)).toMatchObject(entry);
+    expect(parse((await caxton("state", "get", to, key, "-o", "yaml")).stdout)).toMatchObject(
+      entry,
+    );
+  });
+
+  test("are raw as contents in a pipe, and escaped on a terminal", async () => {
+    expect((await caxton("state", "get", to, key)).stdout).toBe(HOSTILE);
+    const { isTTY } = process.stdout;
+    process.stdout.isTTY = true;
+    const { stdout } = await caxton(...ask(`get ${key}`)).finally(
+      () => (process.stdout.isTTY = isTTY),
+    );
+    expect(stdout).toBe(
+      "\\x1b[31mred\\x1b]0;title\\x07\\x9b2J\\u202eexe\\u2066\\x0dover\nerror: forged\n  code: FORGED\n",
+    );
+  });
+
+  test("are escaped in the log of the node, in both formats", () => {
+    const log = JSON.stringify(new URL("../../src/base/log/log.ts", import.meta.url).href);
+    const program = `import { createLogger } from ${log};
+      const text = process.argv[1];
+      for (const format of ["json", "pretty"]) createLogger({ level: "info", format }).info({ text }, text);`;
+    const { stderr } = spawnSync(process.execPath, ["-e", program, HOSTILE], { encoding: "utf8" });
+    expect(JSON.parse(stderr.split("\n")[0]!)).toMatchObject({ msg: HOSTILE });
+    expect(stderr).toContain("INFO: \\x1b[31mred");
+    expect(stderr).not.toMatch(RAW);
+  });
+
+  test("have no way around cli/terminal.ts", () => {
+    const files = globSync(join(import.meta.dirname, "../../cli/**/*.ts"));
+    const writing = files.filter((file) =>
+      /std(out|err)\.write|console\./.test(readFileSync(file, "utf8")),
+    );
+    expect(writing.map((file) => basename(file))).toEqual(["terminal.ts"]);
+  });
 });
 
 test("validates, shows, compares and reloads the configuration", async () => {

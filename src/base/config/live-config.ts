@@ -4,6 +4,8 @@
  * Owns the configuration and the source of each value. A reload reads the same sources again and applies the changed
  * settings that are reloadable. If any setting is invalid, the reload changes nothing.
  */
+import { isDeepStrictEqual } from "node:util";
+import { settingText } from "../hidden-keys.ts";
 import {
   type ConfigSource,
   type ConfigSources,
@@ -16,7 +18,7 @@ import { deepFreeze } from "./schema.ts";
 
 export interface SettingInForce {
   readonly key: string;
-  /** The value as JSON. */
+  /** The value as JSON, without the keys in URLs. */
   readonly value: string;
   readonly source: ConfigSource;
   readonly reloadable: boolean;
@@ -65,7 +67,7 @@ export class LiveConfig {
     const { config, settings, origins } = this.#loaded;
     return settings.map(({ path, isReloadable }) => ({
       key: path,
-      value: textAt(config, path),
+      value: settingText(valueAt(config, path)),
       source: origins.get(path) ?? "default",
       reloadable: isReloadable,
     }));
@@ -79,27 +81,19 @@ export class LiveConfig {
     const config = structuredClone(this.current);
     const origins = new Map(this.#loaded.origins);
     for (const { path, isReloadable } of next.settings) {
-      const change = {
-        key: path,
-        before: textAt(this.current, path),
-        after: textAt(next.config, path),
-      };
+      const [before, after] = [valueAt(this.current, path), valueAt(next.config, path)];
+      const change = { key: path, before: settingText(before), after: settingText(after) };
       if (isReloadable) {
-        put(config, path, valueAt(next.config, path));
+        put(config, path, after);
         origins.set(path, next.origins.get(path) ?? "default");
       }
-      if (change.before !== change.after) (isReloadable ? applied : needsRestart).push(change);
+      if (!isDeepStrictEqual(before, after)) (isReloadable ? applied : needsRestart).push(change);
     }
     this.#loaded = { ...next, config: deepFreeze(config), origins };
     if (applied.length > 0) for (const listener of this.#listeners) listener(config);
     for (const listener of this.#reloadListeners) listener();
     return { applied, needsRestart };
   }
-}
-
-function textAt(config: Config, path: string): string {
-  // Returns "null" for optional settings without a value, because JSON has no undefined.
-  return JSON.stringify(valueAt(config, path) ?? null);
 }
 
 function put(config: Config, path: string, value: unknown): void {

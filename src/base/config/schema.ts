@@ -16,6 +16,7 @@ import {
 } from "yaml";
 import * as z from "zod";
 import { type Finding, FINDINGS_MAX, shorten } from "../errors.ts";
+import { settingText } from "../hidden-keys.ts";
 import { didYouMean } from "./nearest.ts";
 
 export type Checked<T> =
@@ -250,7 +251,7 @@ function shown(value: unknown): string {
   // JSON has no text for numbers such as NaN.
   const isNumber = typeof value === "number";
   const text =
-    typeof value === "function" ? "a function" : isNumber ? String(value) : JSON.stringify(value);
+    typeof value === "function" ? "a function" : isNumber ? String(value) : settingText(value);
   return shorten(text, SHOWN_LENGTH_MAX);
 }
 

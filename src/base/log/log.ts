@@ -4,6 +4,7 @@ import { isatty } from "node:tty";
 import { pino, type Logger } from "pino";
 import type * as PinoPretty from "pino-pretty";
 import type { LogConfig } from "../config/config-schema.ts";
+import { printableEntry, printableJson } from "../printable.ts";
 import { isJournal, withPriority } from "./journal.ts";
 import { LogWriter, openStandardError, STANDARD_ERROR } from "./log-writer.ts";
 import { RecentLog } from "./recent-log.ts";
@@ -20,7 +21,8 @@ export function createLogger(
   config: Pick<LogConfig, "level" | "format">,
   recent = new RecentLog(),
 ): Logger {
-  const options = { level: config.level, base: null, timestamp: isoTime };
+  const hooks = { streamWrite: printableJson };
+  const options = { level: config.level, base: null, timestamp: isoTime, hooks };
   const writer = standardErrorWriter();
   const isTerminal = isatty(STANDARD_ERROR);
   const isPretty = config.format === "pretty" || (config.format === "auto" && isTerminal);
@@ -56,7 +58,11 @@ export function droppedLogLines(): number {
 function prettyLine(colorize: boolean): (line: string) => string {
   const load = createRequire(import.meta.url);
   const { prettyFactory } = load("pino-pretty") as typeof PinoPretty;
-  return prettyFactory({ colorize });
+  const pretty = prettyFactory({ colorize });
+  // The package prints texts without their JSON escapes, and some texts come from agents.
+  const escape = (_: string, value: unknown): unknown =>
+    typeof value === "string" ? printableEntry(value) : value;
+  return (line) => pretty(JSON.parse(line, escape));
 }
 
 function plainLine(): (line: string) => string {

@@ -7,6 +7,7 @@
  * 2. One request is in flight at a time. Spans of a failed request are dropped and counted.
  */
 import { ensureError } from "../errors.ts";
+import { withoutUrlKeys } from "../hidden-keys.ts";
 import type { Logger } from "../log/log.ts";
 import { RateLimiter } from "../rate-limiter.ts";
 import type { Span, SpanSink } from "./trace.ts";
@@ -92,7 +93,10 @@ export class SpanExporter implements SpanSink {
 
   #logFailure(why: string): void {
     if (!this.#logLimiter.isDue(performance.now())) return;
-    this.#options.log.warn({ url: this.#url, why }, "dropped spans: the export failed");
+    this.#options.log.warn(
+      { url: withoutUrlKeys(this.#url), why },
+      "dropped spans: the export failed",
+    );
   }
 
   #request(spans: readonly Span[]) {

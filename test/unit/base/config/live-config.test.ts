@@ -55,3 +55,21 @@ test("sources that are wrong change nothing", () => {
   expect(() => live.reload()).toThrow();
   expect(live.current).toBe(before);
 });
+
+test("shows no key of a URL, but notices that it has changed", () => {
+  const withKey = (key: string) =>
+    `"https://otel.example/in/${key}-of-a-collector?key=${key}#${key}"`;
+  const shown = '"https://otel.example/in/(hidden)?(hidden)"';
+  writeFileSync(file, `tracing: {endpoint: ${withKey("one")}}\n`);
+  const live = new LiveConfig({ file });
+  expect(live.settings().find(({ key }) => key === "tracing.endpoint")?.value).toBe(shown);
+  writeFileSync(file, `tracing: {endpoint: ${withKey("two")}}\n`);
+  expect(live.reload().needsRestart).toEqual([
+    { key: "tracing.endpoint", before: shown, after: shown },
+  ]);
+  writeFileSync(file, `tracing: {endpoint: [${withKey("three")}]}\n`);
+  const findings = [{ at: "tracing.endpoint", message: `expected a string, found [${shown}]` }];
+  expect(() => live.reload()).toThrow(
+    expect.objectContaining({ findings: [expect.objectContaining(findings[0])] }),
+  );
+});
