@@ -10,24 +10,65 @@ import { Cron } from "croner";
 const LINE_LENGTH_MAX = 200;
 /** Five fields, or a name. The parser would also take dates. */
 const LINE = /^(@(yearly|annually|monthly|weekly|daily|hourly)|[^@ ]+( +[^ ]+){4})$/;
+/** Ends the search for gaps if the parser finds no run. Days of the week repeat after 28 years. */
+const SEARCH_MS_MAX = 28 * 366 * 86_400_000;
+/** Lines with a wildcard or a step in their minutes or hours. */
+const INTERVAL = /^(@hourly|([^ ]+ +)?[^ ]*[*?/])/;
 
 export class Calendar {
   readonly #cron: Cron;
+  readonly #timezone: string;
+  /** The same line on a clock that never changes. Undefined for an interval, which has no runs in gaps. */
+  readonly #steady: Cron | undefined;
 
   constructor(cron: string, timezone: string) {
     this.#cron = new Cron(cron, { timezone, mode: "5-part", fixedTimeRule: "no-wildcard" });
+    this.#timezone = timezone;
+    this.#steady = INTERVAL.test(cron)
+      ? undefined
+      : new Cron(cron, { utcOffset: 0, mode: "5-part" });
   }
 
   /** Returns the first time after `afterMs` at which the schedule runs, or Infinity if there is none. */
   next(afterMs: number): number {
-    return this.#cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+    const nextMs = this.#cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+    const [afterGapMs = nextMs] = this.#runsAfterGaps(
+      afterMs,
+      Math.min(nextMs, afterMs + SEARCH_MS_MAX),
+    );
+    return afterGapMs;
   }
 
   /** Returns the newest `max` times in (`afterMs`, `toMs`] at which the schedule runs, the oldest first. */
   newest(max: number, afterMs: number, toMs: number): number[] {
     // The parser returns the times before a date, and not the date itself.
-    const runs = this.#cron.previousRuns(max, new Date(toMs + 1)).map((run) => run.getTime());
-    return runs.filter((run) => run > afterMs).reverse();
+    const parsed = this.#cron.previousRuns(max, new Date(toMs + 1)).map((run) => run.getTime());
+    const runs = new Set([...parsed, ...this.#runsAfterGaps(afterMs, toMs)]);
+    return [...runs]
+      .filter((run) => run > afterMs)
+      .sort((a, b) => a - b)
+      .slice(-max);
+  }
+
+  /**
+   * Yields the ends of the gaps in (`afterMs`, `toMs`] that contain a time of the schedule. The parser finds these runs too,
+   * except if the gap ends at midnight, as in America/Nuuk.
+   */
+  *#runsAfterGaps(afterMs: number, toMs: number): Generator<number> {
+    if (this.#steady === undefined) return;
+    let before = Temporal.Instant.fromEpochMilliseconds(Math.floor(afterMs)).toZonedDateTimeISO(
+      this.#timezone,
+    );
+    for (;;) {
+      const change = before.getTimeZoneTransition("next");
+      if (change === null || change.epochMilliseconds > toMs) return;
+      const atMs = change.epochMilliseconds;
+      const gapStartMs = atMs + before.offsetNanoseconds / 1e6;
+      const gapEndMs = atMs + change.offsetNanoseconds / 1e6;
+      const run = this.#steady.nextRun(new Date(gapStartMs - 1));
+      if (run !== null && run.getTime() < gapEndMs) yield atMs;
+      before = change;
+    }
   }
 }
 

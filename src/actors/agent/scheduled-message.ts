@@ -24,13 +24,18 @@ export function scheduledActor(agent: string, { key }: Schedule): string {
   return formatAddress({ namespace, agent: name, key });
 }
 
-/** Encodes the message for the run at `atMs`. Its sender is an address that no client can have. */
+/** Returns the sender of a schedule's messages, an address that no client can have. */
+export function scheduleSender({ name }: Schedule): string {
+  return `${RESERVED_NAMESPACE}/schedule/${name}`;
+}
+
+/** Encodes the message for the run at `atMs`. */
 export function scheduledMessage(agent: string, schedule: Schedule, atMs: number): Buffer {
   const at = new Date(atMs).toISOString();
   return encodeEnvelope({
     flags: 0,
     id: `${schedule.name}-${at}`,
-    sender: `${RESERVED_NAMESPACE}/schedule/${schedule.name}`,
+    sender: scheduleSender(schedule),
     receiver: scheduledActor(agent, schedule),
     headers: { [SCHEDULED_AT_HEADER]: at },
     ...contentOf(schedule),

@@ -45,6 +45,12 @@ const scheduleSchema = z.strictObject({
     description:
       "With `missed: all`, the number of missed runs that are made up for, the newest ones.",
   }),
+  // Has no default in the schema, so that manifests without it keep their version.
+  overlap: z.enum(["queue", "skip", "wait"]).optional().meta({
+    description:
+      "What happens to a run while the actor has not finished the previous one: its message is sent anyway, it is dropped, or it waits and `missed` applies afterwards.",
+    defaultText: '"queue"',
+  }),
 });
 
 export const schedulesSchema = z.array(scheduleSchema).max(SCHEDULES_MAX).default([]).meta({
@@ -64,6 +70,11 @@ export function scheduleFindings(schedules: readonly Schedule[]): Finding[] {
       findings.push({ at: `${at}.name`, message: `two schedules have the name "${name}"` });
     }
     names.add(name);
+    if (schedule.overlap === "skip" && schedule.missed === "all") {
+      const message =
+        "would drop the runs that `missed: all` makes up for, because they overlap each other";
+      findings.push({ at: `${at}.overlap`, message, hint: "Use `overlap: wait`." });
+    }
     const bytes = contentOf(schedule).content.length;
     if (bytes <= SCHEDULED_CONTENT_BYTES_MAX) continue;
     const message = `must have at most ${SCHEDULED_CONTENT_BYTES_MAX} bytes, found ${bytes}`;

@@ -1,6 +1,7 @@
 /** Applies deployments and control entries to the progress of schedules. */
-import { scheduledMessage } from "../agent/scheduled-message.ts";
+import { scheduledActor, scheduledMessage, scheduleSender } from "../agent/scheduled-message.ts";
 import type { Schedule } from "../agent/schedules.ts";
+import { envelopeParts } from "../message/envelope.ts";
 import type { Control } from "./control.ts";
 import type { AgentShare, ScheduleProgress } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -27,6 +28,24 @@ export function deployedSchedules(
       return [schedule.name, isSame ? before : { ...before, doneMs: atMs }];
     }),
   );
+}
+
+/** Whether the schedule's actor has a message of the schedule in its mailbox, or an open handler for one. */
+export function hasUnfinishedRun(
+  state: PartitionState,
+  agent: string,
+  schedule: Schedule,
+): boolean {
+  const actor = state.actorByAddress(scheduledActor(agent, schedule));
+  if (actor === undefined) return false;
+  const wanted = scheduleSender(schedule);
+  const isRun = (bytes: Buffer, offset: number): boolean => {
+    const { sender, receiver } = envelopeParts(bytes, offset);
+    return bytes.toString("latin1", sender, receiver) === wanted;
+  };
+  for (const { root } of actor.handlers.values()) if (isRun(root.envelope, 0)) return true;
+  for (const { bytes, offset } of actor.inbox) if (isRun(bytes, offset)) return true;
+  return false;
 }
 
 type ScheduleControl = Extract<Control, { kind: `schedule-${string}` }>;

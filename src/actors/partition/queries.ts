@@ -18,6 +18,7 @@ import type {
   SupervisorNode,
 } from "../contract/kernel.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { hasUnfinishedRun } from "./apply-schedule.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare, ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
@@ -107,6 +108,8 @@ export interface ScheduleShare extends ScheduleProgress {
   readonly agent: string;
   readonly isAgentSuspended: boolean;
   readonly schedule: Schedule;
+  /** Whether a run would overlap the previous one. Always false with `overlap: queue`, which spares the search. */
+  readonly isBusy: boolean;
 }
 
 /** Maximum number of addresses that are listed for each group of outdated actors. */
@@ -256,6 +259,7 @@ function scheduleShares({ id, state }: PartitionProcessor): ScheduleShare[] {
       agent,
       schedule,
       isAgentSuspended: suspended !== undefined,
+      isBusy: (schedule.overlap ?? "queue") !== "queue" && hasUnfinishedRun(state, agent, schedule),
       ...schedules.get(schedule.name)!,
     }));
   });

@@ -13,6 +13,7 @@ import type { Schedule } from "../agent/schedules.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
 import type { PartitionCalls } from "./cluster-port.ts";
 
+/** Time until the next attempt, after a failure or while a run waits for the previous one. */
 const RETRY_MS = 1000;
 /** Maximum time between two checks of the wall clock, because timers and the wall clock drift apart. */
 const SLEEP_MS_MAX = 600_000;
@@ -112,8 +113,8 @@ class PartitionSchedules {
     return Math.min(Math.max(nextMs - clock.wallMs(), 0), SLEEP_MS_MAX);
   }
 
-  /** Sends the messages of a schedule that are due. Returns the time of its next run. */
-  private async advance({ agent, schedule, doneMs }: ScheduleShare): Promise<number> {
+  /** Sends the messages of a schedule that are due. Returns the time at which to look again. */
+  private async advance({ agent, schedule, doneMs, isBusy }: ScheduleShare): Promise<number> {
     const nowMs = this.ports.clock.wallMs();
     const calendar = new Calendar(schedule.cron, schedule.timezone);
     let sinceMs = doneMs;
@@ -127,8 +128,11 @@ class PartitionSchedules {
     if (doneMs > nowMs + AHEAD_MS_MAX) await run(nowMs, true);
     const nextMs = calendar.next(sinceMs);
     if (nextMs > nowMs) return nextMs;
+    const waits = schedule.overlap === "wait";
+    if (waits && isBusy) return nowMs + RETRY_MS;
     for (const { atMs, isSkipped } of dueRuns(calendar, schedule, sinceMs, nowMs)) {
-      await run(atMs, isSkipped);
+      await run(atMs, isSkipped || isBusy);
+      if (waits) return nowMs + RETRY_MS;
     }
     return calendar.next(nowMs);
   }

@@ -26,6 +26,16 @@ describe("when clocks go forward", () => {
     ]);
   });
 
+  test("a gap that ends at midnight has its run on the next day", () => {
+    // Clocks go from 23:00 to 00:00 at 01:00 UTC.
+    const nuuk = ["America/Nuuk", "2026-03-27T12:00Z", "2026-03-30T12:00Z"] as const;
+    expect(runs("30 23 * * *", ...nuuk)).toEqual(["28T01:30", "29T01:00", "30T00:30"]);
+    expect(runs("0,30 23 * * SAT", ...nuuk)).toEqual(["29T01:00"]);
+    expect(runs("0 0,23 28,29 * *", ...nuuk)).toEqual(["28T02:00", "29T01:00", "30T00:00"]);
+    expect(runs("30 23 * * SUN", ...nuuk)).toEqual(["30T00:30"]);
+    expect(runs("*/30 23 * * SAT", ...nuuk)).toEqual([]);
+  });
+
   test("an interval goes on", () => {
     const night = ["2026-03-29T00:10Z", "2026-03-29T02:10Z"] as const;
     expect(runs("*/30 * * * *", BERLIN, ...night)).toEqual([

@@ -226,6 +226,11 @@ describe("rejects", () => {
       ],
     ],
     [
+      "a schedule that would drop the runs that it makes up for",
+      `${MINIMAL}spec: {schedules: [{name: a, cron: "@daily", missed: all, overlap: skip}]}`,
+      [expect.stringContaining("spec.schedules.0.overlap: would drop the runs")],
+    ],
+    [
       "tools that can't be called",
       `${MINIMAL}spec: {tools: [{name: a.b, description: x}, {name: c, description: x, input: {type: object, properties: {k: {type: string}}}, key: "{k}"}, {name: d, description: x, input: {type: object, properties: {k: {type: text}}}}]}`,
       [

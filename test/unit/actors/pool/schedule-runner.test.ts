@@ -7,7 +7,8 @@ import type { ScheduleShare } from "../../../../src/actors/partition/queries.ts"
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
-const wasm = readFileSync(join(import.meta.dirname, "../../../agents/fixtures/adder/agent.wasm"));
+const moduleOf = (name: string): Buffer =>
+  readFileSync(join(import.meta.dirname, `../../../agents/fixtures/${name}/agent.wasm`));
 const AGENT = "default/adder";
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -17,12 +18,24 @@ const HOURLY = '{name: tick, cron: "0 * * * *", content: "1"}';
 
 /** A partition with an agent that counts the messages of its schedule, and the node that runs it. */
 class Scheduled {
-  readonly driver = new ShardDriver([{ name: "adder", wasm }]);
+  readonly driver: ShardDriver;
+  /** For each message, the planned time of its run and the time at which it was sent. */
+  readonly sent: string[] = [];
+  private readonly wasm: Buffer;
   private timers: { readonly atMs: number; readonly run: () => void }[] = [];
   private runner: ScheduleRunner | undefined;
 
-  static async start(schedule: string, spec = "durability: durable"): Promise<Scheduled> {
-    const scheduled = new Scheduled();
+  private constructor(wasm: Buffer) {
+    this.wasm = wasm;
+    this.driver = new ShardDriver([{ name: "adder", wasm }]);
+  }
+
+  static async start(
+    schedule: string,
+    spec = "durability: durable",
+    fixture = "adder",
+  ): Promise<Scheduled> {
+    const scheduled = new Scheduled(moduleOf(fixture));
     scheduled.driver.nowMs = START_MS;
     scheduled.deploy(schedule, spec);
     await scheduled.startNode();
@@ -31,7 +44,7 @@ class Scheduled {
 
   deploy(schedule: string, spec = "durability: durable"): void {
     const [revision = 0] = this.driver.announce([
-      { name: "adder", wasm, spec: `${spec}, schedules: [${schedule}]` },
+      { name: "adder", wasm: this.wasm, spec: `${spec}, schedules: [${schedule}]` },
     ]);
     const isEphemeral = spec.includes("ephemeral");
     this.driver.handle({ kind: "ephemeral", agents: isEphemeral ? [AGENT] : [] });
@@ -52,6 +65,8 @@ class Scheduled {
         control: async (_partition, control) => {
           driver.control(control);
           driver.settle();
+          if (control.kind !== "schedule-run" || control.isSkipped) return;
+          this.sent.push(`${minuteOf(control.atMs)}@${minuteOf(this.wallMs())}`);
         },
       },
       clock: { wallMs: () => this.wallMs() },
@@ -84,6 +99,8 @@ class Scheduled {
       const due = this.timers.filter(({ atMs }) => atMs === next.atMs);
       this.timers = this.timers.filter(({ atMs }) => atMs !== next.atMs);
       this.driver.nowMs = Math.max(next.atMs, this.driver.nowMs);
+      this.driver.tick();
+      this.driver.settle();
       for (const { run } of due) run();
       await idle();
     }
@@ -110,6 +127,10 @@ class Scheduled {
   get progress(): ScheduleShare {
     return (this.driver.query({ kind: "schedules", partition: 0 }) as ScheduleShare[])[0]!;
   }
+}
+
+function minuteOf(ms: number): number {
+  return Math.floor((ms - START_MS) / MINUTE_MS);
 }
 
 /** Resolves when the runner waits for its next timer: all other promises of this test are settled at once. */
@@ -160,6 +181,44 @@ test("a run that is a few seconds late is not missed", async () => {
   scheduled.driver.nowMs += MINUTE_MS + 10_000;
   await scheduled.startNode();
   expect(scheduled.messages).toBe(1);
+});
+
+describe("a run in each minute that takes two minutes and a half", () => {
+  const slow = (keys: string): Promise<Scheduled> =>
+    Scheduled.start(
+      `{name: tick, cron: "* * * * *", content: wait 1 150000, ${keys}}`,
+      undefined,
+      "probe",
+    );
+
+  test.each([
+    ["missed: skip", "1@1 2@2 3@3 4@4 5@5 6@6 7@7"],
+    ["overlap: skip", "1@1 4@4 7@7"],
+    ["overlap: wait", "1@1 3@3 6@6"],
+    ["overlap: wait, missed: all", "1@1 2@3 3@6"],
+  ])("with %s", async (keys, expected) => {
+    const scheduled = await slow(keys);
+    await scheduled.pass(7 * MINUTE_MS);
+    expect(scheduled.sent.join(" ")).toBe(expected);
+  });
+
+  test("is still unfinished after a restart", async () => {
+    const scheduled = await slow("overlap: skip");
+    await scheduled.pass(MINUTE_MS);
+    scheduled.driver.checkpoint();
+    scheduled.killNode();
+    await scheduled.startNode();
+    await scheduled.pass(3 * MINUTE_MS);
+    expect(scheduled.sent).toEqual(["1@1", "4@4"]);
+  });
+
+  test("is unfinished while it waits in the mailbox, but other messages don't count", async () => {
+    const scheduled = await slow("overlap: skip");
+    scheduled.driver.submit(`${AGENT}/default`, "wait 2 600000");
+    scheduled.driver.settle();
+    await scheduled.pass(5 * MINUTE_MS);
+    expect(scheduled.sent).toEqual(["1@1"]);
+  });
 });
 
 describe("when the clock jumps", () => {
