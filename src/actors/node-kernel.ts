@@ -1,6 +1,7 @@
 /** The kernel of one node. Creates the node's parts, starts and stops them, and passes the workers' messages to them. */
 import { residentBytes } from "./pool/resident-bytes.ts";
 import { systemClock } from "../base/clock.ts";
+import { CLUSTER_VERSION } from "../base/cluster-version.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import { systemScheduler } from "../base/scheduler.ts";
@@ -388,6 +389,7 @@ export class LocalKernel implements RunningKernel {
     this.clock.start();
     await this.egress.start();
     const partitions = this.cluster === undefined ? this.partitions.ids : [];
+    if (this.cluster === undefined) this.pool.raiseClusterVersion(CLUSTER_VERSION);
     const { clean } = this.options.storage.opening;
     await Promise.race([this.pool.start(partitions, clean), this.failing.promise]);
     this.opened(partitions);

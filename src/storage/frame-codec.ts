@@ -10,8 +10,9 @@ import { CaxtonError } from "../base/errors.ts";
 import { joinCrc32 } from "./crc32-join.ts";
 
 const FRAME_MAGIC = 0x31465843; // "CXF1"
-/** Version 4 has short requests (see EFFECT_SHORT_REQUEST). Frames without them are version 3, which older nodes can read. */
-const FRAME_VERSION = 4;
+/** A frame has the lowest version that can express its entries, so that older nodes can read as much as possible. */
+const FRAME_VERSION = 5;
+const SHORT_REQUESTS_VERSION = 4;
 const FRAME_VERSION_MIN = 3;
 export const FRAME_HEADER_BYTES = 80;
 const HEADER_CRC_AT = 76;
@@ -160,6 +161,11 @@ export class FrameWriter {
   private entries = 0;
   /** Set by the caller, after it has written a turn with short requests. */
   hasShortRequests = false;
+  /**
+   * Set by the caller, after it has written the entry that raises the cluster version. Releases without a cluster version
+   * would ignore that entry, but they refuse the version of its frame.
+   */
+  raisesClusterVersion = false;
 
   constructor(capacity: number) {
     this.capacity = capacity;
@@ -184,6 +190,12 @@ export class FrameWriter {
     this.position = FRAME_HEADER_BYTES;
     this.entries = 0;
     this.hasShortRequests = false;
+    this.raisesClusterVersion = false;
+  }
+
+  private get version(): number {
+    if (this.raisesClusterVersion) return FRAME_VERSION;
+    return this.hasShortRequests ? SHORT_REQUESTS_VERSION : FRAME_VERSION_MIN;
   }
 
   private entry(kind: number, flags: number, aux: number, payloadBytes: number): number {
@@ -342,7 +354,7 @@ export class FrameWriter {
     const { view, bytes, position } = this;
     const payloadCrc = crc32(bytes.subarray(FRAME_HEADER_BYTES, position));
     view.setUint32(0, FRAME_MAGIC, true);
-    view.setUint16(4, this.hasShortRequests ? FRAME_VERSION : FRAME_VERSION_MIN, true);
+    view.setUint16(4, this.version, true);
     view.setUint16(6, header.flags, true);
     view.setUint32(8, header.partition, true);
     view.setUint32(12, header.epoch, true);

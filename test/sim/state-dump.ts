@@ -49,6 +49,7 @@ function dumpState(state: PartitionState): Record<string, unknown> {
       letter.logPosition,
       hex(letter.envelope),
     ]),
+    clusterVersion: state.clusterVersion,
     evicted: state.deadLetters.evicted,
     cursors: sorted([...state.cursors]),
     stream: [state.stream.incarnation, state.stream.upTo, ...state.stream.waiting],

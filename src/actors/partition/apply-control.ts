@@ -2,6 +2,8 @@
  * Applies control entries of the log, such as deployments and quarantines, to a partition's state. Both live processing
  * and recovery use these functions.
  */
+import { checkClusterVersion } from "../../base/cluster-version.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
@@ -104,8 +106,20 @@ export function applyControl(
     case "stream-done":
       state.stream.done(control.n, control.storedS ?? 0);
       break;
+    case "cluster-version":
+      state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
+      break;
+    default:
+      throw unknownControl(state, control);
   }
   return follow;
+}
+
+/** A partition that skipped an entry would continue with another state than the node that wrote the entry. */
+function unknownControl({ id }: PartitionState, control: never): CaxtonError {
+  const { kind } = control as Control;
+  const text = `Partition ${id} has a control entry of the kind "${kind}", which this release does not know.`;
+  return new CaxtonError("STORAGE_FORMAT_NEWER", text);
 }
 
 function suspend(

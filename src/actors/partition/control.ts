@@ -8,6 +8,8 @@ export type Control =
       /** Time of the deployment. New schedules begin then. Entries of older versions lack it. */
       readonly atMs?: number;
     }
+  /** Allows the formats of this cluster version in all later entries and checkpoints. */
+  | { readonly kind: "cluster-version"; readonly version: number }
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }

@@ -265,12 +265,13 @@ export class PartitionProcessor {
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
     const bytes = CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes;
     this.frames.whenSpace(bytes, () => {
-      if (this.isDeployed(control)) {
+      if (this.isApplied(control)) {
         if (done !== undefined) this.frames.afterCommit(done);
         return;
       }
       this.state.time.entryMs = this.clock.elapsedMs();
       this.frames.writer.control(json);
+      if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);
@@ -293,10 +294,11 @@ export class PartitionProcessor {
   }
 
   /**
-   * Whether the change is a deployment that the partition already has. In a cluster it can arrive twice, and a second entry
-   * could reset the memory of the actors again.
+   * Whether the partition already has the change. In a cluster a deployment can arrive twice, and a second entry could reset
+   * the memory of the actors again.
    */
-  private isDeployed(control: Control): boolean {
+  private isApplied(control: Control): boolean {
+    if (control.kind === "cluster-version") return control.version <= this.state.clusterVersion;
     if (control.kind !== "deploy") return false;
     return this.state.agents.get(control.agent)?.revision.id === control.revision;
   }

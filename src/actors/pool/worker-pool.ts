@@ -10,6 +10,7 @@ import type { LoadedModule } from "../wasm/loaded-module.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { mailboxLevelsBytes } from "../partition/state/mailbox-levels.ts";
 import type { Clock } from "../../base/clock.ts";
+import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
@@ -102,6 +103,7 @@ export class WorkerPool implements Workers {
   private stopping = false;
   private hasStarted = false;
   private observation = 0;
+  private clusterVersion = FIRST_CLUSTER_VERSION;
   private isProbing = false;
   private readonly watchdog: HangWatchdog;
   private readonly takeover: PartitionTakeover;
@@ -368,7 +370,8 @@ export class WorkerPool implements Workers {
       this.post(slot.index, { kind: "revision", revision });
     }
     this.post(slot.index, { kind: "ephemeral", agents: registry.ephemeral() });
-    const { observation } = this;
+    const { observation, clusterVersion: version } = this;
+    this.post(slot.index, { kind: "cluster-version", version });
     if (observation > 0) this.post(slot.index, { kind: "observe", observation });
   }
 
@@ -379,6 +382,12 @@ export class WorkerPool implements Workers {
   observe(observation: number): void {
     this.observation = observation;
     this.broadcast({ kind: "observe", observation });
+  }
+
+  /** Lets the partitions write the formats of this cluster version. */
+  raiseClusterVersion(version: number): void {
+    this.clusterVersion = version;
+    this.broadcast({ kind: "cluster-version", version });
   }
 
   /** Pauses partitions of a worker while the log is full, and resumes them when it has space. */

@@ -11,6 +11,7 @@ import { invariant } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { AnnouncedAgents } from "./announced-agents.ts";
 import type { Clock } from "../../base/clock.ts";
+import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import type { Span } from "../../base/tracing/trace.ts";
@@ -89,6 +90,7 @@ export class Shard {
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
   private rotation = 0;
+  private clusterVersion = FIRST_CLUSTER_VERSION;
   /** Undefined if the clock was not read since the last input, round or batch. */
   private moment: Moment | undefined;
 
@@ -210,6 +212,10 @@ export class Shard {
     switch (message.kind) {
       case "open":
         this.open(this.partition(message.partition), message.wasClean, message.isLogFull);
+        return;
+      case "cluster-version":
+        this.clusterVersion = message.version;
+        for (const each of this.partitions.values()) this.raiseClusterVersion(each);
         return;
       case "pause":
         this.pause(this.partition(message.partition));
@@ -387,6 +393,13 @@ export class Shard {
   private resume(partition: HostedPartition): void {
     if (partition.phase === "making-space") this.takeUpWork(partition);
     else if (partition.phase === "paused") partition.phase = "open";
+    this.raiseClusterVersion(partition);
+  }
+
+  private raiseClusterVersion({ processor, phase }: HostedPartition): void {
+    const version = this.clusterVersion;
+    if (phase !== "open" || processor.state.clusterVersion >= version) return;
+    processor.control({ kind: "cluster-version", version });
   }
 
   /**
@@ -424,6 +437,7 @@ export class Shard {
     const { processor, catchUp, wasClean } = partition;
     partition.phase = "open";
     processor.resume(wasClean);
+    this.raiseClusterVersion(partition);
     for (const destination of processor.state.outboxes.keys()) {
       catchUp.resendFrom(destination, processor.state.outbox(destination).firstN);
     }

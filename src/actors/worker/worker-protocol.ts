@@ -94,6 +94,7 @@ export type PackedResult =
 
 export type ToWorker =
   | Announcement
+  | RaiseClusterVersion
   | ReleaseMemory
   | RecoveryStep
   | OpenPartition
@@ -117,6 +118,12 @@ export type ToWorker =
   | ControlPartition
   | QueryPartition
   | ObserveFrames;
+
+/** Allows the formats of this cluster version. Each partition logs the version before it writes such a format. */
+interface RaiseClusterVersion {
+  readonly kind: "cluster-version";
+  readonly version: number;
+}
 
 /** Asks the worker to unload idle actors, because the process is short of memory. */
 interface ReleaseMemory {

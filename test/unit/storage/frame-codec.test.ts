@@ -297,7 +297,7 @@ describe("damage is detected", () => {
   });
 
   test.each([
-    [5, 80, "STORAGE_FORMAT_NEWER"],
+    [6, 80, "STORAGE_FORMAT_NEWER"],
     [1, 80, "STORAGE_FORMAT_OLDER"],
     // The header of older versions was shorter.
     [2, 64, "STORAGE_FORMAT_OLDER"],

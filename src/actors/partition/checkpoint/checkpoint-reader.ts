@@ -1,6 +1,7 @@
 /** Restores a partition's state from a checkpoint that checkpoint-writer.ts has written. */
 import { BinaryReader } from "../../message/binary.ts";
 import { invariant } from "../../../base/assert.ts";
+import { checkClusterVersion } from "../../../base/cluster-version.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
@@ -27,8 +28,8 @@ import type { PartitionState, Undeliverable } from "../state/partition-state.ts"
 import { NO_TURN } from "../state/turn-index.ts";
 
 /**
- * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, and version 6 has no
- * short requests.
+ * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
+ * short requests, and version 7 has no cluster version.
  */
 export const VERSION_MIN = 4;
 
@@ -71,6 +72,7 @@ class CheckpointReader {
         `A checkpoint has format ${String(version)}, this version reads ${String(VERSION_MIN)} to ${String(CHECKPOINT_VERSION)}.`,
       );
     }
+    if (version >= 8) this.state.clusterVersion = checkClusterVersion(reader.u32(), "A checkpoint");
     const partition = reader.u32();
     invariant(partition === this.state.id, "a checkpoint is of its partition");
     return { lastFrameNo: reader.f64(), lastCrc: reader.u32(), epoch: reader.u32() };

@@ -16,8 +16,8 @@ import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-/** Version 7 has short requests. Checkpoints without them are version 6, which older nodes can read. */
-export const CHECKPOINT_VERSION = 7;
+/** Written from cluster version 2 on. Before that, a checkpoint is version 7 if it has short requests, and otherwise 6. */
+export const CHECKPOINT_VERSION = 8;
 
 const PHASE_FREE = 0;
 export const PHASE_BACKOFF = 1;
@@ -60,8 +60,10 @@ class CheckpointWriter {
     const agents = [...state.agents.values()];
     const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
-    const hasShortRequests = actors.some((actor) => actor.shortRequests > 0);
-    writer.u32(hasShortRequests ? CHECKPOINT_VERSION : 6);
+    if (state.clusterVersion >= 2) {
+      writer.u32(CHECKPOINT_VERSION);
+      writer.u32(state.clusterVersion);
+    } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
     // partition could delete the checkpoint of the other.
     writer.u32(state.id);

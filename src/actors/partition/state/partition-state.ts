@@ -11,6 +11,7 @@
  */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
+import { FIRST_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
@@ -118,6 +119,8 @@ export class PartitionState {
    */
   logFloor = 1;
   nextSendNo = 1;
+  /** Formats that the partition may write. The value is logged, so recovery and replay may depend on it. */
+  clusterVersion = FIRST_CLUSTER_VERSION;
   readonly time: LoggedTime = { lastNowMs: 0, entryMs: 0, elapsedMs: 0, wallMs: 0, pausedMs: 0 };
   pending = 0;
   /** Undeliverable messages that have no log entry with the reason yet, by `seq`. */

@@ -1,0 +1,19 @@
+/**
+ * The cluster version names the formats that nodes may write: to the log, to checkpoints and to each other. The leader
+ * raises it when all nodes can read the new formats, and it never falls. A node without a cluster uses the newest one.
+ *
+ * 1: the formats of releases that had no cluster version
+ * 2: frame 5 and checkpoint 8
+ */
+import { CaxtonError } from "./errors.ts";
+
+export const FIRST_CLUSTER_VERSION = 1;
+/** The newest cluster version that this release supports. */
+export const CLUSTER_VERSION = 2;
+
+/** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
+export function checkClusterVersion(version: number, subject: string): number {
+  if (version <= CLUSTER_VERSION) return version;
+  const text = `${subject} has cluster version ${version}; this release supports up to ${CLUSTER_VERSION}.`;
+  throw new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
