@@ -14,6 +14,7 @@ import {
   headerOf,
   MESSAGE_ID_HEADER,
   oneLine,
+  OWN_ID_HEADER,
 } from "./envelope-headers.ts";
 
 export interface DeadLetterPorts {
@@ -27,7 +28,10 @@ export interface Refused {
   readonly headers: MsgHdrs | undefined;
   /** The subject that the client published to. */
   readonly subject: string;
+  /** Id of the message. Messages for other receivers may have the same id. */
   readonly id: string;
+  /** Unique id of the dead letter, the same at every repeat. JetStream drops a second dead letter with this id. */
+  readonly letterId: string;
   readonly error: CaxtonError;
 }
 
@@ -48,7 +52,8 @@ export class DeadLetters {
   }
 
   /** Stores the original message with the reason for its refusal. */
-  private async store({ sent, headers: given, subject, id, error }: Refused): Promise<void> {
+  private async store(refused: Refused): Promise<void> {
+    const { sent, headers: given, subject, id, letterId, error } = refused;
     const { connection, jetstream, log } = this.ports;
     const headers = newHeaders();
     let bytes = sent.data.length + HEADER_BYTES_MAX;
@@ -60,7 +65,8 @@ export class DeadLetters {
     headers.set(ERROR_CODE_HEADER, error.code);
     headers.set("Caxton-Error", oneLine(error.message).slice(0, 1000));
     headers.set("Caxton-Subject", subject);
-    headers.set(MESSAGE_ID_HEADER, oneLine(id));
+    headers.set(MESSAGE_ID_HEADER, letterId);
+    headers.set(OWN_ID_HEADER, oneLine(id));
     log.warn({ subject, id, code: error.code, reason: error.message }, "dead letter");
     const fits = bytes <= (connection.info?.max_payload ?? Infinity);
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));

@@ -14,7 +14,7 @@ export const MESSAGE_ID_HEADER = "Nats-Msg-Id";
  * Header for the client's message id. JetStream ignores this header. With Nats-Msg-Id, JetStream drops messages with
  * the same id in the whole stream.
  */
-const OWN_ID_HEADER = "Caxton-Message-Id";
+export const OWN_ID_HEADER = "Caxton-Message-Id";
 
 /** Headers for fields of a message. Other headers that start with Caxton- or Nats- are not part of a message. */
 const FIELDS = [

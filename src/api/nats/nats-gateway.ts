@@ -16,7 +16,7 @@ import {
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { CaxtonError } from "../../base/errors.ts";
-import { STATUS_UNAVAILABLE } from "../../base/nats/jetstream-errors.ts";
+import { isOutage } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -29,7 +29,7 @@ import { publishEvent } from "./event-publisher.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
 import type { ConsumerPorts } from "./stream-consumer.ts";
-import { setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
+import { originOf, setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
 import { TopicConsumer } from "./topic-consumer.ts";
 import { Topics } from "./topics.ts";
 
@@ -133,7 +133,7 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
     try {
       return await request();
     } catch (error) {
-      const hasNoLeader = error instanceof JetStreamApiError && error.status === STATUS_UNAVAILABLE;
+      const hasNoLeader = error instanceof JetStreamApiError && isOutage(error.status, error.code);
       if (!hasNoLeader && !(error instanceof TimeoutError)) throw error;
       if (hasNoLeader || requests === REQUESTS_MAX) {
         const text = `The NATS servers did not answer while the gateway started: ${error.message}.`;
@@ -176,7 +176,7 @@ async function resetOnReconnect(
 
 /** Returns an id of the stream. If the stream is deleted and created again, the new stream has another id. */
 async function incarnationOf(jsm: JetStreamManager, stream: string): Promise<string> {
-  const { created } = await jsm.streams.info(stream);
+  const { created } = originOf(await jsm.streams.info(stream));
   return createHash("sha256").update(`${stream} ${created}`).digest("hex").slice(0, 12);
 }
 

@@ -199,11 +199,14 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
 
   private async startOf(partition: number, state: SendStreamState): Promise<number> {
     const { ingress } = this.ports;
-    const { incarnation } = state;
     const position = await ingress.position(partition);
-    const isSameStream = position.incarnation === incarnation;
     const { n, storedS } = this.newest.get(partition) ?? { n: position.upTo, storedS: 0 };
     const seen = { n, storedS: Math.max(storedS, position.upToS) };
+    // A stream that replaces another one has no message as old as those that the partition has seen.
+    const isSameStream =
+      position.incarnation === state.incarnation ||
+      (state.adoptedFirstS ?? Infinity) <= seen.storedS;
+    const { incarnation } = isSameStream ? position : state;
     const last = isSameStream ? await this.lastSeen(partition, seen, state) : 0;
     if (isSameStream && last === n) return position.floor + 1;
     this.forget([partition]);
@@ -248,11 +251,12 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const { deadLetters, ingress, log, scheduler, warnings } = this.ports;
     const { message: sent, partition } = refused;
     const headers = headersIfValid(sent);
-    const id = messageIdIn(headers) ?? this.idOf(sent);
+    const letterId = this.idOf(sent);
+    const id = messageIdIn(headers) ?? letterId;
     const subject = sendSubjectOf(sent.subject);
     while (!this.hasStopped() && this.inFlight.get(n) === refused) {
       try {
-        await deadLetters.add({ sent, headers, subject, id, error });
+        await deadLetters.add({ sent, headers, subject, id, letterId, error });
         ingress.deadLettered(partition, n);
         return;
       } catch (thrown) {

@@ -9,6 +9,7 @@ import {
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
+import { originOf } from "./streams.ts";
 
 export interface SendStream {
   readonly name: string;
@@ -34,6 +35,11 @@ export interface SendStream {
 export interface SendStreamState {
   /** Identifies the stream. If the stream is deleted and created again, the new stream has another number. */
   readonly incarnation: number;
+  /**
+   * Time at which the oldest message was stored, in seconds since 1970. Set only if the stream has messages, and may
+   * have had another incarnation before.
+   */
+  readonly adoptedFirstS?: number;
   readonly first: number;
   readonly last: number;
   readonly isHalfFull: boolean;
@@ -69,10 +75,13 @@ export function sendStreamOf(
   return {
     name,
     state: async () => {
-      const { created, state, config } = await jsm.streams.info(name);
+      const info = await jsm.streams.info(name);
+      const { created, isCertain } = originOf(info);
       const incarnation = createHash("sha256").update(created).digest().readUInt32LE(0);
-      const { first_seq: first, last_seq: last, bytes } = state;
-      return { incarnation, first, last, isHalfFull: bytes > config.max_bytes / 2 };
+      const { first_seq: first, last_seq: last, first_ts, messages, bytes } = info.state;
+      const state = { incarnation, first, last, isHalfFull: bytes > info.config.max_bytes / 2 };
+      if (isCertain || messages === 0) return state;
+      return { ...state, adoptedFirstS: Math.floor(Date.parse(first_ts) / 1000) };
     },
     storedS: async (n) => {
       const found = await find({ seq: n });

@@ -28,6 +28,8 @@ export interface ConsumerPorts {
 }
 
 const PULL_BYTES_MIN = 2 * 1024 * 1024;
+/** Number of messages that the client library requests when it is given a number of bytes. */
+const PULL_MESSAGES = 100;
 const RETRY_MS = 500;
 /**
  * Interval between the heartbeats of a JetStream consumer. The consumer forgets its pull requests when its leader
@@ -98,7 +100,9 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
         continue;
       }
       try {
-        await this.takeAll(await this.consume());
+        await this.ports.ready();
+        // The node may have lost its partitions meanwhile.
+        if (this.isNeeded()) await this.takeAll(await this.consume());
       } catch (error) {
         if (this.hasStopped()) return;
         this.warn(error);
@@ -111,7 +115,7 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
     return this.isReset || this.isStopped;
   }
 
-  private warn(error: unknown): void {
+  protected warn(error: unknown): void {
     const { log, warnings } = this.ports;
     if (!warnings.isDue(performance.now())) return;
     log.warn({ consumer: this.name, err: ensureError(error) }, "NATS messages can't be read now");
@@ -119,11 +123,14 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
 
   private async consume(): Promise<ConsumerMessages> {
     const { jetstream, payloadBytesMax } = this.ports;
-    await this.ports.ready();
     this.isReset = false;
     const consumer = await jetstream.consumers.get(this.streamName, await this.createConsumer());
+    const { max_batch: batchMax = Infinity } = (await consumer.info(true)).config;
     const messages = await consumer.consume({
-      max_bytes: Math.max(PULL_BYTES_MIN, payloadBytesMax * 2),
+      // The servers may limit the number of messages in a pull request. The library can't combine that with bytes.
+      ...(batchMax < PULL_MESSAGES
+        ? { max_messages: batchMax }
+        : { max_bytes: Math.max(PULL_BYTES_MIN, payloadBytesMax * 2) }),
       abort_on_missing_resource: true,
       expires: PULL_MS,
       idle_heartbeat: HEARTBEAT_MS,

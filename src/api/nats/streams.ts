@@ -1,6 +1,7 @@
 /**
  * Creates and updates the gateway's streams. Throws if a stream with the same name belongs to something else.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   DiscardPolicy,
   JetStreamApiError,
@@ -8,12 +9,13 @@ import {
   RetentionPolicy,
   StorageType,
   type StreamConfig,
+  type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import {
+  isOutage,
   lacksSpace,
   layoutError,
-  STATUS_UNAVAILABLE,
   STREAM_NOT_FOUND,
   streamRefused,
   SUBJECTS_OVERLAP,
@@ -59,7 +61,28 @@ export interface GatewayStreamOptions extends StreamSizes {
 
 /** Key of the stream's metadata that names the cluster to which the stream belongs. */
 const OWNER_KEY = "caxton.door";
-const DUPLICATE_WINDOW_MS = 120_000;
+/**
+ * Keys of the metadata that keep the time of creation. A single nats-server of 2.12 or early 2.14 reports another time after
+ * a restart, an update of the stream and a second restart. The first key is set on creation. The second is set for a
+ * stream that an earlier release has created or updated, whose time may have changed before.
+ */
+const CREATED_KEY = "caxton.created";
+const ADOPTED_KEY = "caxton.adopted";
+
+export interface StreamOrigin {
+  /** Identifies the stream. A stream that is deleted and created again has another time. */
+  readonly created: string;
+  /** False if nodes may have known this stream by another time. */
+  readonly isCertain: boolean;
+}
+
+/** Uses the time and no random id, because nodes of earlier releases in the cluster identify streams by the time. */
+export function originOf({ created, config: { metadata = {} } }: StreamInfo): StreamOrigin {
+  return {
+    created: metadata[CREATED_KEY] ?? metadata[ADOPTED_KEY] ?? created,
+    isCertain: CREATED_KEY in metadata,
+  };
+}
 
 type Wanted = Partial<StreamConfig> &
   Pick<StreamConfig, "name" | "subjects" | "num_replicas" | "max_bytes">;
@@ -73,10 +96,10 @@ export async function setUpStreams(
 
 function wantedStreams(options: GatewayStreamOptions): Wanted[] {
   const { subjects, partitions, replicas } = options;
+  // Leaves the duplicate window to the servers: it is two minutes, unless their limit is lower.
   const common = {
     storage: StorageType.File,
     num_replicas: replicas,
-    duplicate_window: nanos(DUPLICATE_WINDOW_MS),
     metadata: { [OWNER_KEY]: subjects.cluster },
   };
   return [
@@ -122,15 +145,9 @@ function wantedStreams(options: GatewayStreamOptions): Wanted[] {
 }
 
 async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boolean): Promise<void> {
-  const found = await configOf(jsm, wanted.name);
-  if (found === undefined) {
-    await jsm.streams.add(wanted).catch(async (error: unknown) => {
-      // Another node may be creating the same stream. The servers then count its size twice for a moment, and can
-      // refuse this request for lack of space.
-      if ((await configOf(jsm, wanted.name)) === undefined) throw explained(error, wanted);
-    });
-    return;
-  }
+  const existing = await infoOf(jsm, wanted.name);
+  const info = existing ?? (await create(jsm, wanted));
+  const { config: found } = info;
   if (found.metadata?.[OWNER_KEY] !== wanted.metadata?.[OWNER_KEY]) {
     throw layoutError(
       `Stream ${wanted.name} exists, but not as a stream of this cluster's gateway.`,
@@ -143,20 +160,35 @@ async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boole
       "Remove the stream. The node creates it again.",
     );
   }
-  await jsm.streams
-    .update(wanted.name, {
-      ...found,
-      ...wanted,
-      ...(hasOwnServers && { num_replicas: found.num_replicas }),
-    })
-    .catch((error: unknown) => {
-      throw explained(error, wanted);
-    });
+  const { created, isCertain } = originOf(info);
+  const key = isCertain || existing === undefined ? CREATED_KEY : ADOPTED_KEY;
+  const config = {
+    ...found,
+    ...wanted,
+    metadata: { ...found.metadata, [key]: created },
+    ...(hasOwnServers && { num_replicas: found.num_replicas }),
+  };
+  if (isDeepStrictEqual(config, found)) return;
+  await jsm.streams.update(wanted.name, config).catch((error: unknown) => {
+    throw explained(error, wanted);
+  });
 }
 
-async function configOf(jsm: JetStreamManager, name: string): Promise<StreamConfig | undefined> {
+async function create(jsm: JetStreamManager, wanted: Wanted): Promise<StreamInfo> {
   try {
-    return (await jsm.streams.info(name)).config;
+    return await jsm.streams.add(wanted);
+  } catch (error) {
+    // Another node may be creating the same stream. The servers then count its size twice for a moment, and can refuse
+    // this request for lack of space.
+    const info = await infoOf(jsm, wanted.name);
+    if (info === undefined) throw explained(error, wanted);
+    return info;
+  }
+}
+
+async function infoOf(jsm: JetStreamManager, name: string): Promise<StreamInfo | undefined> {
+  try {
+    return await jsm.streams.info(name);
   } catch (error) {
     if (error instanceof JetStreamApiError && error.code === STREAM_NOT_FOUND) return undefined;
     throw error;
@@ -168,7 +200,7 @@ function explained(error: unknown, wanted: Wanted): unknown {
   if (!(error instanceof JetStreamApiError)) return error;
   const { code: number, status } = error;
   // A lack of space can have the same status as a missing leader.
-  if (status === STATUS_UNAVAILABLE && !lacksSpace(number, error.message)) return error;
+  if (isOutage(status, number) && !lacksSpace(number, error.message)) return error;
   if (number === SUBJECTS_OVERLAP) {
     const text = `Another stream already has the subjects ${wanted.subjects.join(", ")}.`;
     return layoutError(text, "Remove that stream, or use another NATS account.");

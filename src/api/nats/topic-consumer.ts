@@ -3,20 +3,25 @@
  *
  * Owns the messages in flight: those that were read from the stream and are not acknowledged.
  * 1. A message is acknowledged when its delivery to each of these agents is durable.
- * 2. Reading starts at the oldest message that was not acknowledged. A message in flight is not delivered again.
+ * 2. Reading starts at the oldest message that was not acknowledged. A message that is in flight or settled is not
+ *    delivered again. While a message waits, the progress behind it is saved in the JetStream consumer.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   AckPolicy,
   type ConsumerInfo,
   DeliverPolicy,
+  JetStreamApiError,
   type JetStreamManager,
   type JsMsg,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
+import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
 import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
+import { TopicProgress } from "./topic-progress.ts";
 import type { Topics } from "./topics.ts";
 
 export interface TopicConsumerPorts extends ConsumerPorts {
@@ -27,9 +32,11 @@ export interface TopicConsumerPorts extends ConsumerPorts {
 const IN_FLIGHT_MAX = 2000;
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 const ACK_WAIT_MS = 30_000;
+const SAVE_EVERY_MS = 1000;
 
 export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
-  private readonly lanes: DeliveryLanes<JsMsg>;
+  private readonly lanes: DeliveryLanes<{ message: JsMsg; served: Set<string> }>;
+  private readonly progress = new TopicProgress();
   /**
    * Messages in flight, by their sequence number in the stream. JetStream may deliver a message again. Then only the
    * newest copy of the message can be acknowledged.
@@ -37,21 +44,35 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   private readonly inFlight = new Map<number, JsMsg>();
   private inFlightBytes = 0;
   private isActive = false;
-  private readonly keepAlive: NodeJS.Timeout;
+  /** Name of the JetStream consumer. Undefined while it is replaced. */
+  private consumer: string | undefined;
+  /** Messages in flight that an agent could not accept. */
+  private readonly waiting = new Set<number>();
+  private saved: Record<string, string> | undefined;
+  private saving: Promise<void> | undefined;
+  private readonly timers: readonly NodeJS.Timeout[];
 
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
-    const { topics } = ports;
-    this.lanes = new DeliveryLanes(ports.scheduler, (message) => topics.deliver(message));
-    this.keepAlive = setInterval(() => {
+    this.lanes = new DeliveryLanes(ports.scheduler, async ({ message, served }) => {
+      const outcome = await ports.topics.deliver(message, served);
+      if (outcome === "retry") this.waiting.add(message.seq);
+      return outcome;
+    });
+    const keepAlive = (): void => {
       for (const message of this.inFlight.values()) message.working();
-    }, ACK_WAIT_MS / 3);
+    };
+    const save = (): void => {
+      this.saving ??= this.save().finally(() => (this.saving = undefined));
+    };
+    this.timers = [setInterval(keepAlive, ACK_WAIT_MS / 3), setInterval(save, SAVE_EVERY_MS)];
   }
 
   /** Stops reading. Resolves when the deliveries in flight have ended. Other messages stay in the stream. */
   override async stop(): Promise<void> {
-    clearInterval(this.keepAlive);
-    await Promise.all([this.lanes.stop(), super.stop()]);
+    for (const timer of this.timers) clearInterval(timer);
+    await Promise.all([this.lanes.stop(), super.stop(), this.saving]);
+    await this.save();
   }
 
   /** Starts or pauses reading. In a cluster, one node reads the stream for all. */
@@ -72,13 +93,20 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   protected override take(message: JsMsg): void {
     const { seq } = message;
     const isNew = !this.inFlight.has(seq);
+    const served = this.progress.read(seq, message.time.getTime());
+    if (isNew && served === undefined) {
+      message.ack();
+      return;
+    }
     this.inFlight.set(seq, message);
-    if (!isNew) return;
+    if (!isNew || served === undefined) return;
     const bytes = sizeOf(message);
     this.inFlightBytes += bytes;
-    this.lanes.add(message.subject, message, bytes, () => {
+    this.lanes.add(message.subject, { message, served }, bytes, () => {
       this.inFlight.get(seq)?.ack();
       this.inFlight.delete(seq);
+      this.waiting.delete(seq);
+      this.progress.settle(seq);
       this.inFlightBytes -= bytes;
       this.resume();
     });
@@ -92,35 +120,73 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
    * messages counts as the old one.
    */
   protected override async createConsumer(): Promise<string> {
-    const { consumers } = this.ports.jsm;
+    const { consumers, streams } = this.ports.jsm;
     const { streamName: stream } = this;
+    this.consumer = undefined;
+    const isReplicated = (await streams.info(stream)).config.num_replicas > 1;
     const names = [`${this.name}-0`, `${this.name}-1`];
-    const found = await Promise.all(names.map((name) => this.find(name)));
-    const acknowledged = found.map((info) => info?.ack_floor.stream_seq ?? -1);
-    const old = acknowledged[1]! > acknowledged[0]! ? 1 : 0;
+    const found = await Promise.all(names.map((name) => this.find(name, isReplicated)));
+    const floors = found.map((info) => (info === undefined ? -1 : floorOf(info)));
+    const old = floors[1]! > floors[0]! ? 1 : 0;
     const name = names[1 - old]!;
+    const floor = Math.max(0, floors[old]!);
+    for (const info of found) this.progress.merge(info?.config.metadata, floor);
     if (found[1 - old] !== undefined) await consumers.delete(stream, name);
-    const start =
-      found[old] === undefined
-        ? { deliver_policy: DeliverPolicy.All }
-        : {
-            deliver_policy: DeliverPolicy.StartSequence,
-            opt_start_seq: acknowledged[old]! + 1,
-          };
-    await consumers.add(stream, {
+    const config = {
       durable_name: name,
       ack_policy: AckPolicy.Explicit,
       ack_wait: nanos(ACK_WAIT_MS),
-      max_ack_pending: IN_FLIGHT_MAX,
-      ...start,
-    });
+      deliver_policy: DeliverPolicy.StartSequence,
+      opt_start_seq: floor + 1,
+      metadata: this.progress.metadata(),
+    };
+    try {
+      await consumers.add(stream, { ...config, max_ack_pending: IN_FLIGHT_MAX });
+    } catch (error) {
+      if (!hasNumber(error, ACK_PENDING_ABOVE_LIMIT)) throw error;
+      // The default of the servers is within their limits.
+      await consumers.add(stream, config);
+    }
     if (found[old] !== undefined) await consumers.delete(stream, names[old]!);
+    this.consumer = name;
     return name;
   }
 
-  private async find(name: string): Promise<ConsumerInfo | undefined> {
-    const { consumers } = this.ports.jsm;
-    for await (const info of consumers.list(this.streamName)) if (info.name === name) return info;
-    return undefined;
+  /** Returns undefined only if the consumer does not exist. Rejects while its position is unknown. */
+  private async find(name: string, isReplicated: boolean): Promise<ConsumerInfo | undefined> {
+    try {
+      const info = await this.ports.jsm.consumers.info(this.streamName, name);
+      // A server that is still starting answers with an empty state.
+      if (isReplicated && !info.cluster?.leader) throw new Error(`consumer ${name} has no leader`);
+      return info;
+    } catch (error) {
+      if (hasNumber(error, CONSUMER_NOT_FOUND)) return undefined;
+      throw error;
+    }
   }
+
+  private async save(): Promise<void> {
+    const { consumer, streamName } = this;
+    if (this.waiting.size === 0 || !this.isActive || consumer === undefined) return;
+    const metadata = this.progress.metadata();
+    if (isDeepStrictEqual(metadata, this.saved)) return;
+    try {
+      await this.ports.jsm.consumers.update(streamName, consumer, { metadata });
+      this.saved = metadata;
+    } catch (error) {
+      this.warn(error);
+    }
+  }
+}
+
+/**
+ * Returns the number up to which all messages are acknowledged. Until its first acknowledgement, a consumer may report
+ * 0 wherever it has started.
+ */
+function floorOf({ ack_floor, config }: ConsumerInfo): number {
+  return Math.max(ack_floor.stream_seq, (config.opt_start_seq ?? 1) - 1);
+}
+
+function hasNumber(error: unknown, number: number): boolean {
+  return error instanceof JetStreamApiError && error.code === number;
 }

@@ -40,11 +40,12 @@ export class Topics {
     this.ports = ports;
   }
 
-  async deliver(message: JsMsg): Promise<DeliveryOutcome> {
+  /** Skips the agents in `served`, and adds those for which the message is settled now. */
+  async deliver(message: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
     const topic = topicOf(message.subject);
-    const outcomes = await Promise.all(
-      this.subscribers(topic).map((agent) => this.send(message, topic, agent)),
-    );
+    const agents = this.subscribers(topic).filter((agent) => !served.has(agent));
+    const outcomes = await Promise.all(agents.map((agent) => this.send(message, topic, agent)));
+    for (const [i, agent] of agents.entries()) if (outcomes[i] === "settled") served.add(agent);
     return outcomes.includes("retry") ? "retry" : "settled";
   }
 
@@ -81,7 +82,7 @@ export class Topics {
     } catch (thrown) {
       const error = asCaxtonError(thrown);
       if (!isRefusal(error.code)) return this.retry(error);
-      const refused = { sent, headers, subject: sent.subject, id, error };
+      const refused = { sent, headers, subject: sent.subject, id, letterId: id, error };
       return this.ports.deadLetters.add(refused).then(
         () => "settled",
         (failed: unknown) => this.retry(asCaxtonError(failed)),

@@ -1,19 +1,30 @@
 /** Numbers of JetStream's errors, and their meaning for the operator. */
 import { CaxtonError } from "../errors.ts";
 
+export const ACK_PENDING_ABOVE_LIMIT = 10121;
+export const CONSUMER_NOT_FOUND = 10014;
 export const MESSAGE_NOT_FOUND = 10037;
 /** Too few servers are there for the replicas. This can be temporary, while servers join the cluster. */
 const NO_SUITABLE_PEERS = 10005;
+const REPLICAS_NEED_CLUSTER = 10074;
+export const SIZE_REQUIRED = 10113;
 export const STORE_FAILED = 10077;
 export const STREAM_NAME_IN_USE = 10058;
 export const STREAM_NOT_FOUND = 10059;
+/** All servers of the stream are down. */
+const STREAM_OFFLINE = 10118;
 const STREAMS_MAX_REACHED = 10027;
 export const SUBJECTS_OVERLAP = 10065;
 export const WRONG_LAST_SEQUENCE = 10071;
 /** A limit of the server, the cluster or the account leaves no space. */
-export const INSUFFICIENT_STORAGE: readonly number[] = [10023, 10047, 10002, 10028];
+export const INSUFFICIENT_STORAGE: readonly number[] = [10023, 10047, 10002, 10028, 10122];
 /** HTTP-like status, not the number of an error: JetStream can't answer now, usually because it has no leader. */
-export const STATUS_UNAVAILABLE = 503;
+const STATUS_UNAVAILABLE = 503;
+
+/** Returns true if the error ends without a change of settings, when the servers run and have elected their leaders. */
+export function isOutage(status: number, number: number): boolean {
+  return status === STATUS_UNAVAILABLE || number === STREAM_OFFLINE;
+}
 
 /** Returns true if the servers are there, but have no space for the stream. A cluster says so in its text only. */
 export function lacksSpace(number: number, message: string): boolean {
@@ -50,7 +61,11 @@ export function streamRefused(
   if (number === NO_SUITABLE_PEERS) {
     return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
   }
-  return layoutError(text, "Check storage.nats.replicas: 3 needs a cluster of three servers.");
+  const fix =
+    number === REPLICAS_NEED_CLUSTER
+      ? "Check storage.nats.replicas: 3 needs a cluster of three servers."
+      : "Check the JetStream limits of the account and of the servers.";
+  return layoutError(text, fix);
 }
 
 export function layoutError(text: string, fix: string): CaxtonError {

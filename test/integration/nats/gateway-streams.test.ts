@@ -2,6 +2,7 @@
 import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { originOf } from "../../../src/api/nats/streams.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import {
   connectAs,
@@ -53,6 +54,20 @@ test("a stream of our name that is not ours is refused and left alone", async ()
   expect(error.code).toBe("STORAGE_LAYOUT");
   expect(error.message).toContain("CAXTON_test_EVENTS");
   expect((await jsm.streams.info("CAXTON_test_EVENTS")).config.subjects).toEqual(["theirs.>"]);
+});
+
+test("identifies its streams in the same way after updates and restarts of the server", async () => {
+  const origins = [];
+  for (const partitions of [2, 4, 4]) {
+    const other = newDirectory();
+    await (await startDoorNode({ directory: other.path, server, partitions })).stop();
+    other.remove();
+    await using fresh = await connectAs(server, "node");
+    const { streams } = await jetstreamManager(fresh);
+    origins.push(originOf(await streams.info("CAXTON_test_SEND")));
+    await server.restart("SIGTERM");
+  }
+  expect(origins).toEqual([origins[0], origins[0], { ...origins[0], isCertain: true }]);
 });
 
 test("a second start finds what the first one made; more partitions are mapped anew", async () => {

@@ -1,5 +1,5 @@
 /** Topics: clients and agents publish, agents and clients subscribe. */
-import { jetstream } from "@nats-io/jetstream";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { headers, type NatsConnection } from "@nats-io/transport-node";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import {
@@ -12,6 +12,8 @@ import {
 import type { NatsServer } from "../../support/nats-servers.ts";
 import { bytes } from "../../support/wire.ts";
 import { until } from "../../support/until.ts";
+
+const DEDUP_WINDOW_MS = 1000;
 
 let directory: ReturnType<typeof newDirectory>;
 let server: NatsServer;
@@ -33,7 +35,8 @@ afterEach(async () => {
 });
 
 async function start(): Promise<void> {
-  node = await startDoorNode({ directory: directory.path, server, partitions: 4 });
+  const sets = [`limits.dedupWindowMs=${DEDUP_WINDOW_MS}`];
+  node = await startDoorNode({ directory: directory.path, server, partitions: 4, sets });
 }
 
 async function stateOf(agent: string, key: string): Promise<string | undefined> {
@@ -96,6 +99,47 @@ test("a subscription is durable: what came while no node ran is not missed, nor 
     await start();
     await until(async () => (await stateOf("sequence", "feed")) === inOrder((n + 1) * 20));
   }
+});
+
+/** Restarts the node. Returns when it has replaced its JetStream consumer, with the position where that starts. */
+async function restart(): Promise<number | undefined> {
+  await using connection = await connectAs(server, "node");
+  const { consumers } = await jetstreamManager(connection);
+  const list = () => consumers.list("CAXTON_test_TOPICS").next();
+  await until(async () => (await list()).length === 1);
+  const [old] = await list();
+  await node.stop();
+  await start();
+  await until(async () => (await list()).every(({ name }) => name !== old!.name));
+  return (await list())[0]!.config.opt_start_seq;
+}
+
+test("keeps its position over restarts without messages in between", async () => {
+  await node.deploy("sequence", "{subscribe: [feeds.*]}");
+  await publish("feeds.one", 1, 3);
+  await until(async () => (await stateOf("sequence", "feed")) === inOrder(3));
+  expect([await restart(), await restart()]).toEqual([4, 4]);
+});
+
+test("delivers nothing twice while one subscriber waits for longer than ids are kept", async () => {
+  await node.deploy("adder", "{subscribe: [slow], limits: {mailboxMessagesMax: 1}}");
+  await node.deploy("sequence", "{subscribe: [slow, fast]}");
+  await node.kernel.agents.suspend("default", "adder", "to be full");
+  const js = jetstream(client);
+  const publishBoth = async (n: number): Promise<void> => {
+    await js.publish("caxton.v1.topic.slow", `1 ${n}`);
+    await js.publish("caxton.v1.topic.fast", `2 ${n}`);
+    const counts = () => Promise.all(["1", "2"].map((sender) => stateOf("sequence", sender)));
+    await expect.poll(counts).toEqual([inOrder(n), inOrder(n)]);
+  };
+  await publishBoth(1);
+  await publishBoth(2);
+  const forgottenMs = Date.now() + DEDUP_WINDOW_MS;
+  await until(() => Date.now() > forgottenMs);
+  await restart();
+  await node.kernel.agents.resume("default", "adder");
+  await publishBoth(3);
+  await expect.poll(() => stateOf("adder", "total")).toBe("3 3");
 });
 
 test("what agents emit on a topic they publish goes to clients and agents; other topics don't", async () => {

@@ -139,7 +139,20 @@ describe("messages that can't be taken", () => {
     expect(letter.string()).toBe("{");
     expect(letter.headers?.get("Caxton-Error-Code")).toBe(code);
     expect(letter.headers?.get("Caxton-Subject")).toBe(subject);
-    expect(letter.headers?.get("Nats-Msg-Id")).toBe(id);
+    expect(letter.headers?.get("Caxton-Message-Id")).toBe(id);
+  });
+
+  test("keeps a dead letter for each of several messages with the same id", async () => {
+    const letters = client.subscribe("caxton.v1.events.dead-letter", { max: 3 });
+    await client.flush();
+    for (const key of ["a", "b", "c"]) {
+      const headers = headersOf({ "Caxton-Message-Id": "shared" });
+      await js.publish(`caxton.v1.send.default.absent.${key}`, key, { headers });
+    }
+    // JetStream keeps one message for each id.
+    const ids = new Set<string | undefined>();
+    for await (const { headers } of letters) ids.add(headers?.get("Nats-Msg-Id"));
+    expect(ids.size).toBe(3);
   });
 
   test("a message that is too large", async () => {

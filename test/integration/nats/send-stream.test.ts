@@ -103,6 +103,29 @@ test("a stream that was made anew is read from its beginning", async () => {
   await until(async () => (await handled("default/sequence/a", "new")) === "3 3 6 0");
 });
 
+test("keeps its position if an earlier release knew the stream by another time of creation", async () => {
+  const sizes = { sendStuckMs: 3_600_000 };
+  node = await startDoorNode({ directory: directory.path, server, partitions: 2, sizes });
+  await node.deploy("sequence");
+  // A waiting message keeps the later ones in the stream.
+  await node.deploy("adder", "{limits: {mailboxMessagesMax: 1}}");
+  await node.kernel.agents.suspend("default", "adder", "to be full");
+  for (const text of ["1", "1"]) await js.publish("caxton.v1.send.default.adder.a", text);
+  const { streams } = await jetstreamManager(manager);
+  const changes = [{}, { "caxton.adopted": "2001-02-03T04:05:06Z" }];
+  for (const [i, change] of changes.entries()) {
+    await js.publish("caxton.v1.send.default.sequence.a", `kept ${2 * i + 1}`);
+    await until(async () =>
+      (await handled("default/sequence/a", "kept")).startsWith(`${2 * i + 1} `),
+    );
+    await node.stop();
+    await streams.update(STREAM, { metadata: { "caxton.door": "test", ...change } });
+    node = await startDoorNode({ directory: directory.path, server, partitions: 2, sizes });
+    await js.publish("caxton.v1.send.default.sequence.a", `kept ${2 * i + 2}`);
+  }
+  await expect.poll(() => handled("default/sequence/a", "kept")).toBe("4 4 10 0");
+});
+
 test("a stream that lost its end and got as many new messages is read from where they begin", async () => {
   const send = async (who: string, from: number, to: number): Promise<void> => {
     for (let n = from; n <= to; n++) {

@@ -63,6 +63,7 @@ let consumer: SendConsumer;
 /** Called when a JetStream consumer is created, and when it is opened. */
 let created: () => void;
 let opened: () => Promise<void>;
+let ready: () => Promise<void>;
 
 const until = (condition: () => boolean) => expect.poll(condition, { interval: 1 }).toBe(true);
 const last = () => Math.max(0, ...messages.keys());
@@ -115,9 +116,11 @@ beforeEach(async () => {
   ingested = [];
   created = () => undefined;
   opened = () => Promise.resolve();
+  ready = () => Promise.resolve();
   const log = pino({ enabled: false });
   const consume = () => Promise.resolve(jetStreamConsumers.at(-1) as unknown as ConsumerMessages);
-  const consumers = { get: () => opened().then(() => ({ consume })) };
+  const info = () => Promise.resolve({ config: {} });
+  const consumers = { get: () => opened().then(() => ({ consume, info })) };
   const jetstream = { consumers } as unknown as JetStreamClient;
   const ports = {
     jetstream,
@@ -129,7 +132,7 @@ beforeEach(async () => {
     scheduler: systemScheduler,
     log,
     warnings: new RateLimiter(1000),
-    ready: () => Promise.resolve(),
+    ready: () => ready(),
     inputOf: ({ receiver, content }: { receiver: string; content: Uint8Array }) => ({
       receiver,
       content,
@@ -227,6 +230,19 @@ test("keeps the messages of a partition that is added while reading starts", asy
   consumer.setPartitions([0]);
   await until(() => floors.length === 2);
   expect(floors).toEqual([0, 0]);
+});
+
+test("creates no JetStream consumer if the partitions leave while reading starts", async () => {
+  const left = Promise.withResolvers<undefined>();
+  ready = () => {
+    ready = () => Promise.resolve();
+    consumer.setPartitions([]);
+    setImmediate(left.resolve, undefined);
+    return Promise.resolve();
+  };
+  consumer.reset();
+  await left.promise;
+  expect(startedAt).toEqual([1]);
 });
 
 test("continues after the last message when it starts again", async () => {

@@ -8,8 +8,8 @@ import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
+  isOutage,
   MESSAGE_NOT_FOUND,
-  STATUS_UNAVAILABLE,
   STREAM_NOT_FOUND,
 } from "../../../base/nats/jetstream-errors.ts";
 import type { NatsLink } from "./nats-link.ts";
@@ -188,7 +188,7 @@ export class JetStreamApi {
         const value = parse<T>(response.data);
         if (value.error === undefined) return value;
         const { code, err_code = 0, description = "refused" } = value.error;
-        if (code !== STATUS_UNAVAILABLE) throw new JetStreamRefusal(err_code, description);
+        if (!isOutage(code, err_code)) throw new JetStreamRefusal(err_code, description);
         cause = description;
       }
       const isLastTry = performance.now() >= ends || this.link.isClosing;
