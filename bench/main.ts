@@ -1,4 +1,4 @@
-/** The benchmarks. `npm run bench -- SCENARIO` runs one of them. docs/benchmarks.md describes the scenarios. */
+/** The benchmarks. `npm run bench -- SCENARIO` runs one of them. docs/benchmark-scenarios.md describes the scenarios. */
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import yargs from "yargs";

@@ -58,9 +58,8 @@ describe("what authors begin with", () => {
   });
 
   test("the examples of the page compile", async () => {
-    const page = readFileSync(join(ROOT, "docs/first-agent.md"), "utf8");
-    const section = page.slice(page.indexOf("## In AssemblyScript"));
-    const examples = [...section.matchAll(/^```ts[^\n]*\n([\s\S]*?)^```$/gm)];
+    const page = readFileSync(join(ROOT, "docs/assemblyscript.md"), "utf8");
+    const examples = [...page.matchAll(/^```ts[^\n]*\n([\s\S]*?)^```$/gm)];
     expect(examples.length).toBeGreaterThan(0);
     for (const [, source] of examples) {
       expect((await compile({ "index.ts": source! })).kind).toBe("compiled");

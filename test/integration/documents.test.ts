@@ -40,7 +40,13 @@ const withCurl = hasCurl
   ? ["docs/rest.md", "docs/security.md", "docs/mcp.md", "docs/waiting.md"]
   : [];
 
-test.each(["README.md", "docs/first-agent.md", "docs/streaming.md", ...withCurl])(
+test.each([
+  "README.md",
+  "docs/first-agent.md",
+  "docs/assemblyscript.md",
+  "docs/streaming.md",
+  ...withCurl,
+])(
   "%s does what it says",
   async (document) => {
     const steps = stepsOf(document);

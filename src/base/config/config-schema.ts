@@ -125,7 +125,7 @@ const limitsSchema = z
       1000,
       1_000_000_000_000,
       20_000_000_000,
-      "Highest fuelPerMessage that a manifest may set. The default lasts for some seconds, during which other agents of the same worker wait.",
+      "Highest fuelPerMessage that a manifest may set. The default lasts for some seconds. Most long turns move to a second thread of their worker, where only other long turns wait for them.",
     ),
     frameBytesMax: count(
       64 * KIB,
