@@ -13,33 +13,23 @@ import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { Control } from "../partition/control.ts";
-import { isSuperseded, type LoggedAgent } from "./agent-entries.ts";
+import { isSuperseded } from "./agent-entries.ts";
+import {
+  type AgentRecord,
+  readAgent,
+  readRevision,
+  type RevisionRecord,
+  writeAgent,
+  writeRevision,
+} from "./agent-records.ts";
 import type { DeployedCode } from "./pipeline/pipeline.ts";
-import type { GuestKind } from "../wasm/guest-adapters.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
 
+export type { AgentRecord };
+
 const AGENT_PREFIX = "agents/";
 const REVISION_PREFIX = "environments/";
-
-export interface AgentRecord extends LoggedAgent {
-  readonly namespace: string;
-  readonly name: string;
-  /** True if the node suspended the agent, not an operator. The deployment of a new version then resumes the agent. */
-  readonly isSuspendedByNode?: boolean;
-  readonly language: string;
-  readonly moduleBytes: number;
-}
-
-/** A revision as it is stored. It includes the data that is needed to create instances of the revision's module. */
-interface RevisionRecord extends AgentRevision {
-  readonly exportsState: boolean;
-  readonly importsState: boolean;
-  readonly guestKind: GuestKind;
-  readonly globals: readonly string[];
-  readonly originalSha256: string;
-  readonly sourceMapSha256: string | undefined;
-}
 
 interface StoredAgent {
   readonly value: AgentRecord;
@@ -313,44 +303,4 @@ function revisionKey(id: number): string {
 
 export function conflict(name: string): CaxtonError {
   return new CaxtonError("AGENT_CONFLICT", `${name} was changed by somebody else meanwhile.`);
-}
-
-// The functions below convert records from and to JSON. In the JSON, a revision has the older name `environment`, and a
-// kind of guest has the older name `door`.
-
-function writeAgent({ revision: environment, ...record }: AgentRecord): Buffer {
-  return Buffer.from(JSON.stringify({ ...record, environment }));
-}
-
-function readAgent(bytes: Uint8Array): AgentRecord {
-  const { environment: revision, ...record } = parse<
-    Omit<AgentRecord, "revision"> & { readonly environment: number }
-  >(bytes);
-  return { ...record, revision };
-}
-
-function writeRevision({ guestKind: door, ...record }: RevisionRecord): Buffer {
-  return Buffer.from(JSON.stringify({ ...record, door }));
-}
-
-/** Keys of manifests that earlier versions of Caxton did not have. */
-const NEWER_KEYS = { egress: [], schedules: [], http: [] } as const;
-
-function readRevision(bytes: Uint8Array): RevisionRecord {
-  const {
-    door: guestKind,
-    manifest,
-    ...record
-  } = parse<
-    Omit<RevisionRecord, "guestKind" | "manifest"> & {
-      readonly door: GuestKind;
-      /** Without the newest keys if an earlier version of Caxton wrote the record. */
-      readonly manifest: Omit<AgentManifest, keyof typeof NEWER_KEYS> & Partial<AgentManifest>;
-    }
-  >(bytes);
-  return { ...record, guestKind, manifest: { ...NEWER_KEYS, ...manifest } };
-}
-
-function parse<T>(bytes: Uint8Array): T {
-  return JSON.parse(Buffer.from(bytes).toString("utf8")) as T;
 }

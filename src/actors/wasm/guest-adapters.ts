@@ -3,12 +3,13 @@ import { componentAdapter } from "./component/component-adapter.ts";
 import { coreAdapter } from "./core-adapter.ts";
 import type { AdapterKind } from "./host/guest-adapter.ts";
 import { pythonAdapter } from "./python/python-adapter.ts";
-import { quickJsAdapter } from "./quickjs/quickjs-adapter.ts";
+import { firstRuntimeAdapter, quickJsAdapter } from "./quickjs/quickjs-adapter.ts";
 
 export const GUEST_ADAPTERS = {
   core: coreAdapter,
   component: componentAdapter,
   quickjs: quickJsAdapter,
+  "quickjs-first-runtime": firstRuntimeAdapter,
   python: pythonAdapter,
 } as const satisfies Record<string, AdapterKind>;
 

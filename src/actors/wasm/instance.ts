@@ -33,7 +33,8 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   readonly begin: (fuel: bigint) => void;
   readonly fuelLeft: () => number;
   readonly depth: () => number;
-  readonly spend: (fuel: number) => void;
+  /** Undefined for modules that the release 4974169 has rewritten: their host calls cost no fuel. */
+  readonly spend: ((fuel: number) => void) | undefined;
 
   constructor(
     loaded: Pick<LoadedModule, "module" | "guestKind" | "globals">,
@@ -45,7 +46,7 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     this.begin = this.exports[HOST_EXPORT.begin] as (fuel: bigint) => void;
     this.fuelLeft = this.exports[HOST_EXPORT.fuel] as () => number;
     this.depth = this.exports[HOST_EXPORT.depth] as () => number;
-    this.spend = this.exports[HOST_EXPORT.spend] as (fuel: number) => void;
+    this.spend = this.exports[HOST_EXPORT.spend] as typeof this.spend;
     this.bytes = Buffer.from(this.memory.buffer);
     this.adapter = GUEST_ADAPTERS[loaded.guestKind].open(this.exports, this);
   }

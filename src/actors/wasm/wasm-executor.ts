@@ -42,6 +42,7 @@ import type {
 import { GUEST_ADAPTERS, mapTrace } from "./guest-adapters.ts";
 import type { GuestKind } from "./guest-adapters.ts";
 import { encodeEnvelope, envelopeFlags } from "../message/envelope.ts";
+import { digestInFrame2 } from "../message/older-effects.ts";
 import { explainFailure, isFinal } from "./explain-failure.ts";
 import { HostTrap, TurnContext } from "./host/turn-context.ts";
 import { WasmInstance } from "./instance.ts";
@@ -398,8 +399,10 @@ export class WasmExecutor implements TurnExecutor {
       const { fuelPerMessage } = revision.manifest.limits;
       const open = this.call(instance, message, counter, fuelPerMessage);
       replayHandlers(handlers, message, open, batch.ring.bytes, from, batch.ring.cursor);
-      const digest = batch.ring.digest(from, batch.ring.cursor);
-      if (open !== replayed.open || digest !== replayed.digest) {
+      const isSame =
+        batch.ring.digest(from, batch.ring.cursor) === replayed.digest ||
+        digestInFrame2(batch.ring, replayed.nowMs) === replayed.digest;
+      if (open !== replayed.open || !isSame) {
         return diverged(`the effects of message ${String(seq)} differ`);
       }
       if (actor.shortRequests === 0) return OK;

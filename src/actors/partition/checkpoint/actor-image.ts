@@ -10,6 +10,10 @@ import { Handler } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 
 const IMAGE_MAGIC = 0x32415843; // "CXA2"
+/** Images of the release 4974169, whose handlers have no position in the log. */
+const OLDER_IMAGE_MAGIC = 0x31415843; // "CXA1"
+/** A position before all frames. A message with it is written to the log again before it is handled. */
+const TRIMMED_POSITION = 0;
 const CHECKED_FROM = 8;
 
 export function writeActorImage(writer: BinaryWriter, actor: Actor, memory: Uint8Array): void {
@@ -25,14 +29,15 @@ export function writeActorImage(writer: BinaryWriter, actor: Actor, memory: Uint
 
 /** Decodes an actor image. Returns undefined if the bytes are damaged. */
 export function decodeActorImage(image: Buffer): ReplayBase | undefined {
-  if (image.length < CHECKED_FROM || image.readUInt32LE(0) !== IMAGE_MAGIC) return undefined;
+  const magic = image.length < CHECKED_FROM ? undefined : image.readUInt32LE(0);
+  if (magic !== IMAGE_MAGIC && magic !== OLDER_IMAGE_MAGIC) return undefined;
   if (image.readUInt32LE(4) !== crc32(image.subarray(CHECKED_FROM))) return undefined;
   const reader = new BinaryReader(image, CHECKED_FROM);
   return {
     revision: reader.u32(),
     memory: reader.block(),
     state: readState(reader),
-    handlers: readHandlers(reader),
+    handlers: readHandlers(reader, magic === IMAGE_MAGIC),
   };
 }
 
@@ -58,10 +63,10 @@ export function writeHandlers(writer: BinaryWriter, handlers: Iterable<Handler>)
   });
 }
 
-export function readHandlers(reader: BinaryReader): Map<number, Handler> {
+export function readHandlers(reader: BinaryReader, hasPositions = true): Map<number, Handler> {
   const handlers = reader.list(() => {
     const [seq, flags, replied] = [reader.f64(), reader.u32(), reader.u8() === 1];
-    const logPosition = reader.f64();
+    const logPosition = hasPositions ? reader.f64() : TRIMMED_POSITION;
     const envelope = Buffer.from(reader.block());
     return Handler.restored({ seq, flags, logPosition, envelope }, replied);
   });

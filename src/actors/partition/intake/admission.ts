@@ -4,7 +4,7 @@ import { agentOf, hashAddress, plainAddress } from "../../message/address.ts";
 import { FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { unavailabilityOf } from "../state/availability.ts";
-import type { ClientMessage } from "../state/client-message.ts";
+import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PartitionProcessor } from "../processor.ts";
 
@@ -106,7 +106,7 @@ export function reuseOf(first: ClientMessage, again: ClientMessage): Refusal | u
       : "A send had this id: its message is accepted, and has no reply.";
     return { code, reason };
   }
-  if (first.digest !== again.digest) {
+  if (first.digest !== again.digest && first.digest !== UNKNOWN_DIGEST) {
     return { code, reason: "This receiver had another message with the same id from this client." };
   }
   return undefined;

@@ -10,7 +10,7 @@
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
  */
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
-import { type ClientMessage, isKeyOfAgent } from "./client-message.ts";
+import { type ClientMessage, isKeyOfAgent, isUnscoped, unscopedKeyOf } from "./client-message.ts";
 
 export type ClientOutcome =
   | { readonly kind: "reply"; readonly envelope: Buffer }
@@ -29,6 +29,8 @@ export class ClientIds {
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
   private bytes = 0;
+  /** Whether an entry has ever had an unscoped key. Spares all other partitions the second look-up. */
+  private hasUnscoped = false;
   private readonly countMax: number;
   private readonly bytesMax: number;
   private readonly windowMs: number;
@@ -46,7 +48,8 @@ export class ClientIds {
   }
 
   get(key: string): ClientEntry | undefined {
-    return this.entries.get(key) ?? this.webhooks?.get(key);
+    const entry = this.entries.get(key) ?? this.webhooks?.get(key);
+    return entry ?? (this.hasUnscoped ? this.entries.get(unscopedKeyOf(key)) : undefined);
   }
 
   /** Returns the entries in the order in which a checkpoint restores them. */
@@ -70,6 +73,7 @@ export class ClientIds {
     const entry = { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined };
     this.entries.set(key, entry);
     this.bytes += ENTRY_BYTES + key.length;
+    this.hasUnscoped ||= isUnscoped(key);
   }
 
   /** Stores the outcome of a message. Later outcomes of the same message are ignored. */

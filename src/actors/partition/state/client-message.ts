@@ -29,6 +29,21 @@ export function clientKeyOf(bytes: Buffer, offset: number): string {
   return parts.join(SEPARATOR);
 }
 
+/**
+ * The release 4974169 stored only the id of a message. If the migration no longer finds the message in the log, its entry
+ * has this digest, which matches any other, and a key without receiver and client.
+ */
+export const UNKNOWN_DIGEST = 0;
+export const UNSCOPED = SEPARATOR + SEPARATOR;
+
+export function isUnscoped(key: string): boolean {
+  return key.startsWith(UNSCOPED);
+}
+
+export function unscopedKeyOf(key: string): string {
+  return UNSCOPED + key.slice(key.indexOf(SEPARATOR, key.indexOf(SEPARATOR) + 1) + 1);
+}
+
 /** Whether the receiver in the key is an actor of the agent, which is given as `namespace/name`. */
 export function isKeyOfAgent(key: string, agent: string): boolean {
   return key.startsWith(agent) && key.charAt(agent.length) === "/";

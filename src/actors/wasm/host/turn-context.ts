@@ -74,7 +74,7 @@ export function trap(code: ErrorCode, reason: string): never {
 export interface GuestMemory {
   bytes: Buffer;
   /** Takes fuel from the guest. Traps if no fuel is left. */
-  readonly spend?: (fuel: number) => void;
+  readonly spend?: ((fuel: number) => void) | undefined;
   /** The ABI adapter of the instance. */
   readonly adapter?: GuestAdapter;
   refresh(): void;

@@ -68,7 +68,7 @@ function messageFunctions(turn: TurnContext, caxton: CaxtonImports) {
       }),
     ask: (guest, args) =>
       withDraft(guest, args, (at, length) => {
-        const timeoutMs = guest.numberOf(args[4]!);
+        const timeoutMs = guest.timeoutOf(args[4]!);
         const number = messages.ask(guest.bytes(), at, length, timeoutMs);
         return guest.calls.qjs_new_number(Number(number));
       }),
@@ -218,7 +218,8 @@ function withDraft(
   const added = hasExtensions ? guest.rangeOf(extensions!) : { at: 0, length: 0 };
   const compose = (body: number, bodyBytes: number): number | undefined =>
     withText(guest, to!, (written, writtenBytes) => {
-      const receiver = receiverOf(guest.bytes().subarray(written, written + writtenBytes));
+      const address = guest.bytes().subarray(written, written + writtenBytes);
+      const receiver = guest.escapesKeys ? Buffer.from(address) : receiverOf(address);
       const length = DRAFT_HEADER_BYTES + receiver.length + added.length + bodyBytes;
       const draft = guest.allocate(length);
       const memory = guest.bytes();

@@ -3,6 +3,7 @@ import { WASI_IMPORT_NAMES } from "../host/abi-imports.ts";
 import type { AdapterKind } from "../host/guest-adapter.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
 import { wasiImports } from "../host/wasi.ts";
+import { FirstRuntimeGuest } from "./first-runtime-guest.ts";
 import { hostCall } from "./host-functions.ts";
 import { QUICKJS_EXPORT_NAMES } from "./quickjs-exports.ts";
 import { QuickJsGuest } from "./quickjs-guest.ts";
@@ -39,4 +40,13 @@ export const quickJsAdapter = {
     return guest;
   },
   mapTrace,
+} satisfies AdapterKind;
+
+export const firstRuntimeAdapter = {
+  ...quickJsAdapter,
+  open: (exports, memory) => {
+    const guest = new FirstRuntimeGuest(exports, memory);
+    guests.set(memory, guest);
+    return guest;
+  },
 } satisfies AdapterKind;

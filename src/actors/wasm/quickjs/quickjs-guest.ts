@@ -32,15 +32,13 @@ const STACK_BYTES = 640 * 1024;
  * Offsets in a block of the guest's memory where the host keeps its own data. The QuickJS context stores the address of
  * this block in its opaque pointer.
  */
-const AT_DELIVER = 0;
-const AT_FINISH = 4;
+export const AT_DELIVER = 0;
+export const AT_FINISH = 4;
 const AT_EXPORT_STATE = 8;
 const AT_IMPORT_STATE = 12;
 const AT_REJECTED = 16;
-const AT_UNDEFINED = 20;
-/** Offset of the space for the two arguments of a call. */
-const AT_ARGUMENTS = 24;
-const AT_LENGTH = 32;
+/** The offsets that differ between the versions of the runtime. `arguments` has the space for those of one call. */
+const LAYOUT = { undefined: 20, arguments: 24, length: 32 };
 /**
  * Offset of the reference to the function that runs the program's top level. The reference is 0 after the top level has
  * run.
@@ -75,7 +73,10 @@ export class QuickJsGuest implements GuestAdapter {
   readonly calls: QuickJsExports;
   private readonly memory: GuestMemory;
   private readonly ownBudget: OwnBudget;
-  private readonly rejected = new Map<number, Rejection>();
+  /** Whether the program escapes the keys in addresses itself. */
+  readonly escapesKeys: boolean = false;
+  protected readonly layout = LAYOUT;
+  protected readonly rejected = new Map<number, Rejection>();
 
   constructor(exports: WebAssembly.Exports, memory: GuestMemory) {
     this.calls = exports as unknown as QuickJsExports;
@@ -138,7 +139,7 @@ export class QuickJsGuest implements GuestAdapter {
    * Calls one of the program's functions, and then runs the jobs that this call has created, such as promise callbacks.
    * Frees the argument.
    */
-  private run(at: number, argument?: number): number {
+  protected run(at: number, argument?: number): number {
     this.start();
     const result = argument === undefined ? this.call(at) : this.call(at, argument);
     this.runJobs();
@@ -147,13 +148,14 @@ export class QuickJsGuest implements GuestAdapter {
   }
 
   /** Calls the program's function that is stored at offset `at` of the host's data block. Frees the arguments. */
-  private call(at: number, ...args: readonly number[]): number {
+  protected call(at: number, ...args: readonly number[]): number {
     const { calls } = this;
     const notes = this.notes();
-    for (const [i, value] of args.entries()) this.writeU32(notes + AT_ARGUMENTS + 4 * i, value);
+    for (const [i, value] of args.entries())
+      this.writeU32(notes + this.layout.arguments + 4 * i, value);
     const callee = this.readU32(notes + at);
-    const nothing = this.readU32(notes + AT_UNDEFINED);
-    const result = calls.qjs_call(callee, nothing, args.length, notes + AT_ARGUMENTS);
+    const nothing = this.readU32(notes + this.layout.undefined);
+    const result = calls.qjs_call(callee, nothing, args.length, notes + this.layout.arguments);
     for (const value of args) calls.qjs_free_value(value);
     if (calls.qjs_is_exception(result) !== 0) this.failWith(calls.qjs_get_exception());
     return result;
@@ -167,7 +169,7 @@ export class QuickJsGuest implements GuestAdapter {
     const text = Buffer.concat([Buffer.from("(() => {"), program, Buffer.from("\n})")]);
     const code = this.copyIn(text, 1);
     const file = this.copyIn(Buffer.from(PROGRAM_FILE), 1);
-    const length = this.notes() + AT_LENGTH;
+    const length = this.notes() + this.layout.length;
     const at = calls.qjs_compile(code, text.length, file, 0, STRIP_SOURCE, length);
     if (at === 0) this.failWith(calls.qjs_get_exception());
     return Buffer.from(this.bytes().subarray(at, at + this.readU32(length)));
@@ -196,7 +198,7 @@ export class QuickJsGuest implements GuestAdapter {
     this.writeU32(notes + AT_START, 0);
     return this.ownBudget.run(budget, () => {
       const { calls } = this;
-      const result = calls.qjs_call(topLevel, this.readU32(notes + AT_UNDEFINED), 0, 0);
+      const result = calls.qjs_call(topLevel, this.readU32(notes + this.layout.undefined), 0, 0);
       if (calls.qjs_is_exception(result) !== 0) this.failWith(calls.qjs_get_exception());
       calls.qjs_free_value(result);
       calls.qjs_free_value(topLevel);
@@ -219,7 +221,7 @@ export class QuickJsGuest implements GuestAdapter {
     const notes = this.allocate(NOTES_BYTES);
     this.bytes().fill(0, notes, notes + NOTES_BYTES);
     calls.JS_SetContextOpaque(calls.qjs_get_context_ptr(), notes);
-    this.writeU32(notes + AT_UNDEFINED, calls.qjs_get_undefined());
+    this.writeU32(notes + this.layout.undefined, calls.qjs_get_undefined());
   }
 
   private offerHost(): void {
@@ -295,11 +297,20 @@ export class QuickJsGuest implements GuestAdapter {
    * qjs_free_cstring.
    */
   utf8Of(value: number): { at: number; length: number } {
-    const lengthAt = this.notes() + AT_LENGTH;
+    const lengthAt = this.notes() + this.layout.length;
     const at = this.calls.qjs_get_string_len(value, lengthAt);
     const length = at === 0 ? 0 : this.readU32(lengthAt);
-    replaceSurrogates(this.bytes().subarray(at, at + length));
+    this.repairText(this.bytes().subarray(at, at + length));
     return { at, length };
+  }
+
+  protected repairText(utf8: Buffer): void {
+    replaceSurrogates(utf8);
+  }
+
+  /** Returns the timeout of an ask in milliseconds. */
+  timeoutOf(value: number): number {
+    return this.numberOf(value);
   }
 
   numberOf(value: number): number {
@@ -309,7 +320,7 @@ export class QuickJsGuest implements GuestAdapter {
   /** Returns the address and length of a Uint8Array's bytes. */
   rangeOf(value: number): { at: number; length: number } {
     const { calls } = this;
-    const lengthAt = this.notes() + AT_LENGTH;
+    const lengthAt = this.notes() + this.layout.length;
     const bits = this.bytes().readBigInt64LE(value);
     // Sets the length to 0 first, because QuickJS does not set it if the value is not a Uint8Array.
     this.writeU32(lengthAt, 0);

@@ -1,0 +1,58 @@
+/**
+ * A QuickJS instance with a program that the release 4974169 has built. The runtime of that release is part of the
+ * program's memory, so the host must treat the program as that release did: otherwise its logged turns would not replay.
+ * No new programs of this kind are built.
+ */
+import { FLAG_CANCEL } from "../../message/envelope-codes.ts";
+import { envelopeFlags } from "../../message/envelope.ts";
+import { askTimeoutMs } from "../host/host-calls.ts";
+import { trap } from "../host/turn-context.ts";
+import { AT_DELIVER, AT_FINISH, QuickJsGuest } from "./quickjs-guest.ts";
+
+/** Result of a turn whose handler is pending, although it awaits no reply and no timer. */
+const NEVER_SETTLES = 2;
+
+export class FirstRuntimeGuest extends QuickJsGuest {
+  override readonly escapesKeys = true;
+  protected override readonly layout = { undefined: 16, arguments: 20, length: 24 };
+
+  override deliver(bytes: Buffer, offset: number, length: number): number {
+    // The runtime would take a cancel message for an ordinary one. The ended handler just gets no more answers.
+    if ((envelopeFlags(bytes, offset) & FLAG_CANCEL) !== 0) return 0;
+    const { calls } = this;
+    this.rejected.clear();
+    const message = this.bytesValue(bytes.subarray(offset, offset + length));
+    calls.qjs_free_value(this.run(AT_DELIVER, message));
+    const finished = this.call(AT_FINISH);
+    const result = this.numberOf(finished);
+    calls.qjs_free_value(finished);
+    if (result !== NEVER_SETTLES) return result;
+    return trap(
+      "HANDLER_NEVER_SETTLES",
+      "the handler awaits something that no reply and no timer can settle",
+    );
+  }
+
+  /** Does nothing: the top level always ran at the deployment. */
+  override start(): number {
+    return 0;
+  }
+
+  /** Forgets a promise that got its handler in a later turn, because the runtime takes no reports of such promises. */
+  override noteRejection(promise: number, reason: number, isHandled: boolean): void {
+    const { calls } = this;
+    if (!isHandled || this.rejected.has(calls.qjs_get_value_ptr(promise))) {
+      super.noteRejection(promise, reason, isHandled);
+      return;
+    }
+    calls.qjs_free_value(promise);
+    calls.qjs_free_value(reason);
+  }
+
+  /** Does nothing: the logged effects have the lone surrogates. */
+  protected override repairText(): void {}
+
+  override timeoutOf(value: number): number {
+    return askTimeoutMs(this.numberOf(value));
+  }
+}
