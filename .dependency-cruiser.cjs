@@ -40,6 +40,7 @@ const ACTORS = [
   "history",
   "deploy",
   "admin",
+  "migration",
 ];
 
 /** The files directly in src/api, such as request.ts, stand between these two lists. */
@@ -56,7 +57,7 @@ const entryPoints = TOP.filter((folder) => folder !== "base" && folder !== "gen"
   // Worker threads need the frame codec without the engines behind the index.
   to: {
     path: `^src/${folder}/`,
-    pathNot: `^src/${folder}/index\\.ts$|^src/storage/frame-(codec|entries)\\.ts$`,
+    pathNot: `^src/${folder}/index\\.ts$|^src/storage/(frame-codec|frame-entries|older-frames)\\.ts$`,
   },
 }));
 

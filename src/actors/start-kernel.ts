@@ -6,6 +6,7 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { withinFrames } from "./log/frame-limits.ts";
 import { nodeIdentity } from "./log/node-identity.ts";
 import { RestartRecovery } from "./log/restart-recovery.ts";
+import { migrateOldData } from "./migration/migrate.ts";
 import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
 
 /**
@@ -22,6 +23,11 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const identity = await nodeIdentity(storage, config.partitions.count);
   const registry = new AgentRegistry(storage);
   await registry.refresh();
+  // The release that wrote such data had no clusters.
+  if (!config.cluster.enabled) {
+    const { incarnation } = identity;
+    await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
+  }
   const agentLogs = await openAgentLog(options, registry);
   for (let tries = 1; ; tries++) {
     const own = { ...options, storage, config };

@@ -8,6 +8,7 @@ import { crc32 } from "node:zlib";
 import { invariant } from "../base/assert.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { joinCrc32 } from "./crc32-join.ts";
+import { FRAME_2_HEADER_BYTES, isFrame2, widenedHeader } from "./older-frames.ts";
 
 const FRAME_MAGIC = 0x31465843; // "CXF1"
 /** A frame has the lowest version that can express its entries, so that older nodes can read as much as possible. */
@@ -16,8 +17,6 @@ const SHORT_REQUESTS_VERSION = 4;
 const FRAME_VERSION_MIN = 3;
 export const FRAME_HEADER_BYTES = 80;
 const HEADER_CRC_AT = 76;
-/** Offset of the checksum in frames before version 3, whose header was shorter. */
-const OLD_HEADER_CRC_AT = 60;
 export const ENTRY_HEADER_BYTES = 8;
 
 export const FRAME_FLAG_EPOCH = 1;
@@ -378,35 +377,36 @@ export class FrameWriter {
  * STORAGE_FORMAT_NEWER or STORAGE_FORMAT_OLDER.
  */
 export function readFrameHeader(frame: Buffer): FrameHeader {
-  const isValid = hasHeaderCrcAt(frame, HEADER_CRC_AT);
-  if (!isValid && !hasHeaderCrcAt(frame, OLD_HEADER_CRC_AT)) {
-    if (frame.length < FRAME_HEADER_BYTES) throw corruptFrame("it is shorter than its header");
+  const headerBytes = headerBytesOf(frame);
+  if (!hasHeaderCrcAt(frame, headerBytes - 4)) {
+    if (frame.length < headerBytes) throw corruptFrame("it is shorter than its header");
     throw corruptFrame("its header checksum is wrong");
   }
   if (frame.readUInt32LE(0) !== FRAME_MAGIC) throw corruptFrame("it does not begin with CXF1");
   const version = frame.readUInt16LE(4);
-  if (!isValid || version < FRAME_VERSION_MIN || version > FRAME_VERSION) {
+  if (version < 2 || version > FRAME_VERSION) {
     throw new CaxtonError(
       version > FRAME_VERSION ? "STORAGE_FORMAT_NEWER" : "STORAGE_FORMAT_OLDER",
-      `A frame has format ${String(version)}, this version reads ${String(FRAME_VERSION_MIN)} to ${String(FRAME_VERSION)}.`,
+      `A frame has format ${version}, this version reads 2 to ${FRAME_VERSION}.`,
     );
   }
+  const bytes = isFrame2(frame) ? widenedHeader(frame) : frame;
   const header: FrameHeader = {
-    flags: frame.readUInt16LE(6),
-    partition: frame.readUInt32LE(8),
-    epoch: frame.readUInt32LE(12),
-    incarnation: frame.readUInt32LE(16),
-    previousCrc: frame.readUInt32LE(20),
-    frameNo: frame.readDoubleLE(24),
-    timeMs: frame.readDoubleLE(32),
-    checkpointFrameNo: frame.readDoubleLE(40),
-    elapsedMs: frame.readDoubleLE(48),
-    wallMs: frame.readDoubleLE(56),
-    payloadBytes: frame.readUInt32LE(64),
-    entryCount: frame.readUInt32LE(68),
-    payloadCrc: frame.readUInt32LE(72),
+    flags: bytes.readUInt16LE(6),
+    partition: bytes.readUInt32LE(8),
+    epoch: bytes.readUInt32LE(12),
+    incarnation: bytes.readUInt32LE(16),
+    previousCrc: bytes.readUInt32LE(20),
+    frameNo: bytes.readDoubleLE(24),
+    timeMs: bytes.readDoubleLE(32),
+    checkpointFrameNo: bytes.readDoubleLE(40),
+    elapsedMs: bytes.readDoubleLE(48),
+    wallMs: bytes.readDoubleLE(56),
+    payloadBytes: bytes.readUInt32LE(64),
+    entryCount: bytes.readUInt32LE(68),
+    payloadCrc: bytes.readUInt32LE(72),
   };
-  const payload = frame.subarray(FRAME_HEADER_BYTES);
+  const payload = frame.subarray(headerBytes);
   if (payload.length !== header.payloadBytes) throw corruptFrame("its length is wrong");
   if (crc32(payload) !== header.payloadCrc) throw corruptFrame("its checksum is wrong");
   return header;
@@ -424,13 +424,18 @@ export function crcOfFrame(frame: Buffer): number {
   return joinCrc32(headerCrc, frame.readUInt32LE(72), payloadBytes);
 }
 
+/** Returns the offset of the frame's first entry. */
+export function headerBytesOf(frame: Buffer): number {
+  return frame[4]! < FRAME_VERSION_MIN ? FRAME_2_HEADER_BYTES : FRAME_HEADER_BYTES;
+}
+
 function hasHeaderCrcAt(frame: Buffer, at: number): boolean {
   return frame.length >= at + 4 && frame.readUInt32LE(at) === crc32(frame.subarray(0, at));
 }
 
 /** Returns the epoch of a frame without checking the frame. The caller knows that the header is valid. */
 export function epochOfFrame(frame: Uint8Array): number {
-  return new DataView(frame.buffer, frame.byteOffset, FRAME_HEADER_BYTES).getUint32(12, true);
+  return new DataView(frame.buffer, frame.byteOffset).getUint32(12, true);
 }
 
 export function corruptFrame(why: string): CaxtonError {

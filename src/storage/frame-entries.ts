@@ -14,12 +14,12 @@ import {
   ENTRY_TURN_FAILED,
   ENTRY_UPGRADE,
   FAILURE_FIXED_BYTES,
-  FRAME_HEADER_BYTES,
   MOVED_FIXED_BYTES,
   SHA256_BYTES,
   TURN_FIXED_BYTES,
   TURN_OPEN,
   corruptFrame,
+  headerBytesOf,
 } from "./frame-codec.ts";
 import type {
   CheckpointFields,
@@ -28,6 +28,10 @@ import type {
   TurnFields,
   UpgradeFields,
 } from "./frame-codec.ts";
+import { FRAME_2_TURN_FIXED_BYTES, FRAME_2_TURN_OVERHEAD_BYTES, isFrame2 } from "./older-frames.ts";
+
+/** Number of bytes at the start of an entry that a replay reads. Turns and upgrades of all versions have these. */
+export const REPLAYED_ENTRY_BYTES = FRAME_2_TURN_OVERHEAD_BYTES;
 
 const utf8Decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -89,7 +93,7 @@ export const IGNORED_ENTRIES: EntryVisitor = {
 /** Calls the visitor for each entry, in order. The caller has checked the frame with `readFrameHeader`. */
 export function visitEntries(frame: Buffer, header: FrameHeader, visitor: EntryVisitor): void {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
-  let at = FRAME_HEADER_BYTES;
+  let at = headerBytesOf(frame);
   for (let i = 0; i < header.entryCount; i++) {
     if (at + ENTRY_HEADER_BYTES > frame.length) throw corruptFrame("an entry is cut off");
     const head = view.getUint32(at, true);
@@ -127,7 +131,12 @@ function visitEntry(
       );
       return;
     case ENTRY_TURN:
-      visitor.turn(readTurn(view, body, flags), frame, body + TURN_FIXED_BYTES, end);
+      visitor.turn(
+        readTurn(view, body, flags, !isFrame2(frame)),
+        frame,
+        body + fixedBytesOf(frame),
+        end,
+      );
       return;
     case ENTRY_TURN_FAILED:
       visitor.turnFailed(readFailure(view, body, aux, end));
@@ -156,7 +165,7 @@ function visitEntry(
       visitor.checkpoint(readCheckpoint(frame, body));
       return;
     case ENTRY_UPGRADE: {
-      const addressAt = body + TURN_FIXED_BYTES;
+      const addressAt = body + fixedBytesOf(frame);
       const address = frame.toString("latin1", addressAt, addressAt + aux);
       const entry = body - ENTRY_HEADER_BYTES;
       visitor.upgrade(readUpgrade(view, body), address, frame, entry, addressAt + aux, end);
@@ -167,7 +176,12 @@ function visitEntry(
   }
 }
 
-function readTurn(view: DataView, body: number, flags: number): TurnFields {
+function fixedBytesOf(frame: Buffer): number {
+  return isFrame2(frame) ? FRAME_2_TURN_FIXED_BYTES : TURN_FIXED_BYTES;
+}
+
+/** Without `hasElapsed`, the time that the agent read stands for the elapsed time. */
+function readTurn(view: DataView, body: number, flags: number, hasElapsed: boolean): TurnFields {
   return {
     consumedSeq: view.getFloat64(body, true),
     sendNoBase: view.getFloat64(body + 8, true),
@@ -177,7 +191,7 @@ function readTurn(view: DataView, body: number, flags: number): TurnFields {
     digest: view.getUint32(body + 32, true),
     rootSeq: view.getFloat64(body + 36, true),
     messagePosition: view.getFloat64(body + 44, true),
-    elapsedMs: view.getFloat64(body + 52, true),
+    elapsedMs: view.getFloat64(body + (hasElapsed ? 52 : 16), true),
     open: (flags & TURN_OPEN) !== 0,
   };
 }
@@ -207,7 +221,7 @@ function readCheckpoint(frame: Buffer, body: number): CheckpointFields {
  */
 export function checkpointOf(frame: Buffer): CheckpointFields | undefined {
   let found: CheckpointFields | undefined;
-  for (let at = FRAME_HEADER_BYTES; at < frame.length;) {
+  for (let at = headerBytesOf(frame); at < frame.length;) {
     const body = at + ENTRY_HEADER_BYTES;
     if (frame[at] === ENTRY_CHECKPOINT) found = readCheckpoint(frame, body);
     at = body + frame.readUInt32LE(at + 4);
@@ -220,7 +234,7 @@ export function checkpointOf(frame: Buffer): CheckpointFields | undefined {
  * `readFrameHeader`.
  */
 export function namesRevision(frame: Buffer): boolean {
-  for (let at = FRAME_HEADER_BYTES; at < frame.length;) {
+  for (let at = headerBytesOf(frame); at < frame.length;) {
     if (frame[at] === ENTRY_CONTROL || frame[at] === ENTRY_UPGRADE) return true;
     at += ENTRY_HEADER_BYTES + frame.readUInt32LE(at + 4);
   }
@@ -235,11 +249,11 @@ function readUpgrade(view: DataView, body: number): UpgradeFields {
   };
 }
 
-/** Decodes a turn from the first bytes of its entry: the entry's header and the fixed part. */
-export function readTurnEntry(entry: Buffer): TurnFields {
+/** Decodes a turn from the first REPLAYED_ENTRY_BYTES of its entry. */
+export function readTurnEntry(entry: Buffer): Omit<TurnFields, "elapsedMs"> {
   invariant(entry.readUInt8(0) === ENTRY_TURN, "the entry is a turn");
   const view = new DataView(entry.buffer, entry.byteOffset, entry.length);
-  return readTurn(view, ENTRY_HEADER_BYTES, entry.readUInt8(1));
+  return readTurn(view, ENTRY_HEADER_BYTES, entry.readUInt8(1), false);
 }
 
 /** Whether these are the first bytes of a dead letter's entry. */

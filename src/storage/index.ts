@@ -14,6 +14,7 @@ export {
   type JetStreamStorageOptions,
   openJetStreamStorage,
 } from "./jetstream/open-jetstream-storage.ts";
+export { keepCopy } from "./keep-copy.ts";
 export { LineFiles } from "./line-files.ts";
 export { copyStorage, partitionsOf } from "./copy-storage.ts";
 export { NODE_RECORD } from "./port.ts";

@@ -4,8 +4,12 @@
  * as the original turns.
  */
 import type { FrameRange } from "../../storage/index.ts";
-import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
-import { isDeadLetter, readTurnEntry, readUpgradeEntry } from "../../storage/frame-entries.ts";
+import {
+  isDeadLetter,
+  readTurnEntry,
+  readUpgradeEntry,
+  REPLAYED_ENTRY_BYTES,
+} from "../../storage/frame-entries.ts";
 import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
@@ -328,7 +332,7 @@ function rangesOf(
     const { turn, message, messageBytes } = turns.turn(numbers[to]!);
     const own = sideOf(sequenceOf(turn), sequenceOf(message), window);
     if (own !== (side ??= own)) break;
-    ranges.push(rangeAt(turn, TURN_OVERHEAD_BYTES), rangeAt(message, messageBytes));
+    ranges.push(rangeAt(turn, REPLAYED_ENTRY_BYTES), rangeAt(message, messageBytes));
     bytes += messageBytes;
   }
   return { ranges, to };

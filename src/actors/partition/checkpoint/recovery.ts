@@ -32,6 +32,7 @@ import type {
   UpgradeFields,
 } from "../../../storage/frame-codec.ts";
 import type { EntryVisitor } from "../../../storage/frame-entries.ts";
+import { refuseFrame2 } from "../../../storage/older-frames.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { Actor } from "../state/actor.ts";
 import { IDLE, backOffMs } from "../state/actor.ts";
@@ -92,6 +93,7 @@ export class PartitionRecovery implements EntryVisitor {
   /** Applies the next frame. The caller may reuse the frame's buffer afterwards. */
   apply(sequence: number, frame: Buffer): void {
     const header = readFrameHeader(frame);
+    refuseFrame2(frame);
     const isValid = this.checkPlace(sequence, header);
     this.epoch = header.epoch;
     this.lastFrameNo = sequence;
