@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/transport-node";
+import { apiPrefixOf } from "../base/config/config-nats.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { CaxtonError, ensureError, invalidConfig } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
@@ -155,6 +156,7 @@ async function openParts(
     openJetStreamStorage({
       connection,
       cluster: nats.cluster,
+      apiPrefix: apiPrefixOf(nats),
       hasSeveralNodes: options.config.cluster.enabled,
       partitions: partitions.count,
       replicas: nats.replicas,

@@ -15,6 +15,7 @@ import {
   jetstreamManager,
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
+import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { isOutage } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
@@ -74,12 +75,15 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   } = api.config.current;
   const hasOwnServers = storage.nats.managed;
   const subjects = gatewaySubjectsOf(cluster);
-  const jsm = await untilAnswered(() => jetstreamManager(connection, { timeout: API_TIMEOUT_MS }));
+  const apiPrefix = apiPrefixOf(storage.nats);
+  const jsm = await untilAnswered(() =>
+    jetstreamManager(connection, { apiPrefix, timeout: API_TIMEOUT_MS }),
+  );
   const sizes = { ...STREAM_SIZES, ...options.sizes };
   const layout = { ...sizes, subjects, partitions, replicas, hasOwnServers };
   await untilAnswered(() => setUpStreams(jsm, layout));
   const caller = api.gate.admitNats(await accountOf(connection));
-  const js = jetstream(connection);
+  const js = jetstream(connection, { apiPrefix });
   const service = messageService(api);
   const deadLetters = new DeadLetters({ connection, jetstream: js, log });
   const ports = consumerPorts(connection, api, js);

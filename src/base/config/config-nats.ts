@@ -30,9 +30,29 @@ export const natsSchema = z
       })
       .default("")
       .meta({ description: "NATS servers to connect to, separated by commas." }),
+    domain: z
+      .string()
+      .regex(/^[^\s.*>]+$/, "must be one word without dots and wildcards")
+      .optional()
+      .meta({
+        description:
+          "JetStream domain of the streams, if it is not that of the servers in storage.nats.servers, as behind a leaf node.",
+      }),
+    apiPrefix: z
+      .string()
+      .regex(
+        /^[^\s.*>]+(\.[^\s.*>]+)*$/,
+        "must be a subject without wildcards, such as JS.shared.API",
+      )
+      .optional()
+      .meta({
+        description:
+          "Subject under which the node's account imports the JetStream API of another account. Excludes domain.",
+      }),
     credentialsFile: filePath(
-      "File with the credentials (.creds) of a NATS user. Excludes user and tokenFile.",
+      "File with the credentials (.creds) of a NATS user. Excludes nkeyFile, user and tokenFile.",
     ),
+    nkeyFile: filePath("File with the seed of a NATS user's nkey, which begins with SU."),
     user: z.string().min(1).optional().meta({
       description:
         "NATS user. Set its password with passwordFile or the variable CAXTON_NATS_PASSWORD.",
@@ -89,8 +109,10 @@ export type NatsConfig = Readonly<Omit<NatsValues, "managed">> & { readonly mana
 
 export type StorageEngine = "embedded" | "jetstream";
 
+const LOGINS = ["credentialsFile", "nkeyFile", "user", "tokenFile"] as const;
+const API_ROUTES = ["domain", "apiPrefix"] as const;
 /** Settings for connections to existing servers. They do not apply to the node's own nats-server. */
-const EXISTING_SERVER_SETTINGS = ["credentialsFile", "user", "passwordFile", "tokenFile"] as const;
+const EXISTING_SERVER_SETTINGS = [...LOGINS, "passwordFile", ...API_ROUTES] as const;
 const OWN_SERVER_SETTINGS = ["port", "clientPasswordFile"] as const;
 const TLS = ["ca", "cert", "key"] as const;
 
@@ -105,6 +127,13 @@ export function compileNats(engine: StorageEngine, values: NatsValues, peers: nu
   // With three replicas, the loss of two servers could make a stream unavailable.
   const replicas = peers >= 5 ? 5 : 3;
   return { ...values, managed, replicas, port: values.port || CLUSTER_CLIENT_PORT };
+}
+
+export const DEFAULT_API_PREFIX = "$JS.API";
+
+/** Returns the prefix of the subjects of the JetStream API. */
+export function apiPrefixOf({ domain, apiPrefix = DEFAULT_API_PREFIX }: NatsConfig): string {
+  return domain === undefined ? apiPrefix : `$JS.${domain}.API`;
 }
 
 /**
@@ -161,9 +190,11 @@ function serverConflicts(
   if (itemsOf(nats.servers).length === 0) {
     findings.push(finding("servers", "is empty, and storage.nats.managed is false"));
   }
-  const [first, ...others] = ["credentialsFile", "user", "tokenFile"].filter(isGiven);
-  for (const name of others) {
-    findings.push(finding(name, `conflicts with storage.nats.${first!}; set only one`));
+  for (const alternatives of [LOGINS, API_ROUTES]) {
+    const [first, ...others] = alternatives.filter(isGiven);
+    for (const name of others) {
+      findings.push(finding(name, `conflicts with storage.nats.${first!}; set only one`));
+    }
   }
   if (isGiven("passwordFile") && !isGiven("user")) {
     findings.push(finding("passwordFile", "needs storage.nats.user"));

@@ -1,7 +1,7 @@
 /** Connects to the configured NATS servers, or to the node's own nats-server, which it starts. */
 import { readFileSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/transport-node";
-import type { NatsConfig } from "../../base/config/config-nats.ts";
+import { apiPrefixOf, type NatsConfig } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { itemsOf } from "../../base/config/setting-types.ts";
 import { invalidConfig, unreadableFile } from "../../base/errors.ts";
@@ -52,7 +52,8 @@ export async function connectServers(options: ServersOptions): Promise<Connected
     return config.cluster.peers === "" ? connectLoneServer(options) : connectCluster(options);
   }
   const servers = itemsOf(nats.servers);
-  const connection = await connect(options, { servers, login: readLogin(nats, env) });
+  const foreign = { apiPrefix: apiPrefixOf(nats) };
+  const connection = await connect(options, { servers, foreign, login: readLogin(nats, env) });
   return { connection, addresses: servers, whenReady: (open) => open() };
 }
 

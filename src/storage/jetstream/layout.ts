@@ -10,6 +10,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import {
   lacksSpace,
   layoutError,
+  SIZE_REQUIRED,
   STREAM_NAME_IN_USE,
   streamRefused,
   SUBJECTS_OVERLAP,
@@ -36,6 +37,8 @@ const FORMAT = 1;
 const FORMAT_KEY = "caxton.format";
 const PARTITIONS_KEY = "caxton.partitions";
 const UNLIMITED = -1;
+/** Size of the record stream as a share of `bytesMax`, if the account allows no stream without a size. */
+const RECORD_SHARE = 1 / 8;
 
 /**
  * Creates or checks the streams. Returns true if they did not exist before. Several nodes may do this at the same time.
@@ -49,10 +52,10 @@ export async function setUpLayout(api: JetStreamApi, options: LayoutOptions): Pr
   if (found.lost.length > 0) found = await findStreams(api, wanted, options.hasOwnServers);
   if (found.lost.length > 0) throw isLost(found.lost);
   for (const config of found.missing) {
-    const isNew = await create(api, config);
+    const isNew = await create(api, config, options);
     if (!isNew) return setUpLayout(api, options);
   }
-  for (const { info, config } of found.existing) await resize(api, info, config);
+  for (const { info, config } of found.existing) await resize(api, info, config, options);
   return found.missing.length > 0;
 }
 
@@ -168,18 +171,29 @@ function compare({ config }: StreamInfo, wanted: StreamConfig): void {
 }
 
 /** Creates a stream. Returns false if another node has just created it. */
-async function create(api: JetStreamApi, config: StreamConfig): Promise<boolean> {
+async function create(
+  api: JetStreamApi,
+  config: StreamConfig,
+  options: LayoutOptions,
+): Promise<boolean> {
   try {
     await api.createStream(config);
     return true;
   } catch (error) {
     if (!(error instanceof JetStreamRefusal)) throw error;
     if (error.number === STREAM_NAME_IN_USE) return false;
+    if (error.number === SIZE_REQUIRED) return create(api, withSize(config, options), options);
     // While another node creates the stream, the servers count its size twice.
     const isFull = lacksSpace(error.number, error.message);
     if (isFull && (await api.streamInfoIfAny(config.name)) !== undefined) return false;
     throw await explain(api, config, error);
   }
+}
+
+/** Gives the blob stream or the record stream a size. Some accounts require one. */
+function withSize(config: StreamConfig, { subjects, bytesMax }: LayoutOptions): StreamConfig {
+  const share = config.name === subjects.recordStream ? RECORD_SHARE : 1;
+  return { ...config, max_bytes: Math.floor(bytesMax * share) };
 }
 
 async function explain(
@@ -199,14 +213,25 @@ async function explain(
 /** Changes the maximum size of a stream to the configured one. All other settings must stay the same. */
 async function resize(
   api: JetStreamApi,
-  { config }: StreamInfo,
+  info: StreamInfo,
   wanted: StreamConfig,
+  options: LayoutOptions,
 ): Promise<void> {
+  const { config, state } = info;
   if (config.max_bytes === wanted.max_bytes) return;
+  // JetStream would delete the oldest messages.
+  if (wanted.max_bytes !== UNLIMITED && wanted.max_bytes < state.bytes) {
+    const text =
+      `Stream ${config.name} holds ${state.bytes} bytes, but storage.sizeBytesMax leaves it ${wanted.max_bytes}. ` +
+      "Raise storage.sizeBytesMax.";
+    throw new CaxtonError("STORAGE_FULL", text);
+  }
   try {
     await api.updateStream({ ...config, max_bytes: wanted.max_bytes });
   } catch (error) {
     if (!(error instanceof JetStreamRefusal)) throw error;
+    if (error.number === SIZE_REQUIRED)
+      return resize(api, info, withSize(wanted, options), options);
     throw await explain(api, wanted, error);
   }
 }

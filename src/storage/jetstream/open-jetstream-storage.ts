@@ -26,6 +26,8 @@ export interface JetStreamStorageOptions {
    * NATS servers. Default: "default".
    */
   readonly cluster?: string;
+  /** Prefix of the subjects of the JetStream API. Default: that of the servers themselves. */
+  readonly apiPrefix?: string;
   /** True if several nodes use the storage, and each owns some of the partitions. Default: false. */
   readonly hasSeveralNodes?: boolean;
   readonly partitions: number;
@@ -68,14 +70,15 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
   const { hasOwnServers = false } = options;
   const layout = { subjects, partitions, replicas, hasOwnServers, bytesMax };
   const inboxPrefix = inboxPrefixOf(subjects.cluster);
-  const link = new NatsLink(connection, inboxPrefix, options.space, options.requestTimeoutMs);
+  const { space, requestTimeoutMs, apiPrefix } = options;
+  const link = new NatsLink(connection, inboxPrefix, space, requestTimeoutMs, apiPrefix);
   try {
     const frameBytesMax = frameBytesMaxOf(link);
     const api = new JetStreamApi(link);
     const leaderLagMsMax = options.leaderLagMsMax ?? LEADER_LAG_MS_MAX;
     const { abandonedMs } = options;
     const sizes = { frameBytesMax, leaderLagMsMax, abandonedMs };
-    const engine = { api, subjects, gate, layout, connection, ...sizes };
+    const engine = { api, subjects, gate, layout, ...sizes };
     return await openInTime(engine, {
       profile: options.durability,
       isVerified: options.isDurabilityVerified ?? false,

@@ -1,9 +1,11 @@
 /** Connecting to NATS servers: every way it can fail is said, and a connection outlives its servers. */
-import { writeFileSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
+import { nkeys } from "@nats-io/transport-node";
 import { afterAll, afterEach, expect, test } from "vitest";
-import type { NatsConfig } from "../../../src/base/config/config-nats.ts";
+import { apiPrefixOf, type NatsConfig } from "../../../src/base/config/config-nats.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import {
@@ -64,6 +66,7 @@ async function connect(
   const link = await connectNats(
     {
       servers: nats.servers.split(","),
+      foreign: { apiPrefix: apiPrefixOf(nats) },
       login: readLogin(nats, env),
       name: "caxton-test",
       cluster: nats.cluster,
@@ -210,6 +213,28 @@ test("credentials of a user of an operator", async () => {
   expect(text).toMatch(/^NATS_REFUSED: .* refuses the user of .*other\.creds/);
 });
 
+test("logs in with an nkey, and takes a renewed one after a half-written file", async () => {
+  const [old, renewed] = [nkeys.createUser(), nkeys.createUser()];
+  const server = await serve(closed(`authorization { users: [{ nkey: ${old.getPublicKey()} }] }`));
+  const nkeyFile = join(temporaryFolder(), "user.nk");
+  writeFileSync(nkeyFile, "SUA");
+  expect(await refusal(connect(server.url, { nkeyFile }))).toMatch(/^INVALID_CONFIG/);
+  writeFileSync(nkeyFile, old.getSeed());
+  const { events, lines } = await connect(server.url, { nkeyFile });
+  writeFileSync(nkeyFile, "SUA");
+  server.reconfigure((text) => text.replace(old.getPublicKey(), renewed.getPublicKey()));
+  await server.restart();
+  await expect.poll(() => JSON.stringify(lines()), SOON).toMatch(/authorization violation/i);
+  writeFileSync(nkeyFile, renewed.getSeed());
+  await expect.poll(() => events, SOON).toEqual(["unreachable", "back", expect.any(Number)]);
+});
+
+test("names the setting if no JetStream has the domain", async () => {
+  const server = await serve();
+  const text = await refusal(connect(server.url, { domain: "hub" }));
+  expect(text).toContain("nothing answers $JS.hub.API; check storage.nats.domain");
+});
+
 test("files that can't be read are all named", () => {
   const nats = natsOf("localhost", { user: "a", passwordFile: "/no/p", "tls.ca": "/no/ca" });
   try {
@@ -248,6 +273,26 @@ test("TLS with a certificate of the node", async () => {
   await connect(server.url, { ...ca, "tls.cert": pem("node"), "tls.key": pem("node-key") });
   const text = await refusal(connect(server.url, ca));
   expect(text).toMatch(/^NATS_REFUSED: No TLS connection to .* Set storage\.nats\.tls\.cert/);
+});
+
+test("reads renewed certificates when it reconnects", async () => {
+  const server = await serve(closed(tlsOf(false)));
+  const folder = temporaryFolder();
+  const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  copyFileSync(pem("server"), cert);
+  copyFileSync(pem("server-key"), key);
+  const { events } = await connect(server.url, {
+    "tls.ca": pem("ca"),
+    "tls.cert": cert,
+    "tls.key": key,
+  });
+  copyFileSync(pem("node"), cert);
+  copyFileSync(pem("node-key"), key);
+  // Only the renewed certificate names a user of the server.
+  const users = `authorization { users: [{ user: "${new X509Certificate(readFileSync(cert)).subject}" }] }`;
+  server.reconfigure((text) => `${text.replace("verify: false", "verify_and_map: true")}${users}`);
+  await server.restart();
+  await expect.poll(() => events, SOON).toEqual(["unreachable", "back", expect.any(Number)]);
 });
 
 test("servers that go away come back, and how long it took is said", async () => {

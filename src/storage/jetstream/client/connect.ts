@@ -7,12 +7,13 @@ import {
   type NatsConnection,
   TimeoutError,
 } from "@nats-io/transport-node";
+import { DEFAULT_API_PREFIX } from "../../../base/config/config-nats.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { inboxPrefixOf } from "../../../base/nats/subjects.ts";
 import { connectFailure, isWithoutResponder } from "./connect-failure.ts";
 import { ConnectionWatch, reconnectDelayMs } from "./connection-watch.ts";
-import { readGreeting } from "./greeting.ts";
+import { isTlsFirst, readGreeting } from "./greeting.ts";
 import type { NatsLogin } from "./nats-login.ts";
 import { hostOf } from "./server-address.ts";
 import { isNewEnough, NATS_VERSION_MIN } from "./server-version.ts";
@@ -22,6 +23,8 @@ export interface NatsTarget {
   readonly servers: readonly string[];
   /** True to prefer the servers in this order. By default, the nodes spread over the servers. */
   readonly isOrdered?: boolean;
+  /** Set for the servers of an operator, whose settings the node does not know. */
+  readonly foreign?: { readonly apiPrefix: string };
   readonly login: NatsLogin;
   /** Name of the connection, which the servers show to operators. */
   readonly name: string;
@@ -89,7 +92,7 @@ async function missingCertificate({
   servers,
   login,
 }: NatsTarget): Promise<CaxtonError | undefined> {
-  if (login.tls?.cert !== undefined) return undefined;
+  if (login.tls?.certFile !== undefined) return undefined;
   const greetings = await Promise.all(servers.map((server) => readGreeting(server)));
   const strict = servers.filter((_, i) => greetings[i]?.tls_verify === true);
   if (strict.length === 0) return undefined;
@@ -102,7 +105,8 @@ async function connectOnce(
   log: Logger,
   observer: NatsObserver,
 ): Promise<PersistentConnection> {
-  const options = optionsOf(target);
+  const handshakeFirst = target.foreign !== undefined && (await isTlsFirst(target.servers));
+  const options = optionsOf(target, handshakeFirst);
   // Tests the servers with a connection that does not reconnect, because such a connection reports why it failed. A
   // connection that reconnects would retry forever.
   const probe = await connect({ ...options, reconnect: false });
@@ -128,8 +132,10 @@ async function connectOnce(
   };
 }
 
-function optionsOf({ servers, isOrdered, login, name, cluster }: NatsTarget): ConnectionOptions {
-  const { authenticator, tls } = login;
+function optionsOf(target: NatsTarget, handshakeFirst: boolean): ConnectionOptions {
+  const { servers, isOrdered, login, name, cluster } = target;
+  const { authenticator } = login;
+  const tls = handshakeFirst ? { ...login.tls, handshakeFirst } : login.tls;
   return {
     servers: [...servers],
     noRandomize: isOrdered ?? false,
@@ -158,14 +164,17 @@ function identityCheck(servers: readonly string[]): Pick<TlsOptions, "checkServe
   };
 }
 
-async function checkServer(connection: NatsConnection, { login }: NatsTarget): Promise<void> {
+async function checkServer(
+  connection: NatsConnection,
+  { login, foreign }: NatsTarget,
+): Promise<void> {
   const { version, server_name: name } = connection.info!;
   const where = `${name} at ${connection.getServer()}`;
   if (!isNewEnough(version)) {
     const text = `nats-server ${where} is ${version}, but Caxton needs ${NATS_VERSION_MIN} or newer.`;
     throw new CaxtonError("NATS_UNSUITABLE", text);
   }
-  await checkJetStream(connection, where, login.user);
+  await checkJetStream(connection, where, login.user, foreign?.apiPrefix);
 }
 
 interface ApiAnswer {
@@ -179,15 +188,19 @@ async function checkJetStream(
   connection: NatsConnection,
   where: string,
   user: string,
+  apiPrefix = DEFAULT_API_PREFIX,
 ): Promise<void> {
   const jetStreamOff = (why: string): CaxtonError =>
     new CaxtonError("NATS_UNSUITABLE", `JetStream is off for ${user} on ${where}: ${why}.`);
   let answer: ApiAnswer;
   try {
     const options = { timeout: API_ANSWER_MS };
-    answer = (await connection.request("$JS.API.INFO", "", options)).json<ApiAnswer>();
+    answer = (await connection.request(`${apiPrefix}.INFO`, "", options)).json<ApiAnswer>();
   } catch (error) {
     if (isWithoutResponder(error)) {
+      if (apiPrefix !== DEFAULT_API_PREFIX) {
+        throw new Error(`nothing answers ${apiPrefix}; check storage.nats.domain and apiPrefix`);
+      }
       if (connection.info?.jetstream !== true) throw jetStreamOff("nothing answers its API");
       // Happens while the server starts, stops or joins its cluster.
       throw new Error(`JetStream on ${where} is not ready`);

@@ -53,6 +53,28 @@ export function readGreeting(
   });
 }
 
+/**
+ * Returns true if the servers wait for a TLS handshake before they send their greeting (`handshake_first`). Sends no
+ * credentials, and leaves the check of the certificate to the real connection.
+ */
+export async function isTlsFirst(servers: readonly string[]): Promise<boolean> {
+  const greetings = await Promise.all(servers.map((server) => readGreeting(server)));
+  if (greetings.some((greeting) => greeting !== undefined)) return false;
+  return (await Promise.all(servers.map(acceptsTls))).includes(true);
+}
+
+function acceptsTls(server: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const address = { host: hostOf(server), port: portOf(server) };
+    const socket = connectTls({ ...address, rejectUnauthorized: false }, () => {
+      resolve(true);
+      socket.end();
+    });
+    socket.setTimeout(SILENT_MS_MAX, () => socket.destroy()).resume();
+    socket.on("error", () => undefined).on("close", () => resolve(false));
+  });
+}
+
 /** Reads the greeting at the start of what a server has sent. Returns undefined if there is none. */
 export function parseGreeting(text: string): Greeting | undefined {
   const json = /^INFO (\{.*\})\s*\n/.exec(text)?.[1];

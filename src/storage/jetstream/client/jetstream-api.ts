@@ -97,6 +97,11 @@ interface ApiResponse {
   };
 }
 
+interface NamesPage extends ApiResponse {
+  readonly streams: readonly string[] | null;
+  readonly total: number;
+}
+
 export class JetStreamApi {
   readonly link: NatsLink;
 
@@ -146,11 +151,15 @@ export class JetStreamApi {
     await this.#call("STREAM.UPDATE", config.name, config);
   }
 
+  /** Returns the names of the streams that take messages on the subject. */
   async streamsOn(subject: string): Promise<string[]> {
-    const response = await this.link.request("$JS.API.STREAM.NAMES", JSON.stringify({ subject }));
-    if (response.kind === "lost") throw serversUnavailable(`STREAM.NAMES: ${response.cause}`);
-    const { streams } = parse<ApiResponse & { streams?: string[] | null }>(response.data);
-    return streams ?? [];
+    const names: string[] = [];
+    for (;;) {
+      const request = { subject, offset: names.length };
+      const { streams, total } = await this.#call<NamesPage>("STREAM.NAMES", undefined, request);
+      names.push(...(streams ?? []));
+      if (streams === null || names.length >= total) return names;
+    }
   }
 
   /** Reads one message. Returns undefined if the leader has no such message. */
@@ -166,22 +175,33 @@ export class JetStreamApi {
 
   /** Deletes all messages below the sequence, on every subject of the stream. */
   async purgeBelow(stream: string, streamSequence: number): Promise<void> {
-    await this.#call("STREAM.PURGE", stream, { seq: streamSequence });
+    await this.#purge(stream, { seq: streamSequence });
   }
 
   /** Deletes the messages up to the sequence whose subject matches the filter. */
   async purgeUpTo(stream: string, filter: string, streamSequence: number): Promise<void> {
-    await this.#call("STREAM.PURGE", stream, { filter, seq: streamSequence + 1 });
+    await this.#purge(stream, { filter, seq: streamSequence + 1 });
   }
 
-  async #call<T extends ApiResponse>(verb: string, stream: string, request: object): Promise<T> {
-    const what = `${verb}.${stream}`;
+  async #purge(stream: string, request: { filter?: string; seq: number }): Promise<void> {
+    // No message is below 1. Some versions of nats-server take such a sequence for no limit, and delete all messages.
+    if (request.seq > 1) await this.#call("STREAM.PURGE", stream, request);
+  }
+
+  async #call<T extends ApiResponse>(
+    verb: string,
+    stream: string | undefined,
+    request: object,
+  ): Promise<T> {
+    const what = stream === undefined ? verb : `${verb}.${stream}`;
     const payload = JSON.stringify(request);
     // Ends the retries a little before the timeout of a request. So a request that waited for its whole timeout is not
     // sent again.
     const ends = performance.now() + this.link.requestTimeoutMs - RETRY_MS_MAX;
     for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(waitMs * 2, RETRY_MS_MAX)) {
-      const response = await this.link.request(`$JS.API.${what}`, payload, { stream });
+      const response = await this.link.request(`${this.link.apiPrefix}.${what}`, payload, {
+        stream,
+      });
       let cause: string;
       if (response.kind === "lost") ({ cause } = response);
       else {

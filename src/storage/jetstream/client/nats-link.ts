@@ -14,6 +14,7 @@ import {
   type NatsConnection,
   type Subscription,
 } from "@nats-io/transport-node";
+import { DEFAULT_API_PREFIX } from "../../../base/config/config-nats.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { type DiskSpace, UNKNOWN_DISK_SPACE } from "./disk-space.ts";
 import { StuckStreams } from "./stuck-streams.ts";
@@ -26,7 +27,7 @@ export type RequestOutcome =
 export interface RequestOptions {
   readonly headers?: MsgHdrs;
   /** Name of the stream whose leader answers the request. */
-  readonly stream?: string;
+  readonly stream?: string | undefined;
 }
 
 interface PendingRequest {
@@ -44,6 +45,8 @@ export class NatsLink {
   readonly space: DiskSpace;
   readonly stuck: StuckStreams;
   readonly requestTimeoutMs: number;
+  /** Prefix of the subjects of the JetStream API. */
+  readonly apiPrefix: string;
   readonly #inbox: string;
   readonly #subscriptions: Subscription[];
   readonly #pending = new Map<string, PendingRequest>();
@@ -58,7 +61,9 @@ export class NatsLink {
     inboxPrefix: string,
     space = UNKNOWN_DISK_SPACE,
     requestTimeoutMs = REQUEST_TIMEOUT_MS,
+    apiPrefix = DEFAULT_API_PREFIX,
   ) {
+    this.apiPrefix = apiPrefix;
     this.connection = connection;
     this.space = space;
     this.requestTimeoutMs = requestTimeoutMs;

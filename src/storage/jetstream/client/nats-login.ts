@@ -1,23 +1,23 @@
 /**
- * The node's credentials for the NATS servers. They are read from files and environment variables at each start, and
- * kept in memory only.
+ * The node's credentials for the NATS servers. Files are read again for each connection, so that they can be renewed
+ * while the node runs.
  */
 import { readFileSync } from "node:fs";
 import {
   type Authenticator,
   credsAuthenticator,
+  nkeyAuthenticator,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
 } from "@nats-io/transport-node";
 import type { NatsConfig } from "../../../base/config/config-nats.ts";
 import { type Finding, invalidConfig, unreadableFile } from "../../../base/errors.ts";
 
+/** Paths of PEM files. */
 export interface NatsTls {
-  readonly ca?: string;
-  /** File with the authorities, in place of `ca`. It is read again for each connection. */
   readonly caFile?: string;
-  readonly cert?: string;
-  readonly key?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
 }
 
 export interface NatsLogin {
@@ -39,44 +39,102 @@ export function passwordLogin(name: string, password: string, caFile?: string): 
   };
 }
 
-/** Reads the node's credentials. If some files can't be read, throws INVALID_CONFIG with a list of all of them. */
+/** Reads the node's credentials. If some files are unreadable or invalid, throws INVALID_CONFIG with a list of all of them. */
 export function readLogin(
   nats: NatsConfig,
   env: Readonly<Record<string, string | undefined>>,
 ): NatsLogin {
   const findings: Finding[] = [];
-  const read = (name: string, path: string | undefined): string | undefined => {
-    if (path === undefined) return undefined;
+  const login = userOf(nats, env, findings);
+  const tls: Partial<Record<keyof NatsTls, string>> = {};
+  for (const name of ["ca", "cert", "key"] as const) {
+    const path = nats.tls[name];
+    if (path === undefined) continue;
+    tls[`${name}File`] = path;
     try {
-      return readFileSync(path, "utf8");
+      readFileSync(path);
     } catch (error) {
-      findings.push(unreadableFile(`storage.nats.${name}`, error));
+      findings.push(unreadableFile(`storage.nats.tls.${name}`, error));
+    }
+  }
+  if (findings.length > 0) throw invalidConfig(findings);
+  const wantsTls = nats.servers.includes("tls://") || Object.keys(tls).length > 0;
+  return { ...login, tls: wantsTls ? tls : undefined };
+}
+
+function userOf(
+  nats: NatsConfig,
+  env: Readonly<Record<string, string | undefined>>,
+  findings: Finding[],
+): Omit<NatsLogin, "tls"> {
+  const fromFile = (name: LoginFile, parse: (text: string) => Authenticator) =>
+    renewable(`storage.nats.${name}`, nats[name]!, parse, findings);
+  const { credentialsFile, nkeyFile, user, passwordFile, tokenFile } = nats;
+  if (credentialsFile !== undefined) {
+    const parse = (text: string) => credsAuthenticator(Buffer.from(text));
+    return {
+      authenticator: fromFile("credentialsFile", parse),
+      user: `the user of ${credentialsFile}`,
+    };
+  }
+  if (nkeyFile !== undefined) {
+    // The tools of NATS write the seed on a line of its own, with or without other lines.
+    const parse = (text: string) =>
+      nkeyAuthenticator(Buffer.from(/^SU\w+/m.exec(text)?.[0] ?? "?"));
+    return { authenticator: fromFile("nkeyFile", parse), user: `the user of ${nkeyFile}` };
+  }
+  if (user !== undefined) {
+    // Removes the line break at the end, which most text files have and which is not part of the password.
+    const parse = (text: string) => usernamePasswordAuthenticator(user, text.trimEnd());
+    const login = passwordLogin(user, env["CAXTON_NATS_PASSWORD"] ?? "");
+    return passwordFile === undefined
+      ? login
+      : { ...login, authenticator: fromFile("passwordFile", parse) };
+  }
+  const token = env["CAXTON_NATS_TOKEN"];
+  const owner = "the owner of the token";
+  if (tokenFile !== undefined) {
+    const parse = (text: string) => tokenAuthenticator(text.trim());
+    return { authenticator: fromFile("tokenFile", parse), user: owner };
+  }
+  if (token !== undefined) return { authenticator: tokenAuthenticator(token), user: owner };
+  return { authenticator: undefined, user: "a client without credentials" };
+}
+
+type LoginFile = "credentialsFile" | "nkeyFile" | "passwordFile" | "tokenFile";
+
+/**
+ * Returns an authenticator that reads the file at each login. While the file is missing or half written, it uses the
+ * last valid content: the client library closes the connection for good if an authenticator throws.
+ */
+function renewable(
+  at: string,
+  path: string,
+  parse: (text: string) => Authenticator,
+  findings: Finding[],
+): Authenticator {
+  let valid: Authenticator | undefined;
+  const renew = (): Finding | undefined => {
+    let text: string;
+    try {
+      text = readFileSync(path, "utf8");
+    } catch (error) {
+      return unreadableFile(at, error);
+    }
+    try {
+      const authenticator = parse(text);
+      authenticator("test");
+      valid = authenticator;
       return undefined;
+    } catch {
+      // Drops the error, which may quote the secret.
+      return { at, message: `${path} has no valid credentials of a NATS user` };
     }
   };
-  const credentials = read("credentialsFile", nats.credentialsFile);
-  // Removes the line break at the end, which most text files have and which is not part of the password.
-  const password =
-    read("passwordFile", nats.passwordFile)?.trimEnd() ?? env["CAXTON_NATS_PASSWORD"];
-  const token = read("tokenFile", nats.tokenFile)?.trim() ?? env["CAXTON_NATS_TOKEN"];
-  const ca = read("tls.ca", nats.tls.ca);
-  const cert = read("tls.cert", nats.tls.cert);
-  const key = read("tls.key", nats.tls.key);
-  if (findings.length > 0) throw invalidConfig(findings);
-  const wantsTls = nats.servers.includes("tls://") || ca !== undefined || cert !== undefined;
-  const files = {
-    ...(ca !== undefined && { ca }),
-    ...(cert !== undefined && { cert }),
-    ...(key !== undefined && { key }),
+  const finding = renew();
+  if (finding !== undefined) findings.push(finding);
+  return (nonce) => {
+    renew();
+    return valid?.(nonce);
   };
-  const tls = wantsTls ? files : undefined;
-  if (credentials !== undefined) {
-    const authenticator = credsAuthenticator(new TextEncoder().encode(credentials));
-    return { authenticator, user: `the user of ${nats.credentialsFile!}`, tls };
-  }
-  if (nats.user !== undefined) return { ...passwordLogin(nats.user, password ?? ""), tls };
-  if (token !== undefined) {
-    return { authenticator: tokenAuthenticator(token), user: "the owner of the token", tls };
-  }
-  return { authenticator: undefined, user: "a client without credentials", tls };
 }

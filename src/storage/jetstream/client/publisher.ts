@@ -74,7 +74,7 @@ async function explainLostRequest(
   { cause, isTimeout }: Extract<RequestOutcome, { kind: "lost" }>,
 ): Promise<string> {
   if (isTimeout !== true) return cause;
-  const info = await link.request(`$JS.API.STREAM.INFO.${stream}`, "", { stream });
+  const info = await link.request(`${link.apiPrefix}.STREAM.INFO.${stream}`, "", { stream });
   if (info.kind === "lost" || parse(info).error !== undefined) return cause;
   if (parse(info).cluster?.replicas !== undefined) {
     const advice = "Check the network between the NATS servers, and if this lasts, their disks";

@@ -3,10 +3,10 @@
  * frames.
  */
 import { DeliverPolicy, jetstream, type JsMsg } from "@nats-io/jetstream";
-import type { NatsConnection } from "@nats-io/transport-node";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { indexedMessage } from "./frame-headers.ts";
 import { type JetStreamApi, serversUnavailable } from "../client/jetstream-api.ts";
+import type { NatsLink } from "../client/nats-link.ts";
 import type { LogPartition } from "./log-partition.ts";
 
 const SIZE_HEADER = "Nats-Msg-Size";
@@ -20,14 +20,13 @@ const NO_PROGRESS_MS_MAX = 20_000;
 
 /** Adds all messages of a stream to the indexes of its partitions. Called when the storage opens. */
 export async function loadIndexes(
-  connection: NatsConnection,
   api: JetStreamApi,
   stream: string,
   partitions: readonly LogPartition[],
 ): Promise<void> {
   const { state } = await api.streamInfo(stream);
   if (state.messages === 0) return;
-  await loadRange(connection, stream, partitions, { from: state.first_seq, to: state.last_seq });
+  await loadRange(api.link, stream, partitions, { from: state.first_seq, to: state.last_seq });
 }
 
 /**
@@ -36,7 +35,7 @@ export async function loadIndexes(
  * yet, so the function reads until it has reached `to`.
  */
 export async function loadRange(
-  connection: NatsConnection,
+  link: NatsLink,
   stream: string,
   partitions: readonly LogPartition[],
   { from: first, to }: { readonly from: number; readonly to: number },
@@ -51,11 +50,7 @@ export async function loadRange(
   let progressAtMs = performance.now();
   while (next <= to) {
     const from = next;
-    const failure = await fetchFrom(
-      connection,
-      { stream, from, subjects: [...bySubject.keys()] },
-      take,
-    );
+    const failure = await fetchFrom(link, { stream, from, subjects: [...bySubject.keys()] }, take);
     if (next > from) progressAtMs = performance.now();
     else if (performance.now() - progressAtMs > NO_PROGRESS_MS_MAX) {
       throw serversUnavailable(`${stream} can't be read from ${from} on${failure}`);
@@ -71,19 +66,21 @@ interface Fetch {
 
 /** Passes messages to `take` until `take` returns false. Returns the error text if the fetch failed. */
 async function fetchFrom(
-  connection: NatsConnection,
+  { connection, apiPrefix }: NatsLink,
   { stream, from, subjects }: Fetch,
   take: (message: JsMsg) => boolean,
 ): Promise<string> {
   try {
-    const consumer = await jetstream(connection).consumers.get(stream, {
+    const consumer = await jetstream(connection, { apiPrefix }).consumers.get(stream, {
       headers_only: true,
       deliver_policy: DeliverPolicy.StartSequence,
       opt_start_seq: from,
       filter_subjects: subjects,
     });
+    // The servers may have a lower limit.
+    const { max_batch: batchMax = Infinity } = (await consumer.info(true)).config;
     const messages = await consumer.fetch({
-      max_messages: FETCH_MESSAGES_MAX,
+      max_messages: Math.min(FETCH_MESSAGES_MAX, batchMax),
       expires: FETCH_MS_MAX,
     });
     try {

@@ -1,5 +1,4 @@
 /** Opens the log of the JetStream engine: creates its parts and loads their indexes from the streams. */
-import type { NatsConnection } from "@nats-io/transport-node";
 import type { LogStreamName, Subjects } from "../../../base/nats/subjects.ts";
 import type { WriteGate } from "../../write-gate.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
@@ -12,7 +11,6 @@ import { LogStream } from "./log-stream.ts";
 import { StreamSpace } from "./stream-space.ts";
 
 export interface LogOptions {
-  readonly connection: NatsConnection;
   readonly api: JetStreamApi;
   readonly subjects: Subjects;
   readonly gate: WriteGate;
@@ -43,7 +41,7 @@ export async function openLog(options: LogOptions): Promise<JetStreamLog> {
 }
 
 async function openLogStream(
-  { connection, api, subjects, gate, layout, leaderLagMsMax }: LogOptions,
+  { api, subjects, gate, layout, leaderLagMsMax }: LogOptions,
   { stream: name, partitions: numbers }: LogStreamName,
   counts: LogCounts,
   read: LogPartitionOptions["read"],
@@ -58,12 +56,12 @@ async function openLogStream(
   const partitions = numbers.map((partition) => {
     const subject = subjects.log(partition);
     const load: LogPartitionOptions["load"] = (own, range) =>
-      loadRange(connection, name, [own], range);
+      loadRange(api.link, name, [own], range);
     const isAlone = numbers.length === 1;
     const fixed = { api, stream: name, isAlone, gate, appended, space, leaderLagMsMax, load, read };
     return new LogPartition({ ...fixed, subject, partition });
   });
-  await loadIndexes(connection, api, name, partitions);
+  await loadIndexes(api, name, partitions);
   await space.refresh();
   return new LogStream({ api, name, bytesMax, partitions, gate, space });
 }

@@ -56,6 +56,16 @@ test("another size is taken over", async () => {
   expect(config.max_bytes).toBe(2 * 1024 * 1024);
 });
 
+test("refuses a size below what the log holds, and deletes nothing", async () => {
+  const cluster = newCluster();
+  const storage = await openJetStream(connection, { cluster, sizeBytesMax: 4 * 1024 * 1024 });
+  for (const n of [0, 1, 2]) await storage.log.append(0, n, new Uint8Array(500_000), 1);
+  await storage.close();
+  expect(await codeOf(openJetStream(connection, { cluster }))).toBe("STORAGE_FULL");
+  const manager = await jetstreamManager(connection);
+  expect((await manager.streams.info(`CAXTON_${cluster}_LOG_0`)).state.messages).toBe(3);
+});
+
 test("three replicas on one server are refused", async () => {
   const opening = openJetStream(connection, { replicas: 3 });
   expect(await codeOf(opening)).toBe("STORAGE_LAYOUT");
