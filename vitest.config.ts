@@ -80,6 +80,18 @@ export default defineConfig({
         maxWorkers: 5,
         isolate: false,
       }),
+      // The tests of other projects that depend on how nats-server behaves.
+      project("oldest-nats", {
+        include: [
+          "test/contract/storage/jetstream*.test.ts",
+          "test/unit/storage/jetstream/**/*.test.ts",
+          "test/integration/nats/**/*.test.ts",
+        ],
+        exclude: ["**/{script,nats-documents}.test.ts"],
+        testTimeout: 120_000,
+        maxWorkers: 5,
+        isolate: false,
+      }),
       project("upgrade", { include: globs(SPECIAL.upgrade), testTimeout: 600_000, maxWorkers: 1 }),
       project("bench", { include: globs(SPECIAL.bench), testTimeout: 120_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),

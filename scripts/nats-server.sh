@@ -2,6 +2,7 @@
 # Prints the path of a nats-server that is new enough. If the machine has none, downloads a nats-server into .cache/.
 # Needs no root rights and installs nothing outside this folder. Writes its progress to standard error.
 # Searches in this order: CAXTON_NATS_SERVER, PATH, .cache/, the distribution's package, the Go module.
+# With the argument `oldest`, prints the path of the oldest version that Caxton accepts, which it builds with Go.
 # Two runs at the same time are safe if flock(1) exists: the second run waits and uses the result of the first run.
 set -eu
 cd "$(dirname "$0")/.."
@@ -136,8 +137,16 @@ build_module() {
   keep "$1" "go install"
 }
 
-find_given && exit
-find_on_path && exit
+if [ "${1:-}" = oldest ]; then
+  go_module=${go_module%@*}@v$wanted_major.$wanted_minor.0
+  # Has a folder of its own, because nodes and other tests take any version in the usual one.
+  cache=$cache-oldest
+  fetch() { build_module; }
+else
+  find_given && exit
+  find_on_path && exit
+  fetch() { unpack_package || build_module; }
+fi
 find_cached && exit
 
 mkdir -p .cache
@@ -149,8 +158,12 @@ fi
 work=$(mktemp -d "$PWD/.cache/nats-server-fetch.XXXXXX")
 trap 'chmod -R u+w "$work" 2>/dev/null; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
-if unpack_package || build_module; then
+if fetch; then
   find_cached && exit
+fi
+if [ "${1:-}" = oldest ]; then
+  say "$go_module can't be built. Install Go, or make the network to the Go module proxy work."
+  exit 1
 fi
 say "there is no nats-server of $wanted_major.$wanted_minor or newer, and none can be fetched:$reasons"
 say "Ways to mend it: install nats-server $wanted_major.$wanted_minor or newer and put it on PATH, or set CAXTON_NATS_SERVER"

@@ -23,6 +23,8 @@ interface Suite {
    * the log can be written to a disk, and what a kill in the middle of such a write does.
    */
   readonly inMemory?: boolean;
+  /** True to use the oldest nats-server that Caxton accepts. */
+  readonly hasOldestNats?: boolean;
 }
 
 interface Count {
@@ -115,6 +117,15 @@ const ALL: readonly Suite[] = [
 const SPECIAL: readonly Suite[] = [
   // Installs earlier versions from the history of the repository.
   { name: "upgrade", budgetS: 240, cores: 2, command: vitest("upgrade") },
+  // Builds its nats-server with Go, which takes a third of the budget on a new machine.
+  {
+    name: "oldest-nats",
+    budgetS: 240,
+    cores: 2,
+    command: vitest("oldest-nats"),
+    inMemory: true,
+    hasOldestNats: true,
+  },
   // Tests the benchmarks, not the product.
   { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
   // Downloads HAProxy and nginx if the machine has none.
@@ -138,8 +149,8 @@ function choose(names: readonly string[]): readonly Suite[] {
 }
 
 /** For tests on real servers, which are never skipped. The script says why when there is none. */
-async function findNatsServer(): Promise<string | undefined> {
-  const child = spawn("sh", [join(ROOT, "scripts/nats-server.sh")], {
+async function findNatsServer(...args: string[]): Promise<string | undefined> {
+  const child = spawn("sh", [join(ROOT, "scripts/nats-server.sh"), ...args], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   // The script removes what it has fetched by halves.
@@ -258,7 +269,8 @@ function shortened(message: string): string {
 }
 
 async function runCounted(suite: Suite, output: number | "inherit"): Promise<Count> {
-  const server = isVitest(suite) ? await natsServer : undefined;
+  const finding = suite.hasOldestNats === true ? findNatsServer("oldest") : natsServer;
+  const server = isVitest(suite) ? await finding : undefined;
   if (isVitest(suite)) await compiled;
   if (isVitest(suite) && server === undefined) {
     return { ...NOTHING, failed: 1, failures: [`${suite.name}: no nats-server`] };

@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { NATS_VERSION_MIN } from "../../../src/storage/jetstream/client/server-version.ts";
 import { removeFolders, temporaryFolder } from "./support.ts";
 
 const SCRIPT = join(import.meta.dirname, "../../../scripts/nats-server.sh");
@@ -22,7 +23,7 @@ interface Repository {
   readonly root: string;
   /** Makes a program that says it is that nats-server. */
   readonly make: (path: string, version: string) => string;
-  readonly run: (env?: Readonly<Record<string, string>>) => Promise<Outcome>;
+  readonly run: (env?: Readonly<Record<string, string>>, ...args: string[]) => Promise<Outcome>;
 }
 
 interface Outcome {
@@ -47,7 +48,8 @@ function repository(): Repository {
       chmodSync(join(root, path), 0o755);
       return join(root, path);
     },
-    run: (env = {}) => run(join(root, "scripts/nats-server.sh"), join(root, "tools"), env),
+    run: (env = {}, ...args) =>
+      run([join(root, "scripts/nats-server.sh"), ...args], join(root, "tools"), env),
   };
 }
 
@@ -60,13 +62,13 @@ function pathOf(tool: string, folders: readonly string[]): string {
 }
 
 function run(
-  script: string,
+  command: readonly string[],
   tools: string,
   { PATH, ...env }: Readonly<Record<string, string>>,
 ): Promise<Outcome> {
   const path = PATH === undefined ? tools : `${PATH}:${tools}`;
   return new Promise((resolve) => {
-    execFile("/bin/sh", [script], { env: { ...env, PATH: path } }, (error, stdout, stderr) => {
+    execFile("/bin/sh", command, { env: { ...env, PATH: path } }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
     });
   });
@@ -107,6 +109,17 @@ test("what was fetched, when the one on PATH is too old", async () => {
   const { code, stdout, stderr } = await run({ PATH: join(root, "path") });
   expect({ code, stdout }).toEqual({ code: 0, stdout: `${fetched}\n` });
   expect(stderr).toContain("is 2.9.10; 2.12 or newer is needed");
+});
+
+test("builds the oldest accepted version on request, whatever else there is", async () => {
+  const { root, make, run } = repository();
+  const env = { CAXTON_NATS_SERVER: make(".cache/nats-server/2.15.1/nats-server", "2.15.1") };
+  const { code, stderr } = await run(env, "oldest");
+  expect(code).toBe(1);
+  expect(stderr).toContain(`@v${NATS_VERSION_MIN}.0 can't be built`);
+  const oldest = make(".cache/nats-server-oldest/2.12.0/nats-server", "2.12.0");
+  expect((await run(env, "oldest")).stdout).toBe(`${oldest}\n`);
+  expect((await run()).stdout).toBe(join(root, ".cache/nats-server/2.15.1/nats-server\n"));
 });
 
 test("none and no way to fetch one: it says what it tried and how to mend it", async () => {
