@@ -413,7 +413,7 @@ export interface AppendGroup {
   readonly results: ClientResults | undefined;
   /** Requests that the main thread makes or ends when all frames of the group are durable. */
   readonly requests: readonly (HttpRequested | HttpEnded)[];
-  /** Messages of the frames for subscribers, who get them when all frames of the group are durable. */
+  /** Published to subscribers once the group is durable. */
   readonly messages: readonly CommittedMessages[];
 }
 

@@ -86,7 +86,7 @@ function patternOf(path: string): RegExp {
   return new RegExp(`^${pattern}$`);
 }
 
-/** Returns the value of a parameter in a path. */
+/** Percent-decodes a path parameter. */
 export function unescaped(value: string): string {
   try {
     return decodeURIComponent(value);

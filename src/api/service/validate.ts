@@ -58,10 +58,7 @@ export function pageRequest(
   return request.pageToken === "" ? { pageSize } : { pageSize, pageToken: request.pageToken };
 }
 
-/**
- * Validates a message. Does not check the receiver's address of a valid message, because the kernel checks it. If there
- * are other findings, checks the address too, to make the list of findings complete.
- */
+/** Validates a message. Leaves the address to the kernel, unless another field is invalid: the findings must be complete. */
 export function checkMessage(message: OutgoingMessage, messageBytesMax: number): void {
   if (message.content.length > messageBytesMax) {
     throw new CaxtonError(

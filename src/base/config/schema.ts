@@ -68,7 +68,7 @@ export function parseMapping(text: string): Checked<Record<string, unknown>> {
   }
 }
 
-/** Parses text up to the last error that is reported. Throws if the text is nested too deeply. */
+/** Yields YAML tokens. Stops after FINDINGS_MAX errors. Throws if the text is nested too deeply. */
 function* tokensOf(text: string, lineCounter: LineCounter): Generator<CST.Token> {
   const parser = new Parser(lineCounter.addNewLine);
   lineCounter.addNewLine(0);

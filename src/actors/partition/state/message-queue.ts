@@ -16,7 +16,6 @@ export class MessageQueue {
     this.length++;
   }
 
-  /** Adds a message at the front. */
   unshift(message: PendingMessage): void {
     message.next = this.first;
     this.first = message;

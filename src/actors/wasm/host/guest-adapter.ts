@@ -41,7 +41,7 @@ export interface AdapterKind {
   imports(turn: TurnContext): WebAssembly.Imports;
   /** The exports that the host calls, if the module is the node's own interpreter; undefined for uploaded modules. */
   readonly ownExports?: readonly string[];
-  /** Shows the places in a stack trace as the program's author knows them. Texts without a stack trace stay as they are. */
+  /** Maps a stack trace to the source files. Returns other texts unchanged. */
   mapTrace?(text: string, sourceMap: string): string;
   /** Creates the adapter of one instance. */
   open(exports: WebAssembly.Exports, memory: GuestMemory): GuestAdapter;
