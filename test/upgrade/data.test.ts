@@ -1,69 +1,173 @@
-/** This version continues with the data of a real server of an earlier version, which was killed. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** This version continues with the data of real servers of earlier versions, and serves their command lines. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { ListDeadLettersRequest } from "../../src/gen/caxton/v1/dead_letter.ts";
 import { startNatsServer } from "../support/nats-servers.ts";
-import { LAUNCHER, startServerProcess } from "../support/server.ts";
-import { bytes, fixtureModule, manifest, Wire } from "../support/wire.ts";
-import { askKeeper, deployKeeper } from "./keeper.ts";
-import { launcherOf, OLDEST, PREVIOUS } from "./versions.ts";
+import { LAUNCHER } from "../support/server.ts";
+import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
+import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
+import { command, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
+import { CHECKPOINT_4, launcherOf, OLDEST, PREVIOUS } from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
 const ROUNDS = 70;
 const SETS = ["snapshots.turnsMax=100"];
 
-const CASES = [OLDEST, PREVIOUS].flatMap((commit) =>
-  ["embedded", "jetstream"].map((engine) => ({ commit, engine })),
-);
+/** Messages with ids. The first one gets into a checkpoint, and the others stay in the frames after it. */
+const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes("5") };
+const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7") };
+const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
-test.for(CASES)("continues with the $engine data of $commit", async ({ commit, engine }) => {
-  const directory = mkdtempSync(join(tmpdir(), "caxton-upgrade-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
-  const start = async (launcher: string) => {
-    const server = await startServerProcess({ launcher, directory, sets });
-    const wire = new Wire(server.endpoint);
-    onTestFinished(async () => {
-      wire.close();
-      await server.dispose();
-    });
-    return { server, wire };
-  };
-  const keepers = (wire: Wire, text: "add" | "show") =>
-    Promise.all(KEYS.map((key) => askKeeper(wire, `default/keeper/${key}`, text)));
-  const adders = (wire: Wire) =>
-    Promise.all(KEYS.map((key) => wire.askText(`default/adder/${key}`, "2")));
-  const withId = { receiver: "default/adder/once", id: "same", content: bytes("5") };
+const CASES = [
+  ...[OLDEST, PREVIOUS].flatMap((commit) => [
+    { commit, signal: "SIGTERM" as const },
+    { commit, signal: "SIGKILL" as const },
+  ]),
+  { commit: CHECKPOINT_4, signal: "SIGKILL" as const },
+].flatMap((each) => ["embedded", "jetstream"].map((engine) => ({ ...each, engine })));
 
-  const earlier = await start(launcherOf(commit));
-  await deployKeeper(earlier.wire, "keeper");
-  await earlier.wire.deploy(manifest("adder"), fixtureModule("adder"));
-  await earlier.wire.send(withId);
+const keepers = (wire: Wire, text: "add" | "show"): Promise<KeeperMemory[]> =>
+  Promise.all(KEYS.map((key) => askKeeper(wire, `default/keeper/${key}`, text)));
+const adders = (wire: Wire): Promise<string[]> =>
+  Promise.all(KEYS.map((key) => wire.askText(`default/adder/${key}`, "2")));
+const ticksOf = async (wire: Wire): Promise<number> =>
+  Number(await wire.askText("default/keeper/clock", "ticks"));
+
+async function deadLettersOf(wire: Wire) {
+  const list = wire.deadLetters.listDeadLetters.bind(wire.deadLetters);
+  return (await wire.call(list, ListDeadLettersRequest.create())).deadLetters;
+}
+
+/** Stores variables, state, sleeping and waiting handlers, a timer, a dead letter and message ids. */
+async function fill(wire: Wire, launcher: string) {
+  await deployKeeper(wire, "keeper");
+  await wire.deploy(manifest("adder"), moduleOf(launcher, "adder"));
+  await wire.send(EARLY_SEND);
+  await askKeeper(wire, "default/keeper/clock", "tick");
+  await wire.send({ receiver: "default/keeper/failing", content: bytes("fail") });
+  await expect.poll(() => deadLettersOf(wire)).toHaveLength(1);
   for (let round = 1; round <= ROUNDS; round++) {
-    await Promise.all([keepers(earlier.wire, "add"), adders(earlier.wire)]);
+    await Promise.all([keepers(wire, "add"), adders(wire)]);
     // The first waiting handler gets into a checkpoint, and the second one stays in the frames after it.
     if (round !== 1 && round !== ROUNDS) continue;
     for (const key of KEYS) {
-      await earlier.wire.send({ receiver: `default/keeper/${key}`, content: bytes("wait") });
+      await wire.send({ receiver: `default/keeper/${key}`, content: bytes("wait") });
     }
   }
-  const before = await keepers(earlier.wire, "show");
-  expect(before).toMatchObject(KEYS.map(() => ({ count: ROUNDS, waiting: 2 })));
-  await earlier.server.kill("SIGKILL");
+  await refusal(wire.ask(OPEN_ASK, 300));
+  await askKeeper(wire, "default/keeper/relay", "relay");
+  const { reply } = await wire.ask(LATE_ASK);
+  const memories = await keepers(wire, "show");
+  expect(memories).toMatchObject(KEYS.map(() => ({ count: ROUNDS, waiting: 2 })));
+  return { memories, reply, ticks: await ticksOf(wire), deadLetters: await deadLettersOf(wire) };
+}
 
-  const { wire } = await start(LAUNCHER);
-  expect(await keepers(wire, "show")).toEqual(before);
+async function expectToContinue(wire: Wire, before: Awaited<ReturnType<typeof fill>>) {
+  expect(await keepers(wire, "show")).toEqual(before.memories);
   expect(await adders(wire)).toEqual(KEYS.map(() => `${2 * (ROUNDS + 1)} ${ROUNDS + 1}`));
+  expect(await askKeeper(wire, "default/keeper/relay", "relay")).toMatchObject({ count: 2 });
   const stored = { address: "default/keeper/k0", key: "count" };
   const { entry } = await wire.call(wire.state.getState.bind(wire.state), stored);
   expect(Buffer.from(entry!.value).toString()).toBe(String(ROUNDS));
-  await wire.send(withId);
-  expect(await wire.askText(withId.receiver, "0")).toBe("5 2");
+
+  expect(await wire.send(EARLY_SEND)).toMatchObject({ duplicate: true });
+  expect(await wire.ask(LATE_ASK)).toMatchObject({ duplicate: true, reply: before.reply });
+  expect(await wire.askText(EARLY_SEND.receiver, "0")).toBe("12 3");
+  const reused = await refusal(wire.send({ ...EARLY_SEND, content: bytes("6") }));
+  expect(reused.detail?.code).toBe("MESSAGE_ID_REUSED");
+
+  const ticks = await ticksOf(wire);
+  expect(ticks).toBeGreaterThanOrEqual(before.ticks);
+  await expect.poll(() => ticksOf(wire)).toBeGreaterThan(ticks + 1);
+
+  expect(await deadLettersOf(wire)).toEqual(before.deadLetters);
+  await askKeeper(wire, "default/keeper/failing", "open");
+  const { id } = before.deadLetters[0]!;
+  await wire.call(wire.deadLetters.retryDeadLetter.bind(wire.deadLetters), { id });
+  expect(await askKeeper(wire, "default/keeper/failing", "show")).toMatchObject({ count: 1 });
+
+  const repeated = wire.ask(OPEN_ASK);
   await askKeeper(wire, "default/keeper/gate", "open");
-  const woken = before.map((memory) => ({ ...memory, waiting: 0, woken: 2 }));
+  const answer = Buffer.from((await repeated).reply!.content).toString();
+  expect(JSON.parse(answer)).toMatchObject({ waiting: 0, woken: 1 });
+  const woken = before.memories.map((memory) => ({ ...memory, waiting: 0, woken: 2 }));
   await expect.poll(() => keepers(wire, "show")).toEqual(woken);
+  return woken;
+}
+
+test.for(CASES)(
+  "continues with the $engine data of $commit after $signal",
+  async ({ commit, engine, signal }) => {
+    const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
+    const options = { directory: temporaryDirectory(), sets };
+    const launcher = launcherOf(commit);
+    const earlier = await startNode({ ...options, launcher });
+    const before = await fill(earlier.wire, launcher);
+    await earlier.server.kill(signal);
+
+    const upgraded = await startNode(options);
+    const memories = await expectToContinue(upgraded.wire, before);
+    // The next replays have turns of both versions.
+    await upgraded.server.kill("SIGKILL");
+    expect(await keepers((await startNode(options)).wire, "show")).toEqual(memories);
+  },
+);
+
+test("restores a backup of the last release", async () => {
+  const launcher = launcherOf(PREVIOUS);
+  const folder = temporaryDirectory();
+  const [backup, directory] = [join(folder, "backup"), join(folder, "data")];
+  const earlier = await startNode({ launcher, directory: join(folder, "earlier"), sets: SETS });
+  const before = await fill(earlier.wire, launcher);
+  await command(launcher, ["backup", "create", backup], earlier);
+  await command(LAUNCHER, ["backup", "restore", backup, "--set", `storage.directory=${directory}`]);
+  await expectToContinue((await startNode({ directory, sets: SETS })).wire, before);
+});
+
+test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => {
+  const folder = temporaryDirectory();
+  const node = await startNode({ directory: join(folder, "data") });
+  const launcher = launcherOf(commit);
+  const run = (...args: string[]): Promise<string> => command(launcher, args, node);
+  const agent = join(folder, "counter");
+  await run("agent", "init", agent);
+  const source = `export function onMessage(message, ctx) {
+    if (message.text === "fail") throw new Error("as requested");
+    ctx.state.put("last", message.text);
+    return "got " + message.text;
+  }`;
+  writeFileSync(join(agent, "index.ts"), source);
+  await run("agent", "deploy", agent);
+  const actor = "default/counter/one";
+  expect(await run("message", "ask", actor, "hello", "--id", "first")).toContain("got hello");
+  await run("message", "send", actor, "fail");
+  await expect.poll(() => run("dead-letter", "list")).toContain("AGENT_FAILED");
+  const [letter] = await deadLettersOf(node.wire);
+  const outputs: [string[], string][] = [
+    [["agent", "list"], "counter"],
+    [["agent", "inspect", "counter"], "running"],
+    [["agent", "logs", "counter"], "as requested"],
+    [["actor", "list", "--status", "idle"], actor],
+    [["actor", "inspect", actor], "idle"],
+    [["state", "get", actor, "last"], "hello"],
+    [["state", "history", actor, "last"], "hello"],
+    [["message", "trace", "first"], actor],
+    [["supervisor", "tree"], "counter"],
+    [["node", "status"], "embedded"],
+    [["config", "show"], "partitions"],
+    [["health"], "serving"],
+  ];
+  for (const [args, expected] of outputs) {
+    expect((await run(...args)).toLowerCase(), args.join(" ")).toContain(expected);
+  }
+  await run("dead-letter", "drop", letter!.id);
+  await run("actor", "reset", actor, "--yes");
+  await run("agent", "suspend", "counter");
+  await run("agent", "resume", "counter");
+  await run("agent", "delete", "counter", "--yes");
+  expect(await run("agent", "list")).not.toContain("counter");
 });
 
 async function jetStreamSets(): Promise<string[]> {

@@ -5,10 +5,11 @@
 import { manifest, type Wire } from "../support/wire.ts";
 
 const SOURCE = `
-import type { Context, Message } from "caxton";
+import { address, type Context, type Message } from "caxton";
 
 const memory = { count: 0, checksum: 0, waiting: 0, woken: 0 };
 let isOpen = false;
+let ticks = 0;
 
 export async function onMessage(message: Message, ctx: Context): Promise<string> {
   switch (message.text) {
@@ -28,6 +29,20 @@ export async function onMessage(message: Message, ctx: Context): Promise<string>
       break;
     case "open":
       isOpen = true;
+      break;
+    case "tick":
+      setInterval(() => ticks++, 200);
+      break;
+    case "ticks":
+      return String(ticks);
+    case "fail":
+      if (!isOpen) throw new Error("not open yet");
+      memory.count++;
+      break;
+    case "relay":
+      // Releases differ in how they pass on escaped keys, half surrogate pairs and asks without a timeout.
+      ctx.state.put("half", "\\ud83d");
+      return (await ctx.ask(address("default", ctx.agent, "a b~c"), "add")).text;
   }
   return JSON.stringify(memory);
 }
@@ -48,7 +63,7 @@ export function deployKeeper(wire: Wire, name: string): Promise<unknown> {
 export async function askKeeper(
   wire: Wire,
   address: string,
-  text: "add" | "open" | "show",
+  text: "add" | "open" | "relay" | "show" | "tick",
 ): Promise<KeeperMemory> {
   return JSON.parse(await wire.askText(address, text)) as KeeperMemory;
 }

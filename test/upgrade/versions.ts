@@ -2,10 +2,12 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 
-/** The oldest commit whose data this version opens. */
-export const OLDEST = "b2f221de";
-/** The commit whose nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "4a9874ac";
+/** The first release: frames of version 2, checkpoints of version 3. Its data needs a migration. */
+export const OLDEST = "4974169";
+/** No release, but the only commit that tests the checkpoints of version 4. */
+export const CHECKPOINT_4 = "b2f221de";
+/** The last release. Its nodes work in one cluster with nodes of this version. */
+export const PREVIOUS = "c83afb19";
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
 export function launcherOf(commit: string): string {
