@@ -4,6 +4,7 @@ import { createProgram } from "../cli/program.ts";
 import { manifestSchema } from "../src/actors/agent/manifest.ts";
 import { ApiMetrics } from "../src/api/index.ts";
 import { variableName } from "../src/base/config/config.ts";
+import { RENAMED_SETTINGS } from "../src/base/config/renamed-settings.ts";
 import { configSchema } from "../src/base/config/config-schema.ts";
 import { ERRORS } from "../src/base/errors.ts";
 import { EXIT, EXIT_TEXT, type ExitName, exitCodeOfStatus } from "../src/base/exit-codes.ts";
@@ -37,6 +38,11 @@ function configurationPage(): string {
     "`caxton server --config FILE` reads a YAML file. Environment variables take precedence over the file, and `--set key=value` over both. The node refuses unknown keys and suggests the nearest valid one. Names end with their unit, such as `Bytes` or `Ms`.",
     RELOAD_TEXT,
     table(["key", "value", "default", "variable", "changes by", "meaning"], rows),
+    "The node also accepts these deprecated names and their variables, and logs a warning:",
+    table(
+      ["deprecated", "use"],
+      RENAMED_SETTINGS.map(({ deprecated, current }) => [code(deprecated), code(current)]),
+    ),
   ]);
 }
 

@@ -15,6 +15,7 @@ const STATUSES: Readonly<Record<string, ActorStatus>> = {
   backoff: "ACTOR_STATUS_BACKOFF",
   quarantined: "ACTOR_STATUS_QUARANTINED",
   recovering: "ACTOR_STATUS_RECOVERING",
+  held: "ACTOR_STATUS_QUARANTINED",
 };
 
 const COLUMNS: readonly Column<Actor>[] = [
@@ -48,9 +49,10 @@ export function actorCommand(): Command {
     .option("--namespace <namespace>", "only this namespace", "")
     .option("--agent <name>", "only this agent", "")
     .addOption(
-      new Option("--status <status>", "only actors with this status").choices(
-        Object.keys(STATUSES),
-      ),
+      new Option(
+        "--status <status>",
+        "only actors with this status; held is a deprecated name of quarantined",
+      ).choices(Object.keys(STATUSES)),
     )
     .option("--limit <n>", "maximum number of rows", positiveInteger, ROWS_DEFAULT)
     .action((options: ActorListOptions, own: Command) =>

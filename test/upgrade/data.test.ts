@@ -122,17 +122,16 @@ test("restores a backup of the last release", async () => {
   const earlier = await startNode({ launcher, directory: join(folder, "earlier"), sets: SETS });
   const before = await fill(earlier.wire, launcher);
   await command(launcher, ["backup", "create", backup], earlier);
-  await command(LAUNCHER, ["backup", "restore", backup, "--set", `storage.directory=${directory}`]);
+  await command(LAUNCHER, ["backup", "restore", backup, "--to-directory", directory]);
   await expectToContinue((await startNode({ directory, sets: SETS })).wire, before);
 });
 
 test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => {
-  const folder = temporaryDirectory();
-  const node = await startNode({ directory: join(folder, "data") });
+  const node = await startNode({ directory: temporaryDirectory() });
   const launcher = launcherOf(commit);
   const run = (...args: string[]): Promise<string> => command(launcher, args, node);
-  const agent = join(folder, "counter");
-  await run("agent", "init", agent);
+  const agent = temporaryDirectory();
+  writeFileSync(join(agent, "agent.yaml"), manifest("counter"));
   const source = `export function onMessage(message, ctx) {
     if (message.text === "fail") throw new Error("as requested");
     ctx.state.put("last", message.text);
@@ -141,8 +140,9 @@ test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => 
   writeFileSync(join(agent, "index.ts"), source);
   await run("agent", "deploy", agent);
   const actor = "default/counter/one";
-  expect(await run("message", "ask", actor, "hello", "--id", "first")).toContain("got hello");
-  await run("message", "send", actor, "fail");
+  const reply = await run("message", "ask", "--to", actor, "--content", "hello", "--id", "first");
+  expect(reply).toContain("got hello");
+  await run("message", "send", "--to", actor, "--content", "fail");
   await expect.poll(() => run("dead-letter", "list")).toContain("AGENT_FAILED");
   const [letter] = await deadLettersOf(node.wire);
   const outputs: [string[], string][] = [
@@ -153,7 +153,7 @@ test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => 
     [["actor", "inspect", actor], "idle"],
     [["state", "get", actor, "last"], "hello"],
     [["state", "history", actor, "last"], "hello"],
-    [["message", "trace", "first"], actor],
+    [["message", "trace", "--message", "first"], actor],
     [["supervisor", "tree"], "counter"],
     [["node", "status"], "embedded"],
     [["config", "show"], "partitions"],
@@ -168,6 +168,20 @@ test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => 
   await run("agent", "resume", "counter");
   await run("agent", "delete", "counter", "--yes");
   expect(await run("agent", "list")).not.toContain("counter");
+});
+
+test("accepts the first release's name for the status quarantined", async () => {
+  const node = await startNode({ directory: temporaryDirectory() });
+  await deployKeeper(node.wire, "keeper");
+  await askKeeper(node.wire, "default/keeper/a", "add");
+  for (const launcher of [launcherOf(OLDEST), LAUNCHER]) {
+    const args = ["actor", "list", "--status", "held", "--output", "json"];
+    expect(JSON.parse(await command(launcher, args, node))).toEqual([]);
+  }
+  const response = await fetch(
+    `http://127.0.0.1:${node.server.restPort}/api/v1/actors?status=held`,
+  );
+  expect(await response.json()).toMatchObject({ actors: [] });
 });
 
 async function jetStreamSets(): Promise<string[]> {

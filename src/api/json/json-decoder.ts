@@ -208,8 +208,10 @@ function decodeEnum(
   const [none, ...known] = field.enum.values;
   if (value === "") return none!.name;
   const found = known.find((each) => enumName(each) === value);
-  if (found !== undefined) return found.name;
-  complain(findings, { at, message: `must be one of ${known.map(enumName).join(", ")}` });
+  // A deprecated name stands for the first value with its number.
+  if (found !== undefined) return known.find(({ number }) => number === found.number)!.name;
+  const names = known.filter(({ deprecated }) => !deprecated).map(enumName);
+  complain(findings, { at, message: `must be one of ${names.join(", ")}` });
   return none!.name;
 }
 

@@ -14,6 +14,7 @@ import { tlsConflicts } from "./config-tls.ts";
 import { CaxtonError, type Finding, invalidConfig, unreadableFile } from "../errors.ts";
 import { memoryLimits } from "./memory-shares.ts";
 import { didYouMean, nearest } from "./nearest.ts";
+import { type RenamedSetting, withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
 import { readText } from "../read-text.ts";
@@ -34,6 +35,8 @@ export interface LoadedConfig {
   readonly settings: readonly Setting[];
   /** Source of each setting, by path. A setting that is missing here has its default value. */
   readonly origins: ReadonlyMap<string, ConfigSource>;
+  /** Settings that a source has under a deprecated name. */
+  readonly renamed: readonly RenamedSetting[];
 }
 
 /** Loads the configuration. Throws INVALID_CONFIG with all findings, or INSECURE_BIND. */
@@ -45,14 +48,15 @@ export function loadConfig(sources: ConfigSources): Config {
 export function readConfig(given: ConfigSources): LoadedConfig {
   const raw = given.file === undefined ? {} : readConfigFile(given.file);
   const settings = settingsOf(configSchema);
-  const sources = { ...given, env: withoutUnset(given.env ?? {}, settings) };
+  const { sources: named, used: renamed } = withCurrentNames(raw, given, variableName);
+  const sources = { ...named, env: withoutUnset(named.env ?? {}, settings) };
   const origins = originsOf(settings, raw, sources);
   const findings = [
     ...applyVariables(raw, sources.env, settings),
     ...applySets(raw, sources.sets ?? [], settings),
   ];
   if (sources.insecure === true) raw["insecure"] = true;
-  return { config: compileConfig(raw, findings, settings), settings, origins };
+  return { config: compileConfig(raw, findings, settings), settings, origins, renamed };
 }
 
 /**

@@ -53,6 +53,11 @@ export class LiveConfig {
     return this.#loaded.config;
   }
 
+  /** Settings that a source has under a deprecated name. */
+  get renamed(): LoadedConfig["renamed"] {
+    return this.#loaded.renamed;
+  }
+
   /** Registers a function that is called after each reload that changed something. */
   onChange(listener: (config: Config) => void): void {
     this.#listeners.push(listener);

@@ -31,6 +31,12 @@ export const ActorStatus = {
   BACKOFF: "ACTOR_STATUS_BACKOFF",
   /** QUARANTINED - It handles no messages until it is released or reset. */
   QUARANTINED: "ACTOR_STATUS_QUARANTINED",
+  /**
+   * HELD - The earlier name of ACTOR_STATUS_QUARANTINED. Requests may use it; answers never do.
+   *
+   * @deprecated
+   */
+  HELD: "ACTOR_STATUS_HELD",
   RECOVERING: "ACTOR_STATUS_RECOVERING",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
@@ -44,6 +50,7 @@ export namespace ActorStatus {
   export type OPEN = typeof ActorStatus.OPEN;
   export type BACKOFF = typeof ActorStatus.BACKOFF;
   export type QUARANTINED = typeof ActorStatus.QUARANTINED;
+  export type HELD = typeof ActorStatus.HELD;
   export type RECOVERING = typeof ActorStatus.RECOVERING;
   export type UNRECOGNIZED = typeof ActorStatus.UNRECOGNIZED;
 }
@@ -68,6 +75,9 @@ export function actorStatusFromJSON(object: any): ActorStatus {
     case 5:
     case "ACTOR_STATUS_QUARANTINED":
       return ActorStatus.QUARANTINED;
+    case 5:
+    case "ACTOR_STATUS_HELD":
+      return ActorStatus.HELD;
     case 6:
     case "ACTOR_STATUS_RECOVERING":
       return ActorStatus.RECOVERING;
@@ -91,6 +101,8 @@ export function actorStatusToNumber(object: ActorStatus): number {
     case ActorStatus.BACKOFF:
       return 4;
     case ActorStatus.QUARANTINED:
+      return 5;
+    case ActorStatus.HELD:
       return 5;
     case ActorStatus.RECOVERING:
       return 6;

@@ -496,3 +496,28 @@ describe("listening beyond this machine", () => {
     expect(config.api.grpc.host).toBe("0.0.0.0");
   });
 });
+
+describe("deprecated names of settings", () => {
+  const limits = { liveActorsMax: 7, crashesPerMessageMax: 9 };
+  const env = { CAXTON_LIMITS_RESIDENT_ACTORS_MAX: "7", CAXTON_LIMITS_CRASH_INTENTS_MAX: "9" };
+
+  test.for([
+    ["file", yaml("limits: {residentActorsMax: 7, crashIntentsMax: 9}")],
+    ["environment", { env }],
+    ["flag", { sets: ["limits.residentActorsMax=7", "limits.crashIntentsMax=9"] }],
+  ] as const)("are accepted and reported from the source %s", ([source, sources]) => {
+    const { config, origins, renamed } = readConfig(sources);
+    expect(config.limits).toMatchObject(limits);
+    expect(origins.get("limits.liveActorsMax")).toBe(source);
+    expect(renamed.map(({ deprecated }) => deprecated)).toEqual([
+      "limits.residentActorsMax",
+      "limits.crashIntentsMax",
+    ]);
+  });
+
+  test("override earlier sources, but not today's name in the same source", () => {
+    const both = yaml("limits: {residentActorsMax: 1, liveActorsMax: 2}");
+    expect(loadConfig(both).limits.liveActorsMax).toBe(2);
+    expect(loadConfig({ ...both, env }).limits).toMatchObject(limits);
+  });
+});
