@@ -87,7 +87,8 @@ export default defineConfig({
           "test/unit/storage/jetstream/**/*.test.ts",
           "test/integration/nats/**/*.test.ts",
         ],
-        exclude: ["**/{script,nats-documents}.test.ts"],
+        // full-disk-unseen needs a server that is silent after a failed write. The oldest one reports the error.
+        exclude: ["**/{script,nats-documents,full-disk-unseen}.test.ts"],
         testTimeout: 120_000,
         maxWorkers: 5,
         isolate: false,

@@ -49,9 +49,12 @@ test("a node with a nats-server of its own refuses before anything fails, and go
   const sent = client.request("caxton.v1.send.default.adder.nats", "1000".padStart(500_000, "0"), {
     timeout: 1000,
   });
-  await expect(sent).rejects.toThrow(/time/i);
+  // Newer servers don't answer, and store nothing until they are restarted. Older ones report the error.
+  const outcome = await sent.then((answer) => answer.string(), String);
+  expect(outcome).toMatch(/timeout|no space/i);
   disk.empty();
-  await expect.poll(() => node.said(), SOON).toContain("restarted the node's nats-server");
+  const step = /timeout/i.test(outcome) ? "restarted the node's nats-server" : "resumed storing";
+  await expect.poll(() => node.said().join(), SOON).toContain(step);
   await publish(client, "5", "five");
   const acked = await adding.stop();
   await expectSum(node.wire, acked + 5);
