@@ -44,6 +44,7 @@ async function deploy({ client, printer }: Session, request: DeployAgentRequest)
   const { namespace, name, version } = answer.agent!;
   const outcome = answer.changed ? "is deployed" : "is unchanged";
   printer.sentence(`${namespace}/${name} ${outcome}, version ${version.slice(0, 12)}`, answer);
+  for (const { at, message, hint } of answer.warnings) note(`warning: ${at} ${message}. ${hint}`);
   if (printer.isForPrograms) return;
   answer.stages.forEach((stage) => reportStage(stage, printer.isWide));
   const { actorsWithOpenHandlers, actorsWithTimers, messagesEnded } = answer;

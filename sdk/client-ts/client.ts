@@ -154,7 +154,9 @@ export class CaxtonClient {
     if (onPart === undefined) return this.#ask(to, content, others);
     const id = others.id || randomUUID();
     const conversationId = others.conversationId || id;
-    const events = this.subscribe({ conversationId });
+    const { client = this.#client } = others;
+    // Nodes of earlier releases ignore `repliesFrom`, and know only `address`.
+    const events = this.subscribe({ conversationId, repliesFrom: to, client, address: to });
     await events.opened;
     const passed = passParts(events, others.replyWith || id, onPart);
     // Prevents an unhandled rejection if `onPart` throws before there is a reply.

@@ -7,7 +7,13 @@ export {
   unescapeAddress,
 } from "./message/address.ts";
 export type { AgentManifest } from "./agent/manifest.ts";
-export { type HttpRoute, keyOf, matchRoute, type RequestSignature } from "./agent/http-routes.ts";
+export {
+  type HttpRoute,
+  keyOf,
+  matchRoute,
+  type RequestSignature,
+  routeWarnings,
+} from "./agent/http-routes.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
 export type { RunningKernel } from "./node-kernel.ts";
@@ -67,6 +73,7 @@ export {
   type AskResult,
   ASK_TIMEOUT_DEFAULT_MS,
   type SendResult,
+  UNNAMED_CLIENT,
 } from "./contract/kernel.ts";
 export type { FrameWatcher, PartitionFrames } from "./pool/message-feed.ts";
 export type { Control } from "./partition/control.ts";

@@ -53,6 +53,7 @@ export interface CallInfo {
 export const AGENT_ROUTE = "AgentRoute";
 /** Limits the log lines of failed calls that needed no valid token. Otherwise their callers could fill the disk. */
 const failedStrangers = new RateLimiter(1000);
+const HIDDEN_REASON = "The text of this error is left out, because it contains a token.";
 
 /** Measures a request from its arrival to its answer. */
 export class RequestRecord {
@@ -89,10 +90,12 @@ export class RequestRecord {
   }
 
   #ended(code: string, error: CaxtonError | undefined): void {
-    const { log, metrics } = this.#api;
+    const { log, metrics, gate } = this.#api;
+    // Errors quote parts of the request, such as its path.
+    const reason = error && (gate.revealsToken(error.message) ? HIDDEN_REASON : error.message);
     const durationMs = performance.now() - this.#startedAt;
     metrics.requestEnded(this.#method, code, durationMs / 1000);
-    this.#endSpan(code, durationMs, error);
+    this.#endSpan(code, durationMs, reason);
     const isStranger =
       code === "UNAUTHENTICATED" || (error !== undefined && this.#method === AGENT_ROUTE);
     if (isStranger && !failedStrangers.isDue(performance.now())) return;
@@ -104,10 +107,10 @@ export class RequestRecord {
     };
     if (error === undefined) log.debug(line, "request");
     else if (code === "INTERNAL") log.error({ ...line, err: error.cause ?? error }, "request");
-    else log.info({ ...line, reason: error.message }, "request");
+    else log.info({ ...line, reason }, "request");
   }
 
-  #endSpan(code: string, durationMs: number, error: CaxtonError | undefined): void {
+  #endSpan(code: string, durationMs: number, reason: string | undefined): void {
     if (this.#span === undefined) return;
     this.#api.spans?.add({
       ...this.#span,
@@ -116,7 +119,7 @@ export class RequestRecord {
       kind: "server",
       endMs: this.#span.startMs + durationMs,
       attributes: { "caxton.code": code },
-      error: error === undefined ? undefined : `${code}: ${error.message}`,
+      error: reason === undefined ? undefined : `${code}: ${reason}`,
     });
   }
 }

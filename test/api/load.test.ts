@@ -84,6 +84,8 @@ test("refuses subscriptions above the limit until one ends", async () => {
     performatives: [],
     conversationId: "",
     resumeToken: "",
+    repliesFrom: "",
+    client: "",
   });
   stream.resume();
   const [error] = (await once(stream, "error")) as [{ details: string }];

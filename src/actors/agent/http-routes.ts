@@ -47,11 +47,10 @@ const routeSchema = z.strictObject({
   idHeader: headerName.optional().meta({
     description:
       "Header by which repeated requests are recognised. They get the first reply again, and the agent does not see them.",
-    defaultText:
-      "`x-github-delivery` and `webhook-id` for the schemes that have them, otherwise none",
+    defaultText: "the id of the event if the route has a `signature`, otherwise none",
   }),
   bodyBytesMax: z.int().min(0).optional().meta({
-    description: "Size of a request's body.",
+    description: "Size of a request's body. A value above `limits.messageBytesMax` has no effect.",
     defaultText: "limits.messageBytesMax",
   }),
   timeoutMs: z.int().min(1).max(600_000).default(30_000).meta({
@@ -82,6 +81,18 @@ export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
       at: `spec.http.${index}.key`,
       message: `{${name}} is no parameter of the path ${path}`,
     }));
+  });
+}
+
+/** Returns the settings that have no effect. They are no errors, because earlier releases have accepted them. */
+export function routeWarnings(routes: readonly HttpRoute[], messageBytesMax: number): Finding[] {
+  return routes.flatMap(({ bodyBytesMax = 0 }, index) => {
+    if (bodyBytesMax <= messageBytesMax) return [];
+    return {
+      at: `spec.http.${index}.bodyBytesMax`,
+      message: `is ${bodyBytesMax}, but bodies of more than ${messageBytesMax} bytes get the status 413, because a body is one message`,
+      hint: "Raise spec.limits.messageBytesMax, or lower bodyBytesMax.",
+    };
   });
 }
 

@@ -1,28 +1,13 @@
 /** The tools in spec.tools of a manifest. Programs outside the server call them over MCP, and each call becomes a message. */
 import * as z from "zod";
-import { checkWith } from "../../base/config/schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { isObject, type JsonObject } from "../../base/json-object.ts";
+import type { JsonObject } from "../../base/json-object.ts";
+import { argumentFindings, namesIn, unknownTypeIn } from "./tool-arguments.ts";
 
 const TOOLS_MAX = 100;
 /** Together with the name of the agent, a tool's name has at most the 128 characters that models accept. */
 const NAME_LENGTH_MAX = 64;
 const TEXT_LENGTH_MAX = 4096;
-
-/**
- * Keywords that the node checks. Each of them takes a time linear in the size of the arguments, whatever the schema. For
- * patterns, references and alternatives that is not so, and the agent has to check them.
- */
-const CHECKED_KEYWORDS = [
-  "type",
-  "required",
-  "minimum",
-  "maximum",
-  "minLength",
-  "maxLength",
-  "minItems",
-  "maxItems",
-] as const;
 
 const toolSchema = z
   .strictObject({
@@ -63,10 +48,9 @@ const toolSchema = z
       report("input", "must have the type object");
       return;
     }
-    try {
-      checkerOf(input);
-    } catch (error) {
-      report("input", `is no JSON Schema: ${(error as Error).message}`);
+    const unknown = unknownTypeIn(input);
+    if (unknown !== undefined) {
+      report("input", `is no JSON Schema: it has the unknown type ${JSON.stringify(unknown)}`);
       return;
     }
     const required = namesIn(input["required"]);
@@ -103,10 +87,8 @@ export interface ToolMessage {
 
 /** Returns the message for a call. Throws INVALID_ARGUMENT with all findings if the arguments do not fit the tool. */
 export function toolMessage(tool: Tool, given: JsonObject): ToolMessage {
-  // The schema checks ordinary numbers. The message keeps the digits of the arguments.
-  const rounded: unknown = JSON.parse(JSON.stringify(given));
-  const checked = checkWith(checkerOf(tool.input), rounded);
-  if (!checked.ok) throw new CaxtonError("INVALID_ARGUMENT", undefined, checked);
+  const findings = argumentFindings(tool.input, given);
+  if (findings.length > 0) throw new CaxtonError("INVALID_ARGUMENT", undefined, { findings });
   const filled = (text: string): string =>
     text.replace(ARGUMENT, (_, name: string) => {
       const value = given[name];
@@ -118,51 +100,4 @@ export function toolMessage(tool: Tool, given: JsonObject): ToolMessage {
   }
   const json = JSON.stringify({ ...given, ...content });
   return { key: filled(key), contentType: "application/json", content: Buffer.from(json) };
-}
-
-const checkers = new WeakMap<JsonObject, z.ZodType>();
-
-/** Throws if the schema is malformed. */
-function checkerOf(schema: JsonObject): z.ZodType {
-  const known = checkers.get(schema);
-  if (known !== undefined) return known;
-  const checker = z.fromJSONSchema(checkedPart(schema));
-  checkers.set(schema, checker);
-  return checker;
-}
-
-/** Returns the part of a schema that the node checks. */
-function checkedPart(schema: unknown): Record<string, unknown> {
-  if (!isObject(schema)) return {};
-  const { properties, required, additionalProperties, items } = schema;
-  const part: Record<string, unknown> = {};
-  for (const keyword of CHECKED_KEYWORDS) {
-    if (schema[keyword] !== undefined) part[keyword] = schema[keyword];
-  }
-  const types = [part["type"] ?? []].flat();
-  if (types.includes("integer")) {
-    // The library refuses integers beyond 2^53, such as ids of 64 bits.
-    part["type"] = types.map((type) => (type === "integer" ? "number" : type));
-    if (!types.includes("number")) part["multipleOf"] = 1;
-  }
-  const choices = schema["enum"] ?? [schema["const"]];
-  if (Array.isArray(choices) && choices.every(isPrimitive)) part["enum"] = choices;
-  // The library ignores a required argument that has no schema.
-  const named = namesIn(required).map((name) => [name, {}] as const);
-  const described = isObject(properties) ? Object.entries(properties) : [];
-  const parts = [...named, ...described].map(([name, each]) => [name, checkedPart(each)]);
-  if (parts.length > 0) part["properties"] = Object.fromEntries(parts);
-  if (additionalProperties === false && schema["patternProperties"] === undefined) {
-    part["additionalProperties"] = false;
-  }
-  if (isObject(items)) part["items"] = checkedPart(items);
-  return part;
-}
-
-function namesIn(required: unknown): string[] {
-  return Array.isArray(required) ? required.filter((name) => typeof name === "string") : [];
-}
-
-function isPrimitive(value: unknown): boolean {
-  return value === null || ["string", "number", "boolean"].includes(typeof value);
 }

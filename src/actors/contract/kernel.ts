@@ -38,6 +38,9 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
   readonly settlesEvent?: boolean;
 }
 
+/** Sender of the messages of clients that have no name. */
+export const UNNAMED_CLIENT = "client";
+
 export interface SendResult {
   readonly id: string;
   /** Whether a message with this id was already accepted. If so, this message was ignored. */
@@ -58,6 +61,11 @@ export interface AskInput extends SendInput {
    * there is none.
    */
   readonly isLookup?: boolean;
+  /**
+   * True to reject with ASK_TIMEOUT as soon as the ask is durable, unless it is a repeat that has its outcome already.
+   * Ignored for ephemeral agents, which keep no outcome for a later lookup.
+   */
+  readonly isImpatient?: boolean;
 }
 
 export interface AskResult {

@@ -20,6 +20,8 @@ export interface MessageFilter {
    * all messages.
    */
   readonly address?: string;
+  /** Whole address of the sender, and name of the client that receives the messages. */
+  readonly replies?: { readonly actor: string; readonly client: string };
   readonly performatives?: readonly string[];
   readonly conversationId?: string;
 }

@@ -57,6 +57,8 @@ export class MessageTrace {
   private readonly causes: Map<string, string>;
   /** Keys of the trace's messages that were found in the log. A key is the result of `messageId` or `ownKey`. */
   private readonly arrived = new Set<string>();
+  /** Messages of the trace by `identityOf`. Clients may give the same id to messages outside the trace. */
+  private readonly identities = new Set<string>();
   private header: FrameHeader | undefined;
 
   constructor(root: TraceRoot, partitions: number, firstPass?: MessageTrace) {
@@ -97,13 +99,15 @@ export class MessageTrace {
       this.turn(turn, frame, from, to);
     },
     systemSend: (_sendNo, frame, offset) => {
-      const { inReplyTo, id } = decodeMessage(frame, offset);
-      if (inReplyTo !== undefined && this.arrived.has(inReplyTo)) this.causes.set(id, inReplyTo);
+      const { inReplyTo = "", id, sender, receiver } = decodeMessage(frame, offset);
+      const answered = identityOf({ id: inReplyTo, sender: receiver, receiver: sender });
+      if (this.identities.has(answered)) this.causes.set(id, inReplyTo);
       this.arriveIfHere(frame, offset);
     },
     moved: (_seq, frame, offset) => {
-      const id = messageId(frame, offset);
-      if (this.arrived.has(id)) this.remember(frame, offset, id);
+      if (!this.arrived.has(messageId(frame, offset))) return;
+      const message = decodeMessage(frame, offset);
+      if (this.identities.has(identityOf(message))) this.remember(frame, offset, message.id);
     },
     turnFailed: (failed) => {
       const base = this.eventBaseAt(failed.messagePosition);
@@ -162,6 +166,7 @@ export class MessageTrace {
     this.arrived.add(key);
     const decoded = decodeMessage(frame, offset);
     const { id } = decoded;
+    this.identities.add(identityOf(decoded));
     this.remember(frame, offset, id);
     const contentBytes = decoded.content.length;
     const content = decoded.content.slice(0, CONTENT_BYTES_MAX);
@@ -198,6 +203,10 @@ export class MessageTrace {
     const { partition, frameNo, timeMs } = this.header!;
     return { atMs: timeMs, partition, frame: frameNo, messageId: id, receiver };
   }
+}
+
+function identityOf({ id, sender, receiver }: Pick<Message, "id" | "sender" | "receiver">): string {
+  return [id, sender, receiver].join("\0");
 }
 
 function messageId(frame: Buffer, offset: number): string {

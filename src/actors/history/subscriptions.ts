@@ -42,7 +42,7 @@ export interface SubscriptionPorts {
 export class Subscriptions implements FrameWatcher {
   private readonly ports: SubscriptionPorts;
   private readonly subscribers = new Subscribers<MessageFilter, MessageEvent>({
-    prefixOf: ({ address = "" }) => address.replace(/\/$/, ""),
+    prefixOf: ({ address = "", replies }) => replies?.actor ?? address.replace(/\/$/, ""),
     addressesOf: ({ message }) => [message.receiver, message.sender],
     matches,
   });
@@ -190,7 +190,10 @@ export class Subscriptions implements FrameWatcher {
 }
 
 function matches(filter: MessageFilter, { message }: MessageEvent): boolean {
-  const { address = "", performatives = [], conversationId } = filter;
+  const { address = "", performatives = [], conversationId, replies } = filter;
+  if (replies && (message.sender !== replies.actor || message.receiver !== replies.client)) {
+    return false;
+  }
   const isAddressed =
     address === "" || isUnder(message.receiver, address) || isUnder(message.sender, address);
   const isPerformative = performatives.length === 0 || performatives.includes(message.performative);

@@ -175,6 +175,21 @@ export function findExtension(
   return undefined;
 }
 
+/** Returns the value of a header, or undefined if the message has none of this name. */
+export function findHeader(bytes: Buffer, offset: number, name: string): string | undefined {
+  const { extensions, content } = envelopeParts(bytes, offset);
+  for (let at = extensions; at + 4 <= content;) {
+    const [key, end] = [at + 4, at + 4 + uint16At(bytes, at + 2)];
+    const cut = key + name.length;
+    const isCandidate = bytes[at] === TAG_HEADER && cut < end && bytes[cut] === 0;
+    if (isCandidate && bytes.toString("latin1", key, cut) === name) {
+      return bytes.toString("utf8", cut + 1, end);
+    }
+    at = end;
+  }
+  return undefined;
+}
+
 const AGENT_TAGS: ReadonlySet<number> = new Set(
   Object.values<EnvelopeField>(ENVELOPE_FIELDS)
     .filter(({ setBy }) => setBy.includes("agent"))

@@ -79,7 +79,7 @@ export function applyControl(
       if (record === undefined) break;
       const { envelope, logPosition } = record;
       if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {
-        state.clients.reopen(clientMessageOf(envelope, 0), state.servedMs);
+        state.clients.reopen(clientMessageOf(envelope, 0, state), state.servedMs);
       }
       follow.deliveries.push(state.deliver(envelope, 0, envelope.length, logPosition, true));
       break;

@@ -26,6 +26,7 @@ import {
   type AskResult,
   type SendInput,
   type SendResult,
+  UNNAMED_CLIENT,
 } from "../contract/kernel.ts";
 import type { Control } from "../partition/control.ts";
 import type { Query } from "../partition/queries.ts";
@@ -129,7 +130,7 @@ export class LocalPartitions implements PartitionCalls {
     return new Promise((resolve, reject) => {
       this.submit(input, id, partition, envelope, true, input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS, {
         accepted: () => {
-          reject(new CaxtonError("INTERNAL", `The ask ${id} was answered as a send.`));
+          reject(new CaxtonError("ASK_TIMEOUT", `Message ${id} is durable, and has no reply yet.`));
         },
         replied: (duplicate, reply) => {
           resolve({ id, duplicate, reply });
@@ -189,7 +190,7 @@ export class LocalPartitions implements PartitionCalls {
       const max = String(MESSAGE_ID_BYTES_MAX);
       throw new CaxtonError("INVALID_ARGUMENT", `A message id has 1 to ${max} bytes.`);
     }
-    const sender = input.client ?? "client";
+    const sender = input.client ?? UNNAMED_CLIENT;
     if (!CLIENT_NAME.test(sender)) {
       throw new CaxtonError(
         "INVALID_ARGUMENT",
@@ -224,7 +225,7 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   private submit(
-    { id: chosen, isLookup = false }: Pick<AskInput, "id" | "isLookup">,
+    { id: chosen, isLookup = false, isImpatient = false }: Partial<AskInput>,
     id: string,
     partition: number,
     envelope: Buffer,
@@ -257,6 +258,7 @@ export class LocalPartitions implements PartitionCalls {
       chosenId: chosen !== undefined,
       wantsReply,
       isLookup,
+      isImpatient,
       ...packer.add(envelope, 0, bytes),
     });
   }

@@ -1,20 +1,19 @@
 /** Converts between the parts of A2A messages and the contents of messages. */
+import { ContentTypeNotSupportedError, RequestMalformedError } from "@a2a-js/sdk/errors";
 import type { Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
-import { RpcError } from "../json-rpc/json-rpc.ts";
 import { jsonTextOf } from "../json/json-encoder.ts";
-
-const CONTENT_TYPE_NOT_SUPPORTED = -32_005;
 
 /**
  * Texts become one text, data becomes JSON, and a file becomes its bytes. All other messages, such as a text with a file,
- * become a JSON list of their parts. Throws an RpcError for parts of an unknown kind.
+ * become a JSON list of their parts. Throws an A2AError if there are no parts, or parts of an unknown kind.
  */
 export function contentOf(parts: unknown): Pick<OutgoingMessage, "contentType" | "content"> {
   const given = Array.isArray(parts) ? parts.filter(isObject) : [];
+  if (given.length === 0) throw new RequestMalformedError("The message has no parts.");
   const texts = given.flatMap(({ text }) => (typeof text === "string" ? [text] : []));
-  if (texts.length > 0 && texts.length === given.length) {
+  if (texts.length === given.length) {
     return { contentType: "text/plain", content: Buffer.from(texts.join("\n")) };
   }
   const [{ data, raw, mediaType } = {}] = given;
@@ -24,9 +23,8 @@ export function contentOf(parts: unknown): Pick<OutgoingMessage, "contentType" |
     const contentType = isTyped ? mediaType : "application/octet-stream";
     return { contentType, content: Buffer.from(raw, "base64") };
   }
-  if (given.length > 0 && given.every(isKnown)) return json(given);
-  const text = "Send parts that have text, data, raw bytes or a URL.";
-  throw new RpcError(CONTENT_TYPE_NOT_SUPPORTED, text);
+  if (given.every(isKnown)) return json(given);
+  throw new ContentTypeNotSupportedError("Send parts that have text, data, raw bytes or a URL.");
 }
 
 function json(value: unknown): Pick<OutgoingMessage, "contentType" | "content"> {

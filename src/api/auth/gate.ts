@@ -18,7 +18,7 @@ import { PeriodicCheck } from "../../base/periodic-check.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { Caller } from "./caller.ts";
 import { openOperatorToken, type OperatorToken } from "./operator-token.ts";
-import { faultOf, sha256Of } from "./token.ts";
+import { faultOf, revealsToken, sha256Of } from "./token.ts";
 import { type StoredToken, tokenList, type TokenList } from "./token-list.ts";
 
 type TokenHolder = Pick<StoredToken, "name" | "expiresAtMs">;
@@ -103,6 +103,11 @@ export class Gate extends PeriodicCheck {
     return { kind: "nats", name: `nats:${account}` };
   }
 
+  /** Returns true if a text contains a token, valid or not. Such a text must not reach an agent or a log. */
+  revealsToken(text: string): boolean {
+    return revealsToken(text, this.#operatorToken?.current.text);
+  }
+
   /** Reads the changes of other nodes, and ends the streams of callers that are no longer admitted. */
   override async check(): Promise<void> {
     // Keeps the known tokens while the storage is unavailable. The node reports the outage elsewhere.
@@ -119,7 +124,7 @@ export class Gate extends PeriodicCheck {
   }
 
   #holderOf(sha256: string): TokenHolder | undefined {
-    return sha256 === this.#operatorToken?.sha256 ? OPERATOR : this.tokens.find(sha256);
+    return sha256 === this.#operatorToken?.current.sha256 ? OPERATOR : this.tokens.find(sha256);
   }
 }
 

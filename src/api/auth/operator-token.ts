@@ -9,9 +9,13 @@ const VARIABLE = "CAXTON_OPERATOR_TOKEN";
 /** Shorter tokens could be guessed. */
 const LENGTH_MIN = 32;
 
-export interface OperatorToken {
-  /** Hash of the current token. */
+interface CheckedToken {
+  readonly text: string;
   readonly sha256: string;
+}
+
+export interface OperatorToken {
+  readonly current: CheckedToken;
   stop(): void;
 }
 
@@ -24,11 +28,11 @@ export async function openOperatorToken(
   const { operatorTokenFile: file } = config.current.api;
   if (file !== undefined) {
     const files = { "api.operatorTokenFile": file };
-    const make = ([text = ""]: readonly string[]): string =>
-      checkedSha256("api.operatorTokenFile", text);
+    const make = ([text = ""]: readonly string[]): CheckedToken =>
+      checked("api.operatorTokenFile", text);
     const watched = await WatchedFiles.open({ files, make, config, log });
     return {
-      get sha256() {
+      get current() {
         return watched.value;
       },
       stop: () => watched.stop(),
@@ -36,12 +40,14 @@ export async function openOperatorToken(
   }
   const text = env[VARIABLE];
   if (text === undefined) return undefined;
-  return { sha256: checkedSha256(VARIABLE, text), stop: () => undefined };
+  return { current: checked(VARIABLE, text), stop: () => undefined };
 }
 
-function checkedSha256(at: string, text: string): string {
+function checked(at: string, text: string): CheckedToken {
   const token = text.trim();
-  if (token.length >= LENGTH_MIN && /^[\x21-\x7e]+$/.test(token)) return sha256Of(token);
+  if (token.length >= LENGTH_MIN && /^[\x21-\x7e]+$/.test(token)) {
+    return { text: token, sha256: sha256Of(token) };
+  }
   const message = `must contain one token: at least ${LENGTH_MIN} printable characters without spaces`;
   const hint = "Create one with 'openssl rand -hex 32'.";
   throw invalidConfig({ at, message, hint });

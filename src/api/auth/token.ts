@@ -4,12 +4,15 @@
  * Secret scanners find tokens by the prefix. The checksum tells a mistyped token from a revoked one.
  */
 import { hash, randomBytes } from "node:crypto";
+import { unescape } from "node:querystring";
 import { crc32 } from "node:zlib";
 
 const PREFIX = "caxton_";
 const RANDOM_BYTES = 24;
 const CHECKSUM_LENGTH = 8;
 const LENGTH = PREFIX.length + 2 * RANDOM_BYTES + CHECKSUM_LENGTH;
+/** Also matches tokens that are cut or mistyped, because they give most of a token away. */
+const TOKEN_LIKE = new RegExp(`bearer +${PREFIX}|${PREFIX}[0-9a-f]{32}`, "i");
 
 export function newToken(): string {
   const text = PREFIX + randomBytes(RANDOM_BYTES).toString("hex");
@@ -35,6 +38,30 @@ export function faultOf(token: string): string {
     return "The token has a wrong character.";
   }
   return "The token is unknown: it was revoked, or belongs to another server.";
+}
+
+/**
+ * Returns true if a text contains a token: as it is, percent-encoded, or in the credentials of the scheme Basic. The
+ * operator's token can have any form, so the caller has to name it.
+ */
+export function revealsToken(text: string, operatorToken: string | undefined): boolean {
+  const [, credentials = ""] = /\bbasic +([\w+/=-]+)/i.exec(text) ?? [];
+  const forms = new Set([text, unescape(text), Buffer.from(credentials, "base64").toString()]);
+  return [...forms].some(
+    (form) => TOKEN_LIKE.test(form) || (operatorToken !== undefined && has(form, operatorToken)),
+  );
+}
+
+/** Like `text.includes(secret)`, but takes the same time however much of the secret a stranger has guessed. */
+function has(text: string, secret: string): boolean {
+  for (let at = 0; at + secret.length <= text.length; at++) {
+    let difference = 0;
+    for (let i = 0; i < secret.length; i++) {
+      difference |= text.charCodeAt(at + i) ^ secret.charCodeAt(i);
+    }
+    if (difference === 0) return true;
+  }
+  return false;
 }
 
 function checksumOf(text: string): string {

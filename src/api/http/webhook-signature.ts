@@ -1,10 +1,11 @@
 /**
  * Checks the signatures of webhooks. Each scheme is an HMAC-SHA256 over the body, most also over a time, so that an old
- * request can't be sent again.
+ * request can't be sent again. Each scheme also knows where its senders put the id of an event.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { RequestSignature } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import { isObject } from "../../base/json-object.ts";
 
 /** Largest difference between the time in a request and the clock of the node. */
 const AGE_MS_MAX = 300_000;
@@ -20,9 +21,13 @@ interface Claim {
 
 type HeaderOf = (name: string) => string | undefined;
 
+interface Webhook {
+  readonly header: HeaderOf;
+  readonly body: Buffer;
+}
+
 interface Scheme {
-  /** Headers of which the first one has an id. A request that is sent again has the same id. */
-  readonly idHeaders?: readonly string[];
+  readonly id: (webhook: Webhook) => string | undefined;
   readonly claim: (header: HeaderOf) => Claim;
   readonly key?: (secret: string) => Buffer | string;
 }
@@ -30,7 +35,7 @@ interface Scheme {
 const SCHEMES: Readonly<Record<RequestSignature["scheme"], Scheme>> = {
   // https://docs.github.com/en/webhooks/using-webhooks/validating-webhook-deliveries
   github: {
-    idHeaders: ["x-github-delivery"],
+    id: ({ header }) => header("x-github-delivery"),
     claim: (header) => ({
       prefix: "",
       signatures: valuesOf(header("x-hub-signature-256"), "sha256", "hex"),
@@ -38,6 +43,7 @@ const SCHEMES: Readonly<Record<RequestSignature["scheme"], Scheme>> = {
   },
   // https://docs.stripe.com/webhooks#verify-manually
   stripe: {
+    id: ({ body }) => fieldOf(body, "id"),
     claim: (header) => {
       const text = header("stripe-signature");
       const atS = /(?:^|,) *t=(\d+)/.exec(text ?? "")?.[1] ?? "";
@@ -46,6 +52,8 @@ const SCHEMES: Readonly<Record<RequestSignature["scheme"], Scheme>> = {
   },
   // https://docs.slack.dev/authentication/verifying-requests-from-slack
   slack: {
+    // Commands and interactions are forms without an id. Slack does not repeat them.
+    id: ({ body }) => fieldOf(body, "event_id"),
     claim: (header) => {
       const atS = header("x-slack-request-timestamp") ?? "";
       const signatures = valuesOf(header("x-slack-signature"), "v0", "hex");
@@ -54,7 +62,7 @@ const SCHEMES: Readonly<Record<RequestSignature["scheme"], Scheme>> = {
   },
   // https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md
   standard: {
-    idHeaders: ["webhook-id", "svix-id"],
+    id: ({ header }) => header("webhook-id") ?? header("svix-id"),
     claim: (header) => {
       // Services that send with Svix, on which the specification is based, have its name in their headers.
       const value = (name: string) => header(`webhook-${name}`) ?? header(`svix-${name}`);
@@ -75,20 +83,27 @@ function valuesOf(list: string | undefined, name: string, encoding: "hex" | "bas
     .map((item) => Buffer.from(item.slice(name.length + 1), encoding));
 }
 
-/** Returns the header of a request by which the senders of a scheme mark repeats. */
-export function idHeaderOf(
-  signature: RequestSignature | undefined,
-  header: HeaderOf,
-): string | undefined {
-  const names = signature && SCHEMES[signature.scheme].idHeaders;
-  return names?.find((name) => header(name) !== undefined);
+/** Returns a text at the top level of a body in JSON. */
+function fieldOf(body: Buffer, name: string): string | undefined {
+  try {
+    const event: unknown = JSON.parse(body.toString());
+    const value = isObject(event) ? event[name] : undefined;
+    return typeof value === "string" && value !== "" ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the id of a webhook's event, which is the same when the webhook is sent again. Undefined if it has none. */
+export function eventIdOf({ scheme }: RequestSignature, webhook: Webhook): string | undefined {
+  return SCHEMES[scheme].id(webhook);
 }
 
 /** Throws SIGNATURE_INVALID if the request is not signed with the secret, or is too old. */
 export function checkSignature(
   { scheme }: RequestSignature,
   secret: string,
-  request: { readonly header: HeaderOf; readonly body: Buffer; readonly nowMs: number },
+  request: Webhook & { readonly nowMs: number },
 ): void {
   const { claim, key = (text: string) => text } = SCHEMES[scheme];
   const { prefix, signatures, atS } = claim(request.header);

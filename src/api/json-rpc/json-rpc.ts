@@ -1,4 +1,4 @@
-/** JSON-RPC 2.0 over HTTP, as MCP and A2A use it: one request in a body, and an answer in JSON or as server-sent events. */
+/** JSON-RPC 2.0 over HTTP, as MCP and A2A use it: one request or a batch in a body, and an answer in JSON or as server-sent events. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type ExactNumber, isExactNumber, parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
@@ -11,10 +11,10 @@ import { depthOf } from "../json/json-source.ts";
 import type { Methods } from "../service/method.ts";
 
 const PARSE_ERROR = -32_700;
-const INVALID_REQUEST = -32_600;
+export const INVALID_REQUEST = -32_600;
 export const METHOD_NOT_FOUND = -32_601;
 export const INVALID_PARAMS = -32_602;
-export const INTERNAL_ERROR = -32_603;
+const BATCH_LENGTH_MAX = 100;
 
 export type RpcId = string | number | ExactNumber;
 
@@ -41,6 +41,7 @@ export interface RpcRequest {
   readonly id: RpcId | undefined;
   readonly method: string;
   readonly params: JsonObject;
+  readonly isInBatch: boolean;
 }
 
 /** A request that can't be answered with a result. */
@@ -62,115 +63,120 @@ export class RpcError extends Error {
   }
 }
 
-/**
- * Answers a request with the result of `run`. If there is no result, `run` has sent the whole answer as a stream. Errors
- * other than RpcError are thrown.
- */
-export async function answerRpc(
-  { body, request, response }: RpcExchange,
-  run: (request: RpcRequest, answer: RpcAnswer) => Promise<JsonObject | undefined>,
-): Promise<void> {
-  let answer = new RpcAnswer(response, undefined, false);
-  try {
-    const parsed = parseRpcRequest(body);
-    if (parsed.id === undefined) {
-      response.writeHead(202).end();
-      return;
-    }
-    const acceptsStreams = request.headers.accept?.includes("text/event-stream") === true;
-    answer = new RpcAnswer(response, parsed.id, acceptsStreams);
-    const result = await run(parsed, answer);
-    if (result === undefined) answer.end();
-    else answer.result(result);
-  } catch (error) {
-    if (!(error instanceof RpcError)) throw error;
-    answer.fail(error);
-  }
+/** Returns the result of a request, or undefined if it has sent its results itself. */
+type Run = (request: RpcRequest, answer: RpcAnswer) => Promise<JsonObject | undefined>;
+
+/** Sends messages to the client of a request before its answer. */
+export interface RpcAnswer {
+  readonly acceptsStreams: boolean;
+  /** Calls `sent` when the message has left the send buffer. */
+  send(message: JsonObject, sent?: () => void): void;
 }
 
-/** Throws an RpcError if the body is no request. */
-function parseRpcRequest(body: Buffer): RpcRequest {
-  const json = withoutMark(body.toString());
-  let message: unknown;
+/**
+ * Answers a request, or each request of a batch, with the result of `run`. Errors other than RpcError are thrown.
+ */
+export async function answerRpc({ body, request, response }: RpcExchange, run: Run): Promise<void> {
+  const acceptsStreams = request.headers.accept?.includes("text/event-stream") === true;
+  const answer = new RpcResponse(response, acceptsStreams);
+  let status = 200;
+  const failure = (error: unknown, isInBatch = false): JsonObject => {
+    if (!(error instanceof RpcError)) throw error;
+    if (!isInBatch) ({ status } = error);
+    const { code, message, data } = error;
+    return { error: { code, message, data } };
+  };
+  const outcomeOf = async (each: RpcRequest): Promise<JsonObject[]> => {
+    const outcome = await run(each, answer).then(
+      (result) => result && { result },
+      (error: unknown) => failure(error, each.isInBatch),
+    );
+    return outcome === undefined ? [] : [{ jsonrpc: "2.0", id: each.id, ...outcome }];
+  };
+  let requests: RpcRequest[];
   try {
-    message = parseExactly(json);
+    requests = parseRpcRequests(body).filter(({ id }) => id !== undefined);
+  } catch (error) {
+    const message = { jsonrpc: "2.0", ...failure(error) };
+    answer.end(status, [message], false);
+    return;
+  }
+  if (requests.length === 0) {
+    response.writeHead(202).end();
+    return;
+  }
+  const messages = (await Promise.all(requests.map(outcomeOf))).flat();
+  answer.end(status, messages, requests[0]!.isInBatch);
+}
+
+/** Throws an RpcError if the body is neither a request nor a batch of requests. */
+function parseRpcRequests(body: Buffer): RpcRequest[] {
+  const json = withoutMark(body.toString());
+  let parsed: unknown;
+  try {
+    parsed = parseExactly(json);
   } catch (error) {
     const text = `The body is not JSON: ${(error as Error).message}`;
     throw new RpcError(PARSE_ERROR, text, { status: 400 });
   }
-  if (isObject(message) && depthOf(json) <= DEPTH_MAX) {
-    const { jsonrpc, id, method, params = {} } = message;
-    const hasId = typeof id === "string" || typeof id === "number" || isExactNumber(id);
-    if (jsonrpc === "2.0" && (hasId || id === undefined)) {
-      if (typeof method === "string" && isObject(params)) return { id, method, params };
-      // Ignores a response, because this server sends no requests.
-      if (method === undefined) return { id: undefined, method: "", params: {} };
-    }
+  if (depthOf(json) > DEPTH_MAX) throw noRequest();
+  if (!Array.isArray(parsed)) return [requestOf(parsed, false)];
+  if (parsed.length === 0 || parsed.length > BATCH_LENGTH_MAX) {
+    const text = `A batch has 1 to ${BATCH_LENGTH_MAX} messages, this one has ${parsed.length}.`;
+    throw new RpcError(INVALID_REQUEST, text, { status: 400 });
   }
-  throw new RpcError(INVALID_REQUEST, "The body is no JSON-RPC 2.0 request.", { status: 400 });
+  return parsed.map((message) => requestOf(message, true));
+}
+
+function requestOf(message: unknown, isInBatch: boolean): RpcRequest {
+  const { jsonrpc, id, method, params = {} } = isObject(message) ? message : {};
+  const hasId = typeof id === "string" || typeof id === "number" || isExactNumber(id);
+  if (jsonrpc !== "2.0" || !(hasId || id === undefined)) throw noRequest();
+  if (typeof method === "string" && isObject(params)) return { id, method, params, isInBatch };
+  // Ignores a response, because this server sends no requests.
+  if (method === undefined) return { id: undefined, method: "", params: {}, isInBatch };
+  throw noRequest();
+}
+
+function noRequest(): RpcError {
+  return new RpcError(INVALID_REQUEST, "The body is no JSON-RPC 2.0 request.", { status: 400 });
 }
 
 /**
- * Sends the answer to a request. The answer is a single JSON text, or a stream of server-sent events if other messages are
- * sent before the result, or if the result takes long. Regular comments in a stream keep proxies from closing the connection.
+ * Sends the response. It is a single JSON text, or a stream of server-sent events if other messages are sent before the
+ * results, or if these take long. Regular comments in a stream keep proxies from closing the connection.
  */
-export class RpcAnswer {
+class RpcResponse implements RpcAnswer {
   readonly acceptsStreams: boolean;
   readonly #response: ServerResponse;
-  readonly #id: RpcId | undefined;
   readonly #heartbeat: NodeJS.Timeout | undefined;
 
-  constructor(response: ServerResponse, id: RpcId | undefined, acceptsStreams: boolean) {
+  constructor(response: ServerResponse, acceptsStreams: boolean) {
     this.#response = response;
-    this.#id = id;
     this.acceptsStreams = acceptsStreams;
-    if (!acceptsStreams) return;
-    this.#heartbeat = setInterval(() => {
-      this.#openStream();
-      response.write(":\n\n");
-    }, HEARTBEAT_MS);
+    if (!acceptsStreams || response.closed) return;
+    this.#heartbeat = setInterval(() => this.#write(":\n\n"), HEARTBEAT_MS);
     response.once("close", () => clearInterval(this.#heartbeat));
   }
 
-  /** Sends a message before the answer. Calls `sent` when it has left the send buffer. */
   send(message: JsonObject, sent?: () => void): void {
-    this.#openStream();
-    this.#response.write(eventOf({ jsonrpc: "2.0", ...message }), () => sent?.());
+    this.#write(eventOf({ jsonrpc: "2.0", ...message }), sent);
   }
 
-  /** Sends one of several results. */
-  sendResult(result: JsonObject, sent?: () => void): void {
-    this.send({ id: this.#id, result }, sent);
-  }
-
-  result(result: JsonObject): void {
-    this.#end(200, { result });
-  }
-
-  fail({ code, message, status, data }: RpcError): void {
-    this.#end(status, { error: { code, message, ...(data !== undefined && { data }) } });
-  }
-
-  /** Ends a stream after its last result. */
-  end(): void {
-    clearInterval(this.#heartbeat);
-    this.#response.end();
-  }
-
-  #end(status: number, answer: JsonObject): void {
-    const message = { jsonrpc: "2.0", ...(this.#id !== undefined && { id: this.#id }), ...answer };
-    clearInterval(this.#heartbeat);
+  end(status: number, messages: readonly JsonObject[], isBatch: boolean): void {
     if (this.#response.headersSent) {
-      this.#response.end(eventOf(message));
+      this.#response.end(messages.map(eventOf).join(""));
       return;
     }
-    const json = Buffer.from(JSON.stringify(message));
+    const json = Buffer.from(JSON.stringify(isBatch ? messages : messages[0]));
     const headers = { "content-type": "application/json", "cache-control": "no-store" };
     this.#response.writeHead(status, { ...headers, "content-length": json.length }).end(json);
   }
 
-  #openStream(): void {
+  #write(text: string, sent?: () => void): void {
+    if (this.#response.writableEnded) return;
     if (!this.#response.headersSent) this.#response.writeHead(200, EVENT_HEADERS);
+    this.#response.write(text, () => sent?.());
   }
 }
 

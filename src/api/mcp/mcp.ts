@@ -5,12 +5,12 @@
  * proxies need. Clients of earlier versions begin with `initialize`. The node answers it and remembers nothing, so their
  * next requests may go to any node.
  */
-import type { IncomingMessage } from "node:http";
 import { VERSION } from "../../base/version.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import {
   answerRpc,
   INVALID_PARAMS,
+  INVALID_REQUEST,
   METHOD_NOT_FOUND,
   type RpcAnswer,
   type RpcEndpoint,
@@ -19,14 +19,16 @@ import {
   type RpcRequest,
 } from "../json-rpc/json-rpc.ts";
 import type { OnPart } from "../service/ask-with-parts.ts";
-import { callTool, listTools } from "./tools.ts";
+import { checkHeaders, mirroredArguments, type MirroredValue } from "./headers.ts";
+import { callTool, findTool, listTools } from "./tools.ts";
 
-const HEADER_MISMATCH = -32_020;
 const UNSUPPORTED_VERSION = -32_022;
 
 const CURRENT_VERSION = "2026-07-28";
 /** Versions of MCP in which a client begins with the method `initialize`, the newest first. */
 const EARLIER_VERSIONS = ["2025-11-25", "2025-06-18", "2025-03-26"];
+/** The only version that has batches. A request without a version has this one. */
+const BATCH_VERSION = "2025-03-26";
 const VERSIONS = [CURRENT_VERSION, ...EARLIER_VERSIONS];
 
 const META = "io.modelcontextprotocol/";
@@ -44,7 +46,7 @@ export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {
   const namespace = match[1] ?? "default";
   const answer = (exchange: RpcExchange): Promise<void> =>
     answerRpc(exchange, async (request, client) => {
-      const isCurrent = checkVersion(exchange.request, request.method, request.params);
+      const isCurrent = checkRequest(exchange, namespace, request);
       const result = await resultOf(exchange, namespace, request, client, isCurrent);
       // Clients of earlier versions refuse unknown fields in some results.
       if (!isCurrent) return result;
@@ -103,40 +105,38 @@ function progressOf({ _meta: meta }: JsonObject, answer: RpcAnswer): OnPart | un
 }
 
 /**
- * Returns true if a request has the current version. Throws if the node does not support its version. Also throws if its
- * headers differ from its body, because a proxy may have checked only the headers.
+ * Returns true if a request has the current version. Throws if the node does not support its version, or if its headers
+ * differ from its body.
  */
-function checkVersion({ headers }: IncomingMessage, method: string, params: JsonObject): boolean {
+function checkRequest(
+  { api, request: { headers } }: RpcExchange,
+  namespace: string,
+  { method, params, isInBatch }: RpcRequest,
+): boolean {
   const meta = isObject(params["_meta"]) ? params["_meta"] : {};
   const version = meta[`${META}protocolVersion`];
-  const versionHeader = headers["mcp-protocol-version"];
-  const requested = version ?? versionHeader;
-  if (requested !== undefined && !VERSIONS.some((known) => known === requested)) {
+  const requested = version ?? headers["mcp-protocol-version"] ?? BATCH_VERSION;
+  if (!VERSIONS.some((known) => known === requested)) {
     const data = { supported: VERSIONS, requested };
     const options = { status: 400, data };
     throw new RpcError(UNSUPPORTED_VERSION, "Unsupported protocol version", options);
   }
-  if (requested !== CURRENT_VERSION) return false;
-  if (version === undefined || !isObject(meta[`${META}clientCapabilities`])) {
+  if (isInBatch && requested !== BATCH_VERSION) {
+    throw new RpcError(INVALID_REQUEST, `Only version ${BATCH_VERSION} has batches.`);
+  }
+  const isCurrent = requested === CURRENT_VERSION;
+  if (isCurrent && (version === undefined || !isObject(meta[`${META}clientCapabilities`]))) {
     const text = `_meta lacks ${META}protocolVersion or ${META}clientCapabilities`;
     throw new RpcError(INVALID_PARAMS, text, { status: 400 });
   }
-  const expected = {
-    "mcp-protocol-version": version,
-    "mcp-method": method,
-    ...(method === "tools/call" && { "mcp-name": params["name"] }),
-  };
-  for (const [name, value] of Object.entries(expected)) {
-    const sent = decoded(headers[name]);
-    if (sent === value) continue;
-    const text = `Header mismatch: ${name} is '${String(sent)}', and the body has '${String(value)}'`;
-    throw new RpcError(HEADER_MISMATCH, text, { status: 400 });
+  const values: MirroredValue[] = [
+    ["mcp-protocol-version", requested],
+    ["mcp-method", method],
+  ];
+  if (method === "tools/call") {
+    const schema = findTool(api, namespace, params["name"])?.tool.input;
+    values.push(["mcp-name", params["name"]], ...mirroredArguments(schema, params["arguments"]));
   }
-  return true;
-}
-
-/** Decodes the value of a header. Text that is not ASCII is sent in base64. */
-function decoded(value: string | string[] | undefined): unknown {
-  const [, base64] = /^=\?base64\?(.*)\?=$/.exec(String(value)) ?? [];
-  return base64 === undefined ? value : Buffer.from(base64, "base64").toString();
+  checkHeaders(headers, values, isCurrent);
+  return isCurrent;
 }

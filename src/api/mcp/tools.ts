@@ -36,6 +36,14 @@ function toolsOf(api: ApiContext, namespace: string): OfferedTool[] {
     );
 }
 
+export function findTool(
+  api: ApiContext,
+  namespace: string,
+  name: unknown,
+): OfferedTool | undefined {
+  return toolsOf(api, namespace).find((each) => each.name === name);
+}
+
 /** Returns a page of the tools. The cursor is the name of the last tool on the page before. */
 export function listTools(
   api: ApiContext,
@@ -74,7 +82,7 @@ export interface ToolCall {
 export async function callTool(options: ToolCall): Promise<JsonObject> {
   const { api, namespace, params, call, messages, onPart } = options;
   const { name, arguments: given = {}, _meta: meta } = params;
-  const offered = toolsOf(api, namespace).find((each) => each.name === name);
+  const offered = findTool(api, namespace, name);
   if (offered === undefined) throw new RpcError(INVALID_PARAMS, `Unknown tool: ${String(name)}`);
   if (!isObject(given)) throw new RpcError(INVALID_PARAMS, "The arguments are no object.");
   const { agent, tool } = offered;
@@ -96,7 +104,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
     const asking =
       onPart === undefined || agent.durability === "ephemeral"
         ? ask()
-        : askWithParts({ messages, call, id, onPart }, () => ask(id));
+        : askWithParts({ messages, call, message, onPart }, () => ask(id));
     const { reply } = await api.openCalls.untilStopped(asking);
     return resultOf(reply!);
   } catch (error) {

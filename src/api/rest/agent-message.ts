@@ -1,138 +1,102 @@
 /**
- * Converts HTTP requests to messages for agents, and their replies to responses.
+ * Converts HTTP requests to messages for agents.
  *
  * The body is the content of the message, and its headers are those of the request, with the method, the path and the query.
  * So an agent in any language can use them without a parser.
+ *
+ * Messages are logged, and many clients send their token with every request. So nothing of a request's head that has a
+ * token of the node becomes part of the message.
  */
-import type { IncomingMessage } from "node:http";
-import {
-  type AskInput,
-  GATEWAY_HEADERS,
-  HEADER_NAME,
-  HEADER_VALUE,
-  type HttpRoute,
-  keyOf,
-  type Message,
-} from "../../actors/index.ts";
-import { CaxtonError } from "../../base/errors.ts";
-import { idHeaderOf } from "../http/webhook-signature.ts";
+import type { IncomingHttpHeaders } from "node:http";
+import { type AskInput, GATEWAY_HEADERS, type HttpRoute, keyOf } from "../../actors/index.ts";
+import type { Gate } from "../auth/gate.ts";
+import { eventIdOf } from "../http/webhook-signature.ts";
 import { ID_PATTERN, refusal } from "../service/validate.ts";
+import type { AnsweredPath } from "./agent-answer.ts";
 
-/** Prefix of the message headers that this file adds or reads. A request can't set them. */
+/** Prefix of the message headers that this file adds. A request can't set them. */
 const OWN_HEADERS = "http-";
-const STATUS_HEADER = "http-status";
 
-/**
- * Keeps pages of agents apart from the API, which has the same origin. An agent can send another policy if its pages need
- * more.
- */
-const PAGE_HEADERS = {
-  "content-security-policy":
-    "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts",
-  "x-content-type-options": "nosniff",
-};
-
-export interface AgentAnswer {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string | number>>;
-  readonly body: Uint8Array;
-}
-
-export interface RouteTarget {
+export interface RouteTarget extends AnsweredPath {
   /** Name of the agent, in the form `namespace/name`. */
   readonly agent: string;
-  readonly path: string;
   readonly route: HttpRoute;
   /** Values of the path's parameters, by name. */
   readonly parameters: ReadonlyMap<string, string>;
   readonly bodyBytesMax: number;
 }
 
+export interface RouteRequest {
+  readonly method: string;
+  /** Query without the question mark. */
+  readonly query: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+type TokenFinder = Pick<Gate, "revealsToken">;
+
 /** Returns the message for a request. Throws INVALID_ARGUMENT if the request lacks something that the route needs. */
-export function messageOf(
-  target: RouteTarget,
-  url: URL,
-  request: IncomingMessage,
-  body: Buffer,
-): AskInput {
-  const id = idOf(target.route, request);
+export function messageOf(target: RouteTarget, request: RouteRequest, gate: TokenFinder): AskInput {
+  const { agent, path, route, parameters } = target;
+  if (gate.revealsToken(path)) {
+    throw refusal({ at: "path", message: "has a token of the node, which agents must not get" });
+  }
+  const sent = withoutTokens(request.headers, gate);
+  const header = (name: string): string | undefined => sent.get(name);
+  const key = keyOf(route, parameters, header);
+  if (key === "") throw refusal({ at: "request", message: `has no value for ${route.key}` });
+  const id = idOf(route, header, request.body);
+  const omitted = new Set([...GATEWAY_HEADERS, "traceparent"]);
+  if (!route.public) omitted.add("authorization");
+  const headers = Object.fromEntries(
+    [...sent].filter(([name]) => !omitted.has(name) && !name.startsWith(OWN_HEADERS)),
+  );
+  headers["http-method"] = request.method;
+  headers["http-path"] = path;
+  headers["http-query"] = itemsWithoutTokens(request.query, "&", gate);
+  for (const [name, value] of parameters) headers[`http-param-${name}`] = value;
   return {
-    receiver: receiverOf(target, request),
+    receiver: `${agent}/${key}`,
     performative: "request",
     ...(id !== undefined && { id }),
-    contentType: request.headers["content-type"] ?? "application/octet-stream",
-    content: body,
-    headers: headersOf(target, url, request),
+    contentType: header("content-type") ?? "application/octet-stream",
+    content: request.body,
+    headers,
   };
 }
 
 /** Returns a header of a request. The name is in lower case. */
-export function headerOf({ headers }: IncomingMessage, name: string): string | undefined {
+export function headerOf(headers: IncomingHttpHeaders, name: string): string | undefined {
   const value = headers[name];
   return Array.isArray(value) ? value.join(", ") : value;
 }
 
-function idOf({ idHeader, signature }: HttpRoute, request: IncomingMessage): string | undefined {
-  const header = (name: string) => headerOf(request, name);
-  const name = idHeader?.toLowerCase() ?? idHeaderOf(signature, header);
-  const id = name === undefined ? undefined : header(name);
+/** Returns the headers that have no token. Of the cookies, only those with a token are left out. */
+function withoutTokens(headers: IncomingHttpHeaders, gate: TokenFinder): Map<string, string> {
+  const all = Object.keys(headers).map((name) => {
+    const value = headerOf(headers, name)!;
+    return [name, name === "cookie" ? itemsWithoutTokens(value, ";", gate).trim() : value] as const;
+  });
+  return new Map(all.filter(([name, value]) => !gate.revealsToken(`${name}: ${value}`)));
+}
+
+function itemsWithoutTokens(list: string, separator: string, gate: TokenFinder): string {
+  if (!gate.revealsToken(list)) return list;
+  const items = list.split(separator).filter((item) => !gate.revealsToken(item));
+  const rest = items.join(separator);
+  // The operator's token may contain the separator.
+  return gate.revealsToken(rest) ? "" : rest;
+}
+
+function idOf(
+  { idHeader, signature }: HttpRoute,
+  header: (name: string) => string | undefined,
+  body: Buffer,
+): string | undefined {
+  const named = idHeader === undefined ? undefined : header(idHeader.toLowerCase());
+  const id = named ?? (signature && eventIdOf(signature, { header, body }));
   if (id === undefined || ID_PATTERN.test(id)) return id;
-  throw refusal({ at: `header ${name}`, message: "must be 1 to 128 printable ASCII characters" });
-}
-
-function receiverOf({ agent, route, parameters }: RouteTarget, request: IncomingMessage): string {
-  const key = keyOf(route, parameters, (name) => headerOf(request, name));
-  if (key === "") throw refusal({ at: "request", message: `has no value for ${route.key}` });
-  return `${agent}/${key}`;
-}
-
-/** Returns the headers of the message: those of the request, and what the agent needs to know of its URL. */
-function headersOf(
-  { path, route, parameters }: RouteTarget,
-  url: URL,
-  request: IncomingMessage,
-): Record<string, string> {
-  const headers: Record<string, string> = {};
-  const omitted = new Set([...GATEWAY_HEADERS, "traceparent"]);
-  // Agents must not get the tokens of this node.
-  if (!route.public) omitted.add("authorization");
-  for (const name of Object.keys(request.headers)) {
-    if (omitted.has(name) || name.startsWith(OWN_HEADERS)) continue;
-    headers[name] = headerOf(request, name)!;
-  }
-  headers["http-method"] = request.method!;
-  headers["http-path"] = path;
-  headers["http-query"] = url.search.slice(1);
-  for (const [name, value] of parameters) headers[`http-param-${name}`] = value;
-  return headers;
-}
-
-/** Makes a response of a reply: its header `http-status` is the status, and its other headers are sent. */
-export function answerOf({ content, contentType, headers: given }: Message): AgentAnswer {
-  const { [STATUS_HEADER]: statusText = "200", traceparent: _, ...others } = given;
-  const names = Object.keys(others).map((name) => name.toLowerCase());
-  const values = Object.values(others);
-  const isValid =
-    /^[2-5]\d\d$/.test(statusText) &&
-    names.every((name) => HEADER_NAME.test(name) && !GATEWAY_HEADERS.has(name)) &&
-    [contentType, ...values].every((value) => HEADER_VALUE.test(value));
-  if (!isValid) {
-    const text = "The agent's reply has a status or a header that HTTP does not allow.";
-    throw new CaxtonError("AGENT_FAILED", text);
-  }
-  const status = Number(statusText);
-  const hasBody = status !== 204 && status !== 304;
-  const isText = contentType.startsWith("text/") && !contentType.includes(";");
-  return {
-    status,
-    headers: {
-      ...PAGE_HEADERS,
-      ...(hasBody && {
-        "content-type": isText ? `${contentType}; charset=utf-8` : contentType,
-        "content-length": content.length,
-      }),
-      ...Object.fromEntries(names.map((name, i) => [name, values[i]!])),
-    },
-    body: hasBody ? content : new Uint8Array(),
-  };
+  const at = named === undefined ? "id of the event" : `header ${idHeader}`;
+  throw refusal({ at, message: "must be 1 to 128 printable ASCII characters" });
 }

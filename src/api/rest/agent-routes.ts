@@ -20,13 +20,8 @@ import { clientNameOf } from "../auth/caller.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { checkSignature } from "../http/webhook-signature.ts";
 import { type ApiContext, nodeIsStopping, type RequestRecord } from "../request.ts";
-import {
-  type AgentAnswer,
-  answerOf,
-  headerOf,
-  messageOf,
-  type RouteTarget,
-} from "./agent-message.ts";
+import { type AgentAnswer, answerOf } from "./agent-answer.ts";
+import { headerOf, messageOf, type RouteTarget } from "./agent-message.ts";
 import { receive } from "./request-body.ts";
 import { MethodNotAllowed, unescaped } from "./router.ts";
 
@@ -57,16 +52,18 @@ export class AgentRoutes {
   }
 
   async answer(url: URL, request: IncomingMessage, record: RequestRecord): Promise<AgentAnswer> {
-    const target = this.#find(url.pathname, request.method ?? "");
+    const { method = "" } = request;
+    const target = this.#find(url.pathname, method);
     const client = this.#admit(target.route, request);
-    const body = await this.#receive(request, target.bodyBytesMax);
+    const body = await this.#receive(request, target);
     if (this.#api.openCalls.isDraining) throw nodeIsStopping({ retryAfterMs: RETRY_AFTER_MS });
     await this.#checkSignature(target, request, body);
-    const message = messageOf(target, url, request, body);
+    const sent = { method, query: url.search.slice(1), headers: request.headers, body };
+    const message = messageOf(target, sent, this.#api.gate);
     const { traceparent } = record;
     const headers = { ...message.headers, ...(traceparent !== undefined && { traceparent }) };
     const reply = await this.#ask(target, { ...message, client, headers });
-    return answerOf(reply);
+    return answerOf(reply, target);
   }
 
   #find(pathname: string, verb: string): RouteTarget {
@@ -80,9 +77,11 @@ export class AgentRoutes {
       const parameters = matchRoute(route, path);
       if (parameters === undefined) continue;
       if (route.method === method) {
-        const bodyBytesMax = route.bodyBytesMax ?? manifest!.limits.messageBytesMax;
+        const agent = `${namespace}/${name}`;
+        const { messageBytesMax } = manifest!.limits;
+        const bodyBytesMax = Math.min(route.bodyBytesMax ?? Infinity, messageBytesMax);
         return {
-          ...{ agent: `${namespace}/${name}`, path, route, bodyBytesMax },
+          ...{ agent, base: PREFIX + agent, path, route, bodyBytesMax },
           parameters: new Map([...parameters].map(([key, value]) => [key, unescaped(value)])),
         };
       }
@@ -101,10 +100,12 @@ export class AgentRoutes {
     return name === "" ? WEBHOOK_CLIENT : name;
   }
 
-  #receive(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  #receive(request: IncomingMessage, { route, bodyBytesMax }: RouteTarget): Promise<Buffer> {
     const checkBytes = (bytes: number): void => {
-      if (bytes <= bytesMax) return;
-      throw new CaxtonError("MESSAGE_TOO_LARGE", `The body has more than ${bytesMax} bytes.`);
+      if (bytes <= bodyBytesMax) return;
+      const limit = bodyBytesMax === route.bodyBytesMax ? "bodyBytesMax" : "limits.messageBytesMax";
+      const text = `The body has more than ${bodyBytesMax} bytes (${limit}).`;
+      throw new CaxtonError("MESSAGE_TOO_LARGE", text);
     };
     checkBytes(Number(request.headers["content-length"] ?? 0));
     return receive(request, this.#api.receiving, checkBytes);
@@ -127,7 +128,7 @@ export class AgentRoutes {
       const text = "The node can't read the secret of this route now.";
       throw new CaxtonError("NOT_READY", text, { retryAfterMs: SECRET_RETRY_AFTER_MS });
     });
-    const header = (each: string) => headerOf(request, each);
+    const header = (each: string) => headerOf(request.headers, each);
     checkSignature(signature, secret, { header, body, nowMs: Date.now() });
   }
 

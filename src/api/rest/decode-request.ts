@@ -37,8 +37,9 @@ export function decodeRequest(
   putQuery(request, rule.queryFields, query, findings);
   putIdempotencyKey(request, headers[IDEMPOTENCY_KEY], findings);
   // Continues after the last event that the client got. Browsers send the header Last-Event-ID when they reconnect.
+  // It is newer than a token in the URL, which they repeat.
   const lastEvent = headers["last-event-id"];
-  if (request["resumeToken"] === "" && lastEvent !== undefined)
+  if ("resumeToken" in request && lastEvent !== undefined && lastEvent !== "")
     request["resumeToken"] = String(lastEvent);
   refuse(findings);
   return request;

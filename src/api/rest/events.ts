@@ -5,7 +5,7 @@
  * an event is a resume token, with which a client continues after that event.
  */
 import type { ServerResponse } from "node:http";
-import { asCaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import type { OpenCall } from "../open-calls.ts";
 import type { CallInfo, RequestRecord } from "../request.ts";
@@ -16,6 +16,8 @@ import { problemOf } from "./problem.ts";
 
 /** Time for the client to read the last events before the connection is closed. */
 const LAST_READ_MS = 5000;
+/** Time after which a browser connects again, unless the error names another. */
+const RETRY_AFTER_MS = 1000;
 
 export interface EventStreamOptions {
   readonly run: StreamMethod<RequestMessage, ResponseMessage>;
@@ -33,8 +35,7 @@ export function sendEvents(
   { run, info, encode, opened, closed }: EventStreamOptions,
 ): void {
   const write = (answer: ResponseMessage, sent: () => void): void => {
-    const { resumeToken } = answer;
-    const id = typeof resumeToken === "string" && resumeToken !== "" ? `id: ${resumeToken}\n` : "";
+    const id = idField(answer["resumeToken"]);
     // Replaces line breaks, because a line break would start a new field of the event. In JSON, a space means the same.
     const data = encode(answer).replaceAll(/[\r\n]/g, " ");
     response.write(`${id}data: ${data}\n\n`, () => {
@@ -49,8 +50,7 @@ export function sendEvents(
     if (error === undefined) record.succeeded();
     else {
       const failure = asCaxtonError(error);
-      const problem = problemOf(failure, record.traceId);
-      response.write(`event: error\ndata: ${JSON.stringify(problem)}\n\n`);
+      response.write(errorEvent(failure, record));
       record.failed(failure);
     }
     response.end();
@@ -61,10 +61,12 @@ export function sendEvents(
   };
   const heartbeat = setInterval(() => response.write(": still here\n\n"), HEARTBEAT_MS);
   try {
-    const { earlier, leave } = run(request, { write, ended }, info);
+    const { earlier, leave, resumeToken } = run(request, { write, ended }, info);
     response.writeHead(200, { ...EVENT_HEADERS, "caxton-trace-id": record.traceId });
     // Sends a comment at once. It tells the client that the stream has started and gets all later events.
     response.write(": open\n\n");
+    // A client that loses its connection before the first event continues from this id.
+    if (resumeToken) response.write(`${idField(resumeToken)}\n`);
     for (const answer of earlier) write(answer, () => undefined);
     if (leave === undefined) {
       ended(undefined);
@@ -89,4 +91,28 @@ export function sendEvents(
     clearInterval(heartbeat);
     throw error;
   }
+}
+
+/**
+ * Refuses a stream for now, with the status 200 and the error as its only event. After any other status, the EventSource of
+ * a browser would never connect again.
+ */
+export function postponeEvents(
+  response: ServerResponse,
+  record: RequestRecord,
+  error: CaxtonError,
+): void {
+  // The next attempt gets a new connection, which a load balancer can make to another node.
+  const headers = { ...EVENT_HEADERS, "caxton-trace-id": record.traceId, connection: "close" };
+  response.writeHead(200, headers);
+  response.end(`retry: ${error.retryAfterMs ?? RETRY_AFTER_MS}\n${errorEvent(error, record)}`);
+  record.failed(error);
+}
+
+function idField(resumeToken: unknown): string {
+  return typeof resumeToken === "string" && resumeToken !== "" ? `id: ${resumeToken}\n` : "";
+}
+
+function errorEvent(error: CaxtonError, { traceId }: RequestRecord): string {
+  return `event: error\ndata: ${JSON.stringify(problemOf(error, traceId))}\n\n`;
 }

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import {
   AGENT_ROUTE,
   type ApiContext,
@@ -28,7 +28,7 @@ import { a2aEndpoint } from "../a2a/a2a.ts";
 import type { RpcEndpoint } from "../json-rpc/json-rpc.ts";
 import { mcpEndpoint } from "../mcp/mcp.ts";
 import { EVENT_HEADERS } from "../http/server-sent-events.ts";
-import { sendEvents } from "./events.ts";
+import { postponeEvents, sendEvents } from "./events.ts";
 import type { RequestMessage } from "../json/json-decoder.ts";
 import { encodeJsonMessage, type ResponseMessage } from "../json/json-encoder.ts";
 import { problemOf, PROBLEM_TYPE } from "./problem.ts";
@@ -150,9 +150,19 @@ export class RestHandler {
         response.writeHead(200, EVENT_HEADERS).end();
         record.succeeded();
       } else this.#stream(match.rule, decoded, response, record, info);
-    } catch (error) {
-      this.#refuse(response, record, error, match.rule);
+    } catch (thrown) {
+      const error = asCaxtonError(thrown);
+      const isStream = match.rule.method.methodKind !== "unary" && !response.headersSent;
+      if (isStream && this.#shouldReconnect(request, error))
+        postponeEvents(response, record, error);
+      else this.#refuse(response, record, error, match.rule);
     }
+  }
+
+  /** Returns true if the reader of a stream should connect again by itself. Other programs than browsers get a status. */
+  #shouldReconnect({ headers }: IncomingMessage, { code }: CaxtonError): boolean {
+    const isEventSource = headers.accept?.includes("text/event-stream") === true;
+    return ERRORS[code].retryable && (isEventSource || this.#api.openCalls.isDraining);
   }
 
   async #answerRpc(
@@ -266,12 +276,14 @@ export class RestHandler {
       return;
     }
     const problem = problemOf(error, record.traceId, rule);
+    const json = Buffer.from(JSON.stringify(problem));
     response.writeHead(problem.status, {
       "content-type": PROBLEM_TYPE,
+      "content-length": json.length,
       ...this.#headersOf(record),
       ...headersOf(error, response.req.complete),
     });
-    response.end(JSON.stringify(problem));
+    response.end(json);
   }
 }
 

@@ -1,4 +1,4 @@
-import { SOURCE_LANGUAGES } from "../../actors/index.ts";
+import { routeWarnings, SOURCE_LANGUAGES } from "../../actors/index.ts";
 import type { DeployRequest, DeploySource, SourceLanguage } from "../../actors/index.ts";
 import { CaxtonError, type Finding, shorten } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
@@ -85,8 +85,10 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
   const { manifest, resetMemory } = request;
   const deployment: DeployRequest = { manifest, source, resetMemory };
   const result = await api.kernel.agents.deploy(deployment);
+  const { http, limits } = result.agent.manifest;
   return {
     agent: encodeAgent(result.agent),
+    warnings: routeWarnings(http, limits.messageBytesMax).map((each) => ({ hint: "", ...each })),
     changed: result.changed,
     stages: result.stages.map(encodeStage),
     ...result.impact,

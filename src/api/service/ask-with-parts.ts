@@ -1,6 +1,11 @@
 /** Passes on the parts of a reply, for clients that show it while it grows. */
 import { withTimeout } from "../../base/with-timeout.ts";
-import type { Message, MessageServiceService } from "../../gen/caxton/v1/message.ts";
+import {
+  type Message,
+  type MessageServiceService,
+  type OutgoingMessage,
+  SubscribeMessagesRequest,
+} from "../../gen/caxton/v1/message.ts";
 import type { CallInfo } from "../request.ts";
 import type { Methods } from "./method.ts";
 
@@ -22,21 +27,19 @@ export type OnPart = (part: Message, sent: () => void) => void;
 export interface PartOptions {
   readonly messages: Methods<MessageServiceService>;
   readonly call: CallInfo;
-  /** Id of the ask, and of its conversation. */
-  readonly id: string;
+  /** The ask. Its id is also the id of its conversation. */
+  readonly message: Pick<OutgoingMessage, "receiver" | "id">;
   readonly onPart: OnPart;
-  /** Called when the ask is durable. */
-  readonly onAccepted?: () => void;
 }
 
 /** Calls `ask` and resolves with its reply. */
 export async function askWithParts<T>(
-  { messages, call, id, onPart, onAccepted }: PartOptions,
+  { messages, call, message: { receiver, id }, onPart }: PartOptions,
   ask: () => Promise<T>,
 ): Promise<T> {
   const passed = Promise.withResolvers<undefined>();
   const { leave } = messages.subscribeMessages(
-    { address: "", performatives: [], conversationId: id, resumeToken: "" },
+    SubscribeMessagesRequest.create({ repliesFrom: receiver, conversationId: id }),
     {
       write: ({ message }, sent) => {
         const isAnswer = message?.inReplyTo === id;
@@ -45,7 +48,6 @@ export async function askWithParts<T>(
           return;
         }
         sent();
-        if (message?.id === id) onAccepted?.();
         if (isAnswer) passed.resolve(undefined);
       },
       ended: () => passed.resolve(undefined),

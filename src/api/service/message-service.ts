@@ -4,11 +4,13 @@
  */
 import {
   ASK_TIMEOUT_DEFAULT_MS,
+  escapeAddress,
   escapePrefix,
   type MessageEvent,
   type MessageFilter,
   type SendInput,
   TEXT_FIELDS,
+  UNNAMED_CLIENT,
 } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { clientNameOf } from "../auth/caller.ts";
@@ -123,7 +125,13 @@ function messageSource(
   api: ApiContext,
 ): StreamSource<SubscribeMessagesRequest, SubscribeMessagesResponse, MessageFilter, MessageEvent> {
   return {
-    filterOf: ({ address, performatives, conversationId }) => ({
+    filterOf: ({ address, performatives, conversationId, repliesFrom, client }, { caller }) => ({
+      ...(repliesFrom !== "" && {
+        replies: {
+          actor: escapeAddress(repliesFrom),
+          client: clientNameOf(caller, client) || UNNAMED_CLIENT,
+        },
+      }),
       ...(address === "" ? {} : { address: escapePrefix(address) }),
       ...(performatives.length === 0 ? {} : { performatives }),
       ...(conversationId === "" ? {} : { conversationId }),

@@ -42,7 +42,7 @@ export type Methods<D> = {
 
 /** A source of events for a stream method. Requests Q become filters F, and events E become answers A. */
 export interface StreamSource<Q, A, F, E> {
-  filterOf(request: Q): F;
+  filterOf(request: Q, call: CallInfo): F;
   /** Returns earlier events, which are sent before new events. */
   earlier(filter: F, request: Q): readonly E[];
   /** Starts a subscription. Returns a function that ends it, or undefined if the request wants no new events. */
@@ -61,13 +61,13 @@ export function streamOf<Q, A, F, E>(
 ): StreamMethod<Q, A> {
   let open = 0;
   const encode = rememberLast((event: E) => source.encode(event));
-  return (request, reader) => {
+  return (request, reader, call) => {
     const { subscriberBytesMax, subscriptionsMax } = config.current.limits;
     if (open >= subscriptionsMax) {
       const text = `${open} subscriptions are open; limits.subscriptionsMax is ${subscriptionsMax}.`;
       throw new CaxtonError("OVERLOADED", text, { retryAfterMs: SUBSCRIBE_RETRY_AFTER_MS });
     }
-    const filter = source.filterOf(request);
+    const filter = source.filterOf(request, call);
     const earlier = source.earlier(filter, request).map((event) => source.encode(event));
     const ports = { filter, encode, bytesOf: (event: E) => source.bytesOf(event) };
     const subscriber = new BoundedSubscriber(reader, ports, subscriberBytesMax);

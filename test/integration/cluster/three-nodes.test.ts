@@ -134,7 +134,12 @@ async function watch(wire: Wire, resumeToken: string) {
   const seen: string[] = [];
   let token = resumeToken;
   const filter = { address: "default/adder", performatives: [], conversationId: "" };
-  const call = wire.messages.subscribeMessages({ ...filter, resumeToken });
+  const call = wire.messages.subscribeMessages({
+    ...filter,
+    repliesFrom: "",
+    client: "",
+    resumeToken,
+  });
   call.on("error", () => undefined);
   call.on("data", (event: SubscribeMessagesResponse) => {
     if (event.message?.sender === "client") seen.push(event.message.id);

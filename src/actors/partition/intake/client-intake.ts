@@ -20,6 +20,7 @@ import {
   reuseOf,
   unansweredOf,
 } from "./admission.ts";
+import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -31,6 +32,8 @@ export interface ClientSubmission {
   readonly wantsReply: boolean;
   /** Whether the request only asks for the reply to an earlier message with the same id. */
   readonly isLookup?: boolean;
+  /** Whether a durable ask without an outcome is answered like a send. */
+  readonly isImpatient?: boolean;
   readonly envelope: Buffer;
 }
 
@@ -48,6 +51,7 @@ interface Request {
   readonly envelope: Buffer;
   readonly message: ClientMessage | undefined;
   readonly isLookup: boolean;
+  readonly isImpatient: boolean;
 }
 
 export class ClientIntake {
@@ -82,9 +86,12 @@ export class ClientIntake {
     };
   }
 
-  offer({ requestId, chosenId, wantsReply, isLookup = false, envelope }: ClientSubmission): void {
-    const message = chosenId || wantsReply ? clientMessageOf(envelope, 0) : undefined;
-    this.decide({ requestId, envelope, message, isLookup });
+  offer(submission: ClientSubmission): void {
+    const { requestId, chosenId, wantsReply, envelope } = submission;
+    const { isLookup = false, isImpatient = false } = submission;
+    const message =
+      chosenId || wantsReply ? clientMessageOf(envelope, 0, this.processor.state) : undefined;
+    this.decide({ requestId, envelope, message, isLookup, isImpatient });
   }
 
   /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
@@ -142,18 +149,19 @@ export class ClientIntake {
     return refusal;
   }
 
-  private admit({ message, envelope, requestId }: Request): void {
+  private admit({ message, envelope, requestId, isImpatient }: Request): void {
     const { processor } = this;
+    const waits = message?.wantsReply === true && !isImpatient;
     const frame = processor.frames.frameNo;
     // Stores the id before the delivery, because the failure of an undeliverable message is stored with this id at
     // once.
     if (message !== undefined) {
       processor.state.rememberClient(message, processor.clock.servedMs(), frame);
-      if (message.wantsReply) this.await(message.key, { requestId, duplicate: false });
+      if (waits) this.await(message.key, { requestId, duplicate: false });
     }
     const kind = message === undefined ? SOURCE_CLIENT : SOURCE_CLIENT | ACCEPTED_REMEMBERED;
     processor.mail.accept(kind, 0, 0, envelope, 0, envelope.length);
-    if (message?.wantsReply !== true) this.acceptedAfterCommit(requestId, false, frame);
+    if (!waits) this.acceptedAfterCommit(requestId, false, frame);
   }
 
   private admitUnlogged({ message, envelope, requestId }: Request): void {
@@ -171,22 +179,31 @@ export class ClientIntake {
    * the message's id is new.
    */
   private answerRepeat(
-    { requestId, envelope, isLookup }: Request,
+    { requestId, envelope, isLookup, isImpatient }: Request,
     message: ClientMessage,
   ): boolean {
     const { key, wantsReply } = message;
-    const entry = this.processor.state.clients.get(key);
+    const { state, clock } = this.processor;
+    const isWebhook = state.clients.get(key) !== undefined && isKeyOfWebhook(key);
+    // Otherwise ids expire only when a new one comes, and an idle partition would repeat a failure for ever.
+    if (isWebhook) state.clients.expire(clock.servedMs());
+    const entry = state.clients.get(key);
     const first = entry ?? this.unlogged.get(key);
     if (first === undefined) return false;
-    const reuse = reuseOf(first, isLookup ? { ...message, digest: first.digest } : message);
+    // Services may change the body of a webhook between two attempts, so its id alone decides.
+    const reuse = reuseOf(
+      first,
+      isLookup || isWebhook ? { ...message, digest: first.digest } : message,
+    );
     if (reuse !== undefined) {
       this.answer({ kind: "refused", requestId, ...reuse });
     } else if (!wantsReply) {
       this.acceptedAfterCommit(requestId, true, entry?.frame ?? 0);
     } else if (entry?.outcome === undefined) {
       const refusal = unansweredOf(this.processor, envelope);
-      if (refusal === undefined) this.await(key, { requestId, duplicate: true });
-      else this.answer({ kind: "refused", requestId, ...refusal });
+      if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
+      else if (isImpatient && entry) this.acceptedAfterCommit(requestId, true, entry.frame);
+      else this.await(key, { requestId, duplicate: true });
     } else {
       const { outcome } = entry;
       this.answerAfterCommit({ requestId, duplicate: true, ...outcome });

@@ -207,7 +207,7 @@ export class StreamIntake {
     const { processor } = this;
     const { state, frames, mail } = processor;
     if (!frames.hasSpace(NOTE_BYTES)) return "no space";
-    const known = chosenId ? clientMessageOf(envelope, 0) : undefined;
+    const known = chosenId ? clientMessageOf(envelope, 0, state) : undefined;
     const first = known && state.clients.get(known.key);
     const reuse = known && first && reuseOf(first, known);
     if (first !== undefined && reuse === undefined) return this.pass(n);

@@ -4,12 +4,19 @@
  *
  * Part of the partition's state. The number and the size of the replies are limited. Beyond a limit the oldest are forgotten,
  * because strangers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
+ * A reply whose status asks the sender to try again is a failure too.
  */
+import { findHeader } from "../../message/envelope.ts";
 import type { ClientEntry } from "./client-ids.ts";
 import { clientIn, isKeyOfAgent } from "./client-message.ts";
 
 /** Client name of all callers that use the HTTP route of an agent without a token. */
 export const WEBHOOK_CLIENT = "http";
+const TRY_AGAIN = /^(408|429|5\d\d)$/;
+
+export function isKeyOfWebhook(key: string): boolean {
+  return clientIn(key) === WEBHOOK_CLIENT;
+}
 
 export class AnsweredWebhooks {
   private readonly entries = new Map<string, ClientEntry>();
@@ -34,7 +41,8 @@ export class AnsweredWebhooks {
 
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
-    if (entry.outcome?.kind !== "reply" || clientIn(entry.key) !== WEBHOOK_CLIENT) return;
+    if (entry.outcome?.kind !== "reply" || !isKeyOfWebhook(entry.key)) return;
+    if (TRY_AGAIN.test(findHeader(entry.outcome.envelope, 0, "http-status") ?? "")) return;
     this.entries.set(entry.key, entry);
     this.bytes += bytesOf(entry);
     for (const oldest of this.entries.values()) {

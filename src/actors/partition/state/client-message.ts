@@ -1,7 +1,9 @@
 /**
  * Identifies the messages of clients. A message id is unique only together with the client that chose the id and the
- * receiver of the message.
+ * receiver of the message. The id of an HTTP request holds only for its method and path, because services send one event
+ * with one id to several routes.
  */
+import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import {
@@ -9,10 +11,11 @@ import {
   AT_PERFORMATIVE,
   envelopeFlags,
   envelopeParts,
+  findHeader,
 } from "../../message/envelope.ts";
 
 export interface ClientMessage {
-  /** Key that consists of the receiver, the client and the message id. */
+  /** Key that consists of the receiver, the client, the message id and, for an HTTP request, its route. */
   readonly key: string;
   /** Distinguishes a repeat from another message with the same key. */
   readonly digest: number;
@@ -20,9 +23,30 @@ export interface ClientMessage {
 }
 
 const SEPARATOR = "\0";
+/** Characters of a route's hash in a key. The path itself can be long, and comes from strangers. */
+const ROUTE_LENGTH = 16;
 
-/** Returns the key of a client's message. Addresses and client names never contain the separator. */
-export function clientKeyOf(bytes: Buffer, offset: number): string {
+/** Part of the partition's state that decides the form of a key. */
+interface KeyContext {
+  readonly clusterVersion: number;
+  readonly clients: { get(key: string): ClientMessage | undefined };
+}
+
+/** Returns the key of a client's message. Without `state`, returns the key that it has in cluster version 1. */
+export function clientKeyOf(bytes: Buffer, offset: number, state?: KeyContext): string {
+  const key = keyWithoutRoute(bytes, offset);
+  if (state === undefined || state.clusterVersion < 2) return key;
+  const path = findHeader(bytes, offset, "http-path");
+  if (path === undefined) return key;
+  const route = `${findHeader(bytes, offset, "http-method") ?? ""} ${path}`;
+  const routed = key + SEPARATOR + hash("sha256", route, "base64").slice(0, ROUTE_LENGTH);
+  // An id from before cluster version 2 has no route. It holds for all routes until it expires.
+  const isEarlier = state.clients.get(routed) === undefined && state.clients.get(key) !== undefined;
+  return isEarlier ? key : routed;
+}
+
+/** Addresses and client names never contain the separator. */
+function keyWithoutRoute(bytes: Buffer, offset: number): string {
   const { id, sender, receiver, extensions } = envelopeParts(bytes, offset);
   const parts = [bytes.toString("latin1", receiver, extensions)];
   parts.push(bytes.toString("latin1", sender, receiver), bytes.toString("latin1", id, sender));
@@ -58,11 +82,11 @@ export function clientIn(key: string): string {
  * Returns the identity of a client's message. The digest leaves out headers and conversation fields, because clients
  * may change them at each attempt. For example, each attempt may have another trace id.
  */
-export function clientMessageOf(bytes: Buffer, offset: number): ClientMessage {
+export function clientMessageOf(bytes: Buffer, offset: number, state?: KeyContext): ClientMessage {
   const { content, end } = envelopeParts(bytes, offset);
   const kind = bytes.subarray(offset + AT_PERFORMATIVE, offset + AT_CONTENT_TYPE + 1);
   return {
-    key: clientKeyOf(bytes, offset),
+    key: clientKeyOf(bytes, offset, state),
     digest: crc32(bytes.subarray(content, end), crc32(kind)),
     wantsReply: (envelopeFlags(bytes, offset) & FLAG_WANTS_REPLY) !== 0,
   };

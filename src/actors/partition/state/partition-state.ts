@@ -499,7 +499,7 @@ export class PartitionState {
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
   completeClient(root: RootMessage, outcome: ClientOutcome): void {
     if (!isClientAsk(root.flags)) return;
-    const key = clientKeyOf(root.envelope, 0);
+    const key = clientKeyOf(root.envelope, 0, this);
     this.clients.complete(key, outcome, this.servedMs);
     this.completed?.(key, outcome);
   }
@@ -510,7 +510,7 @@ export class PartitionState {
    */
   postponeClient(root: RootMessage, outcome: ClientOutcome): void {
     if (!isClientAsk(root.flags)) return;
-    this.completed?.(clientKeyOf(root.envelope, 0), outcome);
+    this.completed?.(clientKeyOf(root.envelope, 0, this), outcome);
   }
 
   turnDone(actor: Actor): void {

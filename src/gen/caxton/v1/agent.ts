@@ -321,6 +321,8 @@ export interface DeployAgentResponse {
   actorsWithTimers: number;
   /** Messages that became dead letters because dropping memory ended their open handlers. */
   messagesEnded: number;
+  /** Settings of the manifest that do not have the effect that they name. */
+  warnings: Finding[];
 }
 
 export interface DeployStage {
@@ -804,6 +806,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     actorsWithOpenHandlers: 0,
     actorsWithTimers: 0,
     messagesEnded: 0,
+    warnings: [],
   };
 }
 
@@ -826,6 +829,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     if (message.messagesEnded !== 0) {
       writer.uint32(48).int64(message.messagesEnded);
+    }
+    for (const v of message.warnings) {
+      Finding.encode(v!, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -891,6 +897,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.messagesEnded = longToNumber(reader.int64());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.warnings.push(Finding.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -914,6 +928,7 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     message.actorsWithOpenHandlers = object.actorsWithOpenHandlers ?? 0;
     message.actorsWithTimers = object.actorsWithTimers ?? 0;
     message.messagesEnded = object.messagesEnded ?? 0;
+    message.warnings = object.warnings?.map((e) => Finding.fromPartial(e)) || [];
     return message;
   },
 };

@@ -267,6 +267,10 @@ export interface SubscribeMessagesRequest {
   conversationId: string;
   /** From the last message that the subscriber received: it gets all later ones. */
   resumeToken: string;
+  /** Only the replies, and their parts, that this actor sends to the caller. Other actors and clients may use the same ids. */
+  repliesFrom: string;
+  /** With replies_from: the client name that the caller's asks have, if they have one. */
+  client: string;
 }
 
 export interface SubscribeMessagesResponse {
@@ -1226,7 +1230,7 @@ export const AskResponse: MessageFns<AskResponse> = {
 };
 
 function createBaseSubscribeMessagesRequest(): SubscribeMessagesRequest {
-  return { address: "", performatives: [], conversationId: "", resumeToken: "" };
+  return { address: "", performatives: [], conversationId: "", resumeToken: "", repliesFrom: "", client: "" };
 }
 
 export const SubscribeMessagesRequest: MessageFns<SubscribeMessagesRequest> = {
@@ -1242,6 +1246,12 @@ export const SubscribeMessagesRequest: MessageFns<SubscribeMessagesRequest> = {
     }
     if (message.resumeToken !== "") {
       writer.uint32(34).string(message.resumeToken);
+    }
+    if (message.repliesFrom !== "") {
+      writer.uint32(42).string(message.repliesFrom);
+    }
+    if (message.client !== "") {
+      writer.uint32(50).string(message.client);
     }
     return writer;
   },
@@ -1291,6 +1301,22 @@ export const SubscribeMessagesRequest: MessageFns<SubscribeMessagesRequest> = {
             message.resumeToken = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.repliesFrom = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.client = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1312,6 +1338,8 @@ export const SubscribeMessagesRequest: MessageFns<SubscribeMessagesRequest> = {
     message.performatives = object.performatives?.map((e) => e) || [];
     message.conversationId = object.conversationId ?? "";
     message.resumeToken = object.resumeToken ?? "";
+    message.repliesFrom = object.repliesFrom ?? "";
+    message.client = object.client ?? "";
     return message;
   },
 };

@@ -236,7 +236,7 @@ describe("rejects", () => {
       [
         "spec.tools.0.name: must have only A-Z, a-z, 0-9, _ and -",
         "spec.tools.1.key: uses {k}, which input does not require",
-        "spec.tools.2.input: is no JSON Schema: Unsupported type: text",
+        'spec.tools.2.input: is no JSON Schema: it has the unknown type "text"',
       ],
     ],
     ["a list", "- a", ["line 1: expected keys with values"]],

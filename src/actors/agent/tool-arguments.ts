@@ -1,0 +1,112 @@
+/**
+ * Checks the arguments of a tool against its JSON Schema.
+ *
+ * The check runs on the main thread, with a schema and arguments of users. So the validator gets only keywords whose time is
+ * linear in the size of the arguments. For patterns, references and alternatives that is not so, and the agent has to check
+ * them. Malformed keywords are left out too, because manifests with them have always been accepted.
+ */
+import { type OutputUnit, type Schema, validate } from "@cfworker/json-schema";
+import type { Finding } from "../../base/errors.ts";
+import { isObject, type JsonObject } from "../../base/json-object.ts";
+
+const TYPES: readonly unknown[] = [
+  "array",
+  "boolean",
+  "integer",
+  "null",
+  "number",
+  "object",
+  "string",
+];
+const LIMITS = [
+  ...["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"],
+  ...["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"],
+];
+/** Longest list that is checked for `uniqueItems`. The validator compares each item with each other. */
+const UNIQUE_ITEMS_MAX = 256;
+/** Longest JSON for which all findings are collected. Longer arguments could cause millions. */
+const ALL_FINDINGS_LENGTH_MAX = 10_000;
+/** Keywords whose errors only say that a part has an error of its own. */
+const SUMMARIES: ReadonlySet<string> = new Set([
+  ...["properties", "additionalProperties", "propertyNames"],
+  ...["prefixItems", "items", "if"],
+]);
+
+/** Returns what is wrong with the arguments. */
+export function argumentFindings(schema: JsonObject, given: JsonObject): Finding[] {
+  // The validator needs ordinary numbers, without their exact digits.
+  const json = JSON.stringify(given);
+  const stopsEarly = json.length > ALL_FINDINGS_LENGTH_MAX;
+  try {
+    const { errors } = validate(JSON.parse(json), checkedPart(schema), "2020-12", {}, stopsEarly);
+    return errors.filter(({ keyword }) => !SUMMARIES.has(keyword)).map(findingOf);
+  } catch (error) {
+    // The validator fails on too many errors, and on a key with half of a surrogate pair.
+    if (!(error instanceof RangeError || error instanceof URIError)) throw error;
+    return [{ at: "arguments", message: "have keys that the schema does not allow" }];
+  }
+}
+
+/** Returns the first name of a type that JSON Schema does not have, in the properties and items of a schema. */
+export function unknownTypeIn(schema: unknown): unknown {
+  if (!isObject(schema) || "enum" in schema || "const" in schema) return undefined;
+  const { type, properties, items } = schema;
+  const types = [type].flat().filter(Boolean);
+  const parts = [
+    ...(types.includes("object") && isObject(properties) ? Object.values(properties) : []),
+    ...(types.includes("array") ? [items] : []),
+  ];
+  return types.find((each) => !TYPES.includes(each)) ?? parts.map(unknownTypeIn).find(Boolean);
+}
+
+/** Returns the names in the keyword `required`. */
+export function namesIn(required: unknown): string[] {
+  return Array.isArray(required) ? required.filter((name) => typeof name === "string") : [];
+}
+
+function checkedPart(schema: unknown): Schema | boolean {
+  if (!isObject(schema)) return schema !== false;
+  const { type, properties, dependentRequired, items } = schema;
+  const part: Schema = { required: namesIn(schema["required"]) };
+  const types = [type].flat();
+  if (types.every((each) => TYPES.includes(each))) part.type = types as Schema["type"] & {};
+  if (Array.isArray(schema["enum"])) part.enum = schema["enum"];
+  if ("const" in schema) part.const = schema["const"];
+  for (const limit of LIMITS) if (typeof schema[limit] === "number") part[limit] = schema[limit];
+  // Draft 4 and OpenAPI 3.0 mark a limit as exclusive with `true`.
+  if (schema["exclusiveMinimum"] === true) part["exclusiveMinimum"] = part.minimum!;
+  if (schema["exclusiveMaximum"] === true) part["exclusiveMaximum"] = part.maximum!;
+  if (isObject(properties)) part.properties = mapValues(properties, checkedPart);
+  if (isObject(dependentRequired)) part.dependentRequired = mapValues(dependentRequired, namesIn);
+  if ("propertyNames" in schema)
+    part.propertyNames = checkedPart(schema["propertyNames"]) as Schema;
+  // Only the patterns could tell which properties are additional.
+  if ("additionalProperties" in schema && !("patternProperties" in schema)) {
+    part.additionalProperties = checkedPart(schema["additionalProperties"]);
+  }
+  // Earlier drafts write a tuple as a list in `items`.
+  const [first, rest] = Array.isArray(items)
+    ? [items, schema["additionalItems"]]
+    : [schema["prefixItems"], items];
+  if (Array.isArray(first)) part["prefixItems"] = first.map(checkedPart) as never;
+  if (rest !== undefined) part.items = checkedPart(rest);
+  if (schema["uniqueItems"] !== true) return part;
+  return { ...part, if: { minItems: UNIQUE_ITEMS_MAX + 1 }, else: { uniqueItems: true } };
+}
+
+function mapValues<T>(object: JsonObject, map: (value: unknown) => T): Record<string, T> {
+  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value)]));
+}
+
+function findingOf({ keyword, instanceLocation, error }: OutputUnit): Finding {
+  const [, ...pointer] = instanceLocation.split("/");
+  const path = pointer.map((name) => decodeURI(name).replaceAll("~1", "/").replaceAll("~0", "~"));
+  const at = path.join(".") || "arguments";
+  if (keyword === "false") return { at, message: "is not allowed" };
+  // The validator's own texts for these two limits are wrong.
+  if (keyword === "exclusiveMinimum") return { at, message: error.replace("less", "not greater") };
+  if (keyword === "maxProperties") return { at, message: "has too many properties" };
+  if (keyword !== "required") return { at, message: error };
+  const missing = error.slice(error.indexOf('"') + 1, error.lastIndexOf('"'));
+  return { at: [...path, missing].join("."), message: "is required" };
+}

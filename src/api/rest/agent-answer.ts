@@ -1,0 +1,105 @@
+/**
+ * Converts the reply of an agent to an HTTP response.
+ *
+ * All agents share one origin with each other and with the API. So a reply can't leave the browser's sandbox, and can't
+ * set anything that holds for the whole origin.
+ */
+import { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, type Message } from "../../actors/index.ts";
+import { CaxtonError, shorten } from "../../base/errors.ts";
+
+const STATUS_HEADER = "http-status";
+const POLICY_HEADER = "content-security-policy";
+const SANDBOX = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts";
+/** Headers that a browser applies to other paths of the origin too. They are not sent. */
+const ORIGIN_HEADERS: ReadonlySet<string> = new Set([
+  "alt-svc",
+  "clear-site-data",
+  "nel",
+  "service-worker-allowed",
+  "strict-transport-security",
+]);
+const SHOWN_LENGTH_MAX = 100;
+
+export interface AgentAnswer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+/** Path of a request, in two pieces. */
+export interface AnsweredPath {
+  /** Path of the agent, such as `/agents/shop/web`. */
+  readonly base: string;
+  /** Path below `base`. Begins with a slash. */
+  readonly path: string;
+}
+
+/**
+ * Makes a response of a reply: its header `http-status` is the status, and its other headers are sent. Throws AGENT_FAILED
+ * if HTTP does not allow the status or a header.
+ */
+export function answerOf(reply: Message, asked: AnsweredPath): AgentAnswer {
+  const { content, contentType } = reply;
+  const { [STATUS_HEADER]: statusText = "200", traceparent: _, ...given } = reply.headers;
+  if (!/^[2-5]\d\d$/.test(statusText)) throw notAllowed("status", statusText);
+  const status = Number(statusText);
+  const hasBody = status !== 204 && status !== 304;
+  const isText = contentType.startsWith("text/") && !contentType.includes(";");
+  const headers = new Map([[POLICY_HEADER, SANDBOX]]);
+  if (hasBody) headers.set("content-type", isText ? `${contentType}; charset=utf-8` : contentType);
+  for (const [written, value] of Object.entries(given)) {
+    const name = written.toLowerCase();
+    if (!ORIGIN_HEADERS.has(name)) headers.set(name, sentValue(name, value, asked));
+  }
+  headers.set("x-content-type-options", "nosniff");
+  for (const [name, value] of headers) {
+    const isValid = HEADER_NAME.test(name) && HEADER_VALUE.test(value);
+    if (!isValid || GATEWAY_HEADERS.has(name)) throw notAllowed("header", name);
+  }
+  // The length comes last. After it, Node.js refuses a content-disposition that is not ASCII.
+  if (hasBody) headers.set("content-length", String(content.length));
+  const body = hasBody ? content : new Uint8Array();
+  return { status, headers: Object.fromEntries(headers), body };
+}
+
+function notAllowed(kind: "status" | "header", shown: string): CaxtonError {
+  const quoted = JSON.stringify(shorten(shown, SHOWN_LENGTH_MAX));
+  const text = `HTTP does not allow the ${kind} ${quoted} as the agent's reply has it.`;
+  return new CaxtonError("AGENT_FAILED", text);
+}
+
+function sentValue(name: string, value: string, asked: AnsweredPath): string {
+  // A browser enforces each policy of a list, so the agent's policy can only forbid more.
+  if (name === POLICY_HEADER) return `${SANDBOX}, ${value}`;
+  if (name === "set-cookie") return confinedCookie(value, asked);
+  return name === "content-disposition" ? withEncodedFileName(value) : value;
+}
+
+/** Returns a cookie that the browser sends only to the agent that has set it. */
+function confinedCookie(cookie: string, { base, path }: AnsweredPath): string {
+  const [pair = "", ...attributes] = cookie.split(";");
+  const isPath = (attribute: string): boolean => /^\s*path\s*(=|$)/i.test(attribute);
+  const named = attributes.findLast(isPath)?.replace(/^[^=]*=?/, "");
+  // Without a path, a cookie belongs to the folder of the request.
+  const wanted = named?.trim() ?? base + path.slice(0, path.lastIndexOf("/"));
+  const isBelow = wanted.startsWith(`${base}/`) && !wanted.includes(";");
+  const others = attributes.filter((attribute) => !isPath(attribute));
+  return [pair, ...others, ` Path=${isBelow ? wanted : base}`].join(";");
+}
+
+/** Writes a file name that is not ASCII as RFC 6266 says: in ASCII for old programs, and percent-encoded for all others. */
+function withEncodedFileName(disposition: string): string {
+  const isEncoded = /;\s*filename\*/i.test(disposition);
+  const parameter = /;\s*filename\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^;]*))/i;
+  return disposition.replace(parameter, (whole, quoted?: string, bare: string = "") => {
+    const name = quoted?.replaceAll(/\\(.)/g, "$1") ?? bare.trim();
+    if (/^\p{ASCII}*$/u.test(name)) return whole;
+    const ascii = name.normalize("NFD").replaceAll(/\p{M}/gu, "");
+    const plain = `; filename="${ascii.replaceAll(/[^\x20-\x7e]|["\\]/gu, "_")}"`;
+    const encoded = encodeURIComponent(name).replaceAll(
+      /['()*]/g,
+      (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`,
+    );
+    return isEncoded ? plain : `${plain}; filename*=UTF-8''${encoded}`;
+  });
+}
