@@ -4,12 +4,15 @@
  * Owns the spans that wait to be sent.
  * 1. At most WAITING_MAX spans wait. Further spans are dropped and counted, so that the node never waits for the
  *    collector.
- * 2. One request is in flight at a time. Spans of a failed request are dropped and counted.
+ * 2. One request is in flight at a time. It is repeated if the collector is busy or unreachable, unless the node
+ *    stops. Spans that the collector does not accept in the end are dropped and counted.
  */
-import { ensureError } from "../errors.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { ensureError, shorten } from "../errors.ts";
 import { withoutUrlKeys } from "../hidden-keys.ts";
 import type { Logger } from "../log/log.ts";
 import { RateLimiter } from "../rate-limiter.ts";
+import { retryAfterMs } from "../retry-after.ts";
 import type { Span, SpanSink } from "./trace.ts";
 import { VERSION } from "../version.ts";
 
@@ -18,10 +21,25 @@ const REQUEST_SPANS_MAX = 512;
 const SEND_AFTER_MS = 1000;
 const REQUEST_TIMEOUT_MS = 5000;
 const LOG_INTERVAL_MS = 60_000;
+const ATTEMPTS_MAX = 5;
+const RETRY_MS_MIN = 250;
+const RETRY_MS_MAX = 30_000;
+/** Statuses after which OTLP allows a repeat. */
+const BUSY_STATUSES = new Set([429, 502, 503, 504]);
+
+interface Failure {
+  readonly why: string;
+  /** Number of spans that the collector has rejected, if it has accepted the others. */
+  readonly rejected?: number;
+  /** Minimum delay before a repeat. Undefined if the request must not be repeated. */
+  readonly retryMs?: number;
+}
 
 export interface SpanExporterOptions {
   /** Base URL of the collector. Spans are sent to this URL followed by `/v1/traces`. */
   readonly endpoint: string;
+  /** Variables with headers for the collector. They are no settings, because they hold keys. Default: `process.env`. */
+  readonly env?: NodeJS.ProcessEnv;
   readonly nodeId: string;
   readonly log: Logger;
   /** Called with the number of spans that were exported or dropped. */
@@ -31,6 +49,8 @@ export interface SpanExporterOptions {
 export class SpanExporter implements SpanSink {
   readonly #options: SpanExporterOptions;
   readonly #url: string;
+  readonly #headers: Headers;
+  readonly #stopped = new AbortController();
   #waiting: Span[] = [];
   #timer: NodeJS.Timeout | undefined;
   #sending: Promise<void> | undefined;
@@ -39,6 +59,7 @@ export class SpanExporter implements SpanSink {
   constructor(options: SpanExporterOptions) {
     this.#options = options;
     this.#url = `${options.endpoint.replace(/\/+$/, "")}/v1/traces`;
+    this.#headers = headersOf(options.env ?? process.env, options.log);
   }
 
   add(span: Span): void {
@@ -53,6 +74,7 @@ export class SpanExporter implements SpanSink {
 
   /** Sends the waiting spans. Resolves when they are sent or dropped. */
   async stop(): Promise<void> {
+    this.#stopped.abort();
     await this.#sending;
     await this.#send();
   }
@@ -68,26 +90,48 @@ export class SpanExporter implements SpanSink {
     while (this.#waiting.length > 0) {
       const spans = this.#waiting.slice(0, REQUEST_SPANS_MAX);
       this.#waiting = this.#waiting.slice(REQUEST_SPANS_MAX);
-      const failure = await this.#post(JSON.stringify(this.#request(spans)));
-      this.#options.counted(failure === undefined ? "exported" : "dropped", spans.length);
-      if (failure !== undefined) this.#logFailure(failure);
+      const failure = await this.#deliver(JSON.stringify(this.#request(spans)));
+      const dropped =
+        failure === undefined ? 0 : Math.min(spans.length, failure.rejected ?? Infinity);
+      if (dropped < spans.length) this.#options.counted("exported", spans.length - dropped);
+      if (failure === undefined) continue;
+      this.#options.counted("dropped", dropped);
+      this.#logFailure(failure.why);
     }
   }
 
-  /** Sends one request. Returns the reason if the request failed, and undefined if it succeeded. */
-  async #post(body: string): Promise<string | undefined> {
+  /** Returns the last failure. Undefined if the collector has accepted all spans. */
+  async #deliver(body: string): Promise<Failure | undefined> {
+    const { signal } = this.#stopped;
+    for (let attempt = 1; ; attempt++) {
+      const failure = await this.#post(body);
+      if (failure?.retryMs === undefined || attempt === ATTEMPTS_MAX) return failure;
+      const backoffMs = RETRY_MS_MIN * 2 ** (attempt - 1) * (1 + Math.random());
+      const waitMs = Math.max(failure.retryMs, backoffMs);
+      if (waitMs > RETRY_MS_MAX) return failure;
+      await delay(waitMs, undefined, { signal, ref: false }).catch(() => undefined);
+      if (signal.aborted) return failure;
+    }
+  }
+
+  async #post(body: string): Promise<Failure | undefined> {
     try {
       const response = await fetch(this.#url, {
         method: "POST",
-        headers: { "content-type": "application/json" },
+        headers: [...this.#headers, ["content-type", "application/json"]],
         body,
+        // A redirect would take the keys in the headers to another server.
+        redirect: [...this.#headers].length > 0 ? "manual" : "follow",
         signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       });
-      await response.arrayBuffer();
-      return response.ok ? undefined : `HTTP ${response.status}`;
+      const text = await response.text();
+      if (response.ok) return rejectionIn(text);
+      const why = `HTTP ${response.status}`;
+      if (!BUSY_STATUSES.has(response.status)) return { why };
+      return { why, retryMs: retryAfterMs(response.headers.get("retry-after")) };
     } catch (thrown) {
       const { message, cause } = ensureError(thrown);
-      return cause instanceof Error ? `${message}: ${cause.message}` : message;
+      return { why: cause instanceof Error ? `${message}: ${cause.message}` : message, retryMs: 0 };
     }
   }
 
@@ -108,6 +152,44 @@ export class SpanExporter implements SpanSink {
     const scope = { name: "caxton", version: VERSION };
     const scopeSpans = [{ scope, spans: spans.map(encodeSpan) }];
     return { resourceSpans: [{ resource: { attributes: resource }, scopeSpans }] };
+  }
+}
+
+/** Reads `name=value,name=value` with percent-encoded values. The variable for traces replaces the general one. */
+function headersOf(env: NodeJS.ProcessEnv, log: Logger): Headers {
+  const names = ["OTEL_EXPORTER_OTLP_TRACES_HEADERS", "OTEL_EXPORTER_OTLP_HEADERS"];
+  const variable = names.find((name) => (env[name] ?? "") !== "");
+  const headers = new Headers();
+  if (variable === undefined) return headers;
+  for (const [i, pair] of env[variable]!.split(",").entries()) {
+    if (pair.trim() === "") continue;
+    const [, name = "", value = ""] = /^([^=]*)=(.*)$/s.exec(pair) ?? [];
+    try {
+      headers.set(name.trim(), decodeURIComponent(value.trim()));
+    } catch {
+      // Logs neither the entry nor the error, which quotes it.
+      log.warn(
+        { variable, entry: i + 1 },
+        "ignored a header for the collector: it is not name=value",
+      );
+    }
+  }
+  headers.delete("content-type");
+  return headers;
+}
+
+/** Reads the answer to an accepted request. Returns undefined unless it reports rejected spans. */
+function rejectionIn(text: string): Failure | undefined {
+  try {
+    const { partialSuccess: { rejectedSpans, errorMessage = "no reason given" } = {} } = JSON.parse(
+      text,
+    ) as {
+      partialSuccess?: { rejectedSpans?: string | number; errorMessage?: string };
+    };
+    const rejected = Math.floor(Number(rejectedSpans));
+    return rejected > 0 ? { why: `rejected: ${shorten(errorMessage, 200)}`, rejected } : undefined;
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,4 +1,7 @@
-import { expect, test } from "vitest";
+import { once } from "node:events";
+import { createServer, type IncomingHttpHeaders } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import { createLogger } from "../../../src/base/log/log.ts";
 import { SpanExporter } from "../../../src/base/tracing/span-exporter.ts";
 import { newSpanId, newTraceId, type Span } from "../../../src/base/tracing/trace.ts";
@@ -18,13 +21,26 @@ function span(name: string): Span {
   };
 }
 
-function exporter(endpoint: string) {
+/** Starts a collector that gives these answers, one for each request. */
+async function answering(...answers: { status: number; headers?: object; body?: string }[]) {
+  const requests: IncomingHttpHeaders[] = [];
+  const server = createServer((request, response) => {
+    const { status, headers, body } = answers[requests.push(request.headers) - 1]!;
+    request.resume().on("end", () => response.writeHead(status, { ...headers }).end(body));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server[Symbol.asyncDispose]());
+  return { endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
+}
+
+function exporter(endpoint: string, env: NodeJS.ProcessEnv = {}) {
   const counts = { exported: 0, dropped: 0 };
   const log = createLogger({ level: "silent", format: "json" });
   const complaints: unknown[] = [];
   log.warn = (fields: unknown) => void complaints.push(fields);
   const made = new SpanExporter({
     endpoint,
+    env,
     nodeId: "n",
     log,
     counted: (outcome, spans) => {
@@ -50,6 +66,30 @@ test("stopping sends what waits, in the order it came", async () => {
     attributes: { text: "x", number: 2.5 },
     error: undefined,
   });
+});
+
+test("sends the headers of the environment, follows no redirect with them, and logs none", async () => {
+  const { endpoint, requests } = await answering({ status: 307, headers: { location: "/other" } });
+  const headers = "x-key = a=b , authorization=Basic%20c,secret";
+  const { made, complaints } = exporter(endpoint, { OTEL_EXPORTER_OTLP_HEADERS: headers });
+  made.add(span("one"));
+  await made.stop();
+  expect(requests).toMatchObject([{ "x-key": "a=b", authorization: "Basic c" }]);
+  expect(complaints[0]).toEqual({ variable: "OTEL_EXPORTER_OTLP_HEADERS", entry: 3 });
+});
+
+test("repeats a request for a busy collector, but none that it has refused in part or whole", async () => {
+  const body = '{"partialSuccess":{"rejectedSpans":"12","errorMessage":"too old"}}';
+  const { endpoint, requests } = await answering(
+    { status: 503 },
+    { status: 200, body },
+    { status: 400 },
+  );
+  const { made, counts, complaints } = exporter(endpoint);
+  for (let i = 0; i < 512 + 3; i++) made.add(span("one"));
+  await expect.poll(() => counts).toEqual({ exported: 500, dropped: 12 + 3 });
+  expect(requests).toHaveLength(3);
+  expect(complaints).toMatchObject([{ why: "rejected: too old" }]);
 });
 
 test("without a collector spans are dropped, counted, and complained about once", async () => {
