@@ -1,13 +1,12 @@
 /** JSON-RPC 2.0 over HTTP, as MCP and A2A use it: one request or a batch in a body, and an answer in JSON or as server-sent events. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type ExactNumber, isExactNumber, parseExactly } from "../../base/exact-json.ts";
+import { depthOf, type ExactNumber, isExactNumber, parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import { withoutMark } from "../../base/read-text.ts";
 import type { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import { DEPTH_MAX } from "../json/json-encoder.ts";
-import { depthOf } from "../json/json-source.ts";
 import type { Methods } from "../service/method.ts";
 
 const PARSE_ERROR = -32_700;

@@ -8,7 +8,7 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import { type Finding, FINDINGS_MAX } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
 import { isJsonType, refuse } from "../service/validate.ts";
-import { memberText } from "./json-source.ts";
+import { memberText } from "../../base/exact-json.ts";
 import { BASE64, enumName, isBytes } from "./json-fields.ts";
 
 type Json = Readonly<Record<string, unknown>>;

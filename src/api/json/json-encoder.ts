@@ -7,7 +7,7 @@ import { isUtf8 } from "node:buffer";
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { asBuffer } from "../../base/bytes.ts";
 import { isJsonType } from "../service/validate.ts";
-import { depthOf } from "./json-source.ts";
+import { depthOf } from "../../base/exact-json.ts";
 import { BASE64, enumName, isBytes } from "./json-fields.ts";
 
 /** Maximum depth of JSON that is copied into an answer. Many parsers refuse deeper JSON, so it is encoded as base64. */
