@@ -7,8 +7,6 @@ import { mutate } from "./mutate.ts";
 export interface FuzzOptions {
   readonly modules: number;
   readonly seed: number;
-  /** Told now and then how many modules are done. */
-  readonly progress?: (done: number) => void;
 }
 
 export interface FuzzReport {
@@ -30,7 +28,6 @@ export interface FuzzViolation {
 }
 
 const MUTATED_PERCENT = 35;
-const PROGRESS_EVERY = 5_000;
 const VIOLATIONS_MAX = 10;
 /** Far above what the fuel allows: only a module that fuel does not stop gets here. */
 const TIMEOUT_MS = 5_000;
@@ -39,7 +36,7 @@ const ENTRY = "__caxtonFuzzOne";
 const script = new Script(`globalThis.${ENTRY}()`);
 
 /** Module number n of a run has the seed of the run plus n. */
-export function fuzzRewriter({ modules, seed, progress }: FuzzOptions): FuzzReport {
+export function fuzzRewriter({ modules, seed }: FuzzOptions): FuzzReport {
   const counts = { accepted: 0, refused: 0, stoppedByFuel: 0, stoppedByDepth: 0, compared: 0 };
   const violations: FuzzViolation[] = [];
   let done = 0;
@@ -55,7 +52,6 @@ export function fuzzRewriter({ modules, seed, progress }: FuzzOptions): FuzzRepo
       if (verdict.stopped === "fuel") counts.stoppedByFuel += 1;
       if (verdict.stopped === "depth") counts.stoppedByDepth += 1;
     }
-    if ((done + 1) % PROGRESS_EVERY === 0) progress?.(done + 1);
   }
   return { modules: done, ...counts, violations };
 }
