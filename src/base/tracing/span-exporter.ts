@@ -36,7 +36,7 @@ interface Failure {
 }
 
 export interface SpanExporterOptions {
-  /** Base URL of the collector. Spans are sent to this URL followed by `/v1/traces`. */
+  /** Base URL of the collector. Spans are sent to `/v1/traces` below its path, with its query. */
   readonly endpoint: string;
   /** Variables with headers for the collector. They are no settings, because they hold keys. Default: `process.env`. */
   readonly env?: NodeJS.ProcessEnv;
@@ -58,7 +58,9 @@ export class SpanExporter implements SpanSink {
 
   constructor(options: SpanExporterOptions) {
     this.#options = options;
-    this.#url = `${options.endpoint.replace(/\/+$/, "")}/v1/traces`;
+    const url = new URL(options.endpoint);
+    url.pathname = `${url.pathname.replace(/\/+$/, "")}/v1/traces`;
+    this.#url = url.href;
     this.#headers = headersOf(options.env ?? process.env, options.log);
   }
 

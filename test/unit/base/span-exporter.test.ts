@@ -25,7 +25,8 @@ function span(name: string): Span {
 async function answering(...answers: { status: number; headers?: object; body?: string }[]) {
   const requests: IncomingHttpHeaders[] = [];
   const server = createServer((request, response) => {
-    const { status, headers, body } = answers[requests.push(request.headers) - 1]!;
+    const { status, headers, body } =
+      answers[requests.push({ ...request.headers, ":path": request.url }) - 1]!;
     request.resume().on("end", () => response.writeHead(status, { ...headers }).end(body));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -66,6 +67,15 @@ test("stopping sends what waits, in the order it came", async () => {
     attributes: { text: "x", number: 2.5 },
     error: undefined,
   });
+});
+
+test("keeps the query of the endpoint behind the path, and does not log it", async () => {
+  const { endpoint, requests } = await answering({ status: 403 });
+  const { made, complaints } = exporter(`${endpoint}/otlp/?key=secret`);
+  made.add(span("one"));
+  await made.stop();
+  expect(requests).toMatchObject([{ ":path": "/otlp/v1/traces?key=secret" }]);
+  expect(complaints).toMatchObject([{ url: `${endpoint}/otlp/v1/traces?(hidden)` }]);
 });
 
 test("sends the headers of the environment, follows no redirect with them, and logs none", async () => {
