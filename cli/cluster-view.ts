@@ -9,13 +9,19 @@ import { type Column, many, tableLines } from "./output.ts";
 import { styled } from "./style.ts";
 
 const BAR_WIDTH_MAX = 32;
+const NO_MAJORITY_NOTES = [
+  "An election takes about ten seconds. If this lasts, start the missing nodes or repair the network.",
+  "If a majority has lost its data for good, see `caxton cluster recover --help`.",
+];
 
 /** Returns the screen of `caxton cluster status`. */
 export function clusterLines(cluster: ClusterStatus): string[] {
   const { leader, partitions, incompleteCopies } = cluster;
   const isWorking = workingOf(cluster).length === partitions.length && leader !== "";
-  const isFine = isWorking && incompleteCopies.length === 0;
-  const notes = [...partitionNotes(cluster), ...copyNotes(cluster)];
+  const isFine = isWorking && incompleteCopies.length === 0 && !cluster.storageUnavailable;
+  const notes = cluster.storageUnavailable
+    ? NO_MAJORITY_NOTES
+    : [...partitionNotes(cluster), ...copyNotes(cluster)];
   return [
     styled(isFine ? "green" : "yellow", printableCell(headline(cluster))),
     "",
@@ -27,6 +33,9 @@ export function clusterLines(cluster: ClusterStatus): string[] {
 /** Returns a sentence with the state of the partitions and the name of the leader. */
 export function headline(cluster: ClusterStatus): string {
   const { enabled, leader, nodes, partitions } = cluster;
+  if (cluster.storageUnavailable) {
+    return `Nothing can be stored: ${cluster.answeredBy} finds no majority of the NATS servers.`;
+  }
   const working = workingOf(cluster).length;
   const isComplete = working === partitions.length;
   const share = isComplete ? `All ${working}` : `${working} of ${partitions.length}`;

@@ -1,6 +1,7 @@
 /** Writes the result of scripts/chaos.ts as a page of the documentation. */
 import type { ClusterReport } from "../test/crash/cluster-campaign.ts";
 import { DISTURBANCES } from "../test/crash/disturber.ts";
+import { MACHINE_FAULTS, TWO_DISKS } from "../test/crash/machine-campaign.ts";
 
 export interface ChaosRun {
   readonly command: string;
@@ -13,7 +14,9 @@ export interface ChaosRun {
 
 export async function chaosPage(run: ChaosRun): Promise<string> {
   const { disturbances, work, linearized, lost, doubled, strays, faults, failures } = run.total;
-  const counts = DISTURBANCES.map((name) => [name, disturbances[name] ?? 0] as const);
+  const counts = [...DISTURBANCES, ...MACHINE_FAULTS, TWO_DISKS].map(
+    (name) => [name, disturbances[name] ?? 0] as const,
+  );
   const porcupine = run.hasPorcupine
     ? `[Porcupine](https://github.com/anishathalye/porcupine), an independent checker of linearizability, has checked
 ${number(linearized)} operations on the counters as well. Before the run it had to reject a history with a stale read.`

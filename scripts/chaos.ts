@@ -1,8 +1,10 @@
 /**
  * Disturbs a cluster under load and checks what clients were answered. With --report, also writes the result to a file:
  * as JSON if its name ends with .json, otherwise as a page in Markdown.
- * Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N] [--nats-servers 1|3] [--report FILE]
- * With several seeds, each gets a new cluster and an equal part of the time. The logs of a seed that is not clean are
+ * Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N] [--nats-servers 1|3|own] [--report FILE]
+ * With several seeds, each gets an equal part of the time. It spends one half on a cluster with separate nats-servers, whose
+ * processes and connections fail, and the other half on three machines with their own servers, which lose links, power and
+ * disks. The second half needs root. --nats-servers chooses one of them. The logs of a seed that is not clean are
  * kept in .cache/chaos.
  */
 import { writeFileSync } from "node:fs";
@@ -10,6 +12,7 @@ import { join } from "node:path";
 import { inspect, parseArgs } from "node:util";
 import { natsServerPath } from "../examples/wordcount/nats-server.ts";
 import { type ClusterReport, isClean, runClusterCampaign } from "../test/crash/cluster-campaign.ts";
+import { machinesProblem, runInOwnNetwork } from "../test/crash/machine-campaign.ts";
 import { buildPorcupine, checkWithPorcupine, provePorcupine } from "../test/crash/porcupine.ts";
 import { chaosPage } from "./chaos-page.ts";
 
@@ -47,10 +50,10 @@ const areUsable =
   [seeds, firstSeed, nodes].every(Number.isInteger) &&
   seeds >= 1 &&
   nodes >= 2 &&
-  [undefined, "1", "3"].includes(natsServers);
+  [undefined, "1", "3", "own"].includes(natsServers);
 if (!areUsable) {
   console.error(
-    "Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N, at least 2] [--nats-servers 1|3] [--report FILE]",
+    "Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N, at least 2] [--nats-servers 1|3|own] [--report FILE]",
   );
   process.exit(2);
 }
@@ -64,9 +67,11 @@ console.log(command);
 const hasPorcupine = preparePorcupine();
 const allSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
 let total = EMPTY;
-for (const seed of allSeeds) total = sumOf(total, await run(seed));
-if (seeds > 1) {
-  console.log("\nall seeds");
+const halves = await chooseHalves();
+const durationMs = (minutes * 60_000) / seeds / halves.length;
+for (const seed of allSeeds) for (const run of halves) total = sumOf(total, await run(seed));
+if (seeds * halves.length > 1) {
+  console.log("\nall runs");
   print(total);
 }
 if (values.report !== undefined) {
@@ -97,23 +102,55 @@ function areClocksApart(seed: number): boolean {
   return seed % 4 >= 2;
 }
 
-async function run(seed: number): Promise<ClusterReport> {
+async function chooseHalves(): Promise<((seed: number) => Promise<ClusterReport>)[]> {
+  if (natsServers === "own") return [runMachines];
+  if (natsServers !== undefined) return [runProcesses];
+  const problem = await machinesProblem();
+  if (problem === undefined) return [runProcesses, runMachines];
+  console.log(`CUT LINKS, POWER LOSS AND LOST DISKS ARE SKIPPED: ${problem}`);
+  return [runProcesses];
+}
+
+function runProcesses(seed: number): Promise<ClusterReport> {
   // Odd seeds use one server by default, and even seeds use three.
   const servers = natsServers ?? (seed % 2 === 1 ? "1" : "3");
   const clocks = areClocksApart(seed) ? ", clocks one hour apart" : "";
   console.log(`\nseed ${seed}, ${servers} nats-servers${clocks}`);
   const logFolder = join(LOGS, `seed-${seed}`);
-  const report = await runClusterCampaign({
+  const campaign = runClusterCampaign({
     nodes,
     natsServers: servers === "1" ? 1 : 3,
     areClocksApart: areClocksApart(seed),
     seed,
-    durationMs: (minutes * 60_000) / seeds,
+    durationMs,
     porcupine: hasPorcupine ? checkWithPorcupine : undefined,
     logFolder,
-    // Prints the time in the form that the logs have.
-    disturbed: (text) => console.log(`  ${new Date().toISOString().slice(11, 23)}  ${text}`),
-  }).catch((error: unknown) => ({ ...EMPTY, failures: [inspect(error)] }));
+    disturbed: printDisturbance,
+  });
+  return printed(campaign, seed, logFolder);
+}
+
+function runMachines(seed: number): Promise<ClusterReport> {
+  console.log(`\nseed ${seed}, three machines with their own nats-servers`);
+  const logFolder = join(LOGS, `seed-${seed}-machines`);
+  const options = { seed, durationMs, hasPorcupine, logFolder };
+  return printed(runInOwnNetwork(options, printDisturbance), seed, logFolder);
+}
+
+/** Prints the time in the form that the logs have. */
+function printDisturbance(text: string): void {
+  console.log(`  ${new Date().toISOString().slice(11, 23)}  ${text}`);
+}
+
+async function printed(
+  campaign: Promise<ClusterReport>,
+  seed: number,
+  logFolder: string,
+): Promise<ClusterReport> {
+  const report = await campaign.catch((error: unknown) => ({
+    ...EMPTY,
+    failures: [inspect(error)],
+  }));
   print(report);
   if (!isClean(report)) console.log(`SEED ${seed} HAS FAILED. Its logs are in ${logFolder}`);
   return report;

@@ -9,6 +9,7 @@ import { configSchema } from "../src/base/config/config-schema.ts";
 import { ERRORS } from "../src/base/errors.ts";
 import { EXIT, EXIT_TEXT, type ExitName, exitCodeOfStatus } from "../src/base/exit-codes.ts";
 import { type Setting, settingsOf } from "../src/base/config/schema.ts";
+import { recoverCommand } from "../src/commands/recover-command.ts";
 import { restoreCommand } from "../src/commands/restore-command.ts";
 import { serverCommand } from "../src/commands/server-command.ts";
 import { storageCommand } from "../src/commands/storage-command.ts";
@@ -111,6 +112,7 @@ function cliPage(): string {
     help("caxton server", serverCommand().helpInformation()),
     ...commandHelp("", storageCommand()),
     ...commandHelp("", restoreCommand()),
+    ...commandHelp("", recoverCommand()),
     ...program.commands
       // Leaves out `server` and `storage`, which are already listed, and the commands for shell completion, which begin
       // with _.
@@ -136,8 +138,8 @@ const EXIT_NOTE = "\nExit codes: docs/errors.md\n";
 function commandHelp(parent: string, command: Command): string[] {
   const name = `${parent} ${command.name()}`.trim();
   const inner = command.commands
-    // Leaves out `restore`, which has its own section.
-    .filter((c) => c.name() !== "restore")
+    // Leaves out `restore` and `recover`, which have their own sections.
+    .filter((c) => !["restore", "recover"].includes(c.name()))
     .flatMap((c) => commandHelp(name, c));
   return [help(name, command.helpInformation()), ...inner];
 }

@@ -70,7 +70,8 @@ export async function startServer(
   const { kernel, cluster } = await startKernelAndCluster(live, opened, watchers, lifecycle);
   const receiving = new Receiving(live);
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, spans };
-  const api: ApiContext = { kernel, cluster, gate, certificate, ...shared };
+  const servers = { ...nats, incompleteCopies: () => storage.incompleteCopies() };
+  const api: ApiContext = { kernel, cluster, servers, gate, certificate, ...shared };
   const services = apiServices(api);
   // Starts gRPC and REST in one stage, so that both also stop together. Calls of both then have the same api.drainMs to
   // finish.

@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { EXIT } from "../../src/base/exit-codes.ts";
@@ -13,6 +14,8 @@ const POLL_MS = 200;
 const MOVES_MS_MAX = 300_000;
 const ELECTION_MS_MAX = 10_000;
 const NODE_ARGUMENT = ["<node>", "id of the node"] as const;
+/** Program that recovers a cluster. It runs in its own process, because the command line imports no code of the server. */
+const RECOVER_FILE = join(import.meta.dirname, "../../src/commands/recover-main.ts");
 
 interface WaitOptions {
   readonly wait: boolean;
@@ -51,6 +54,14 @@ export function clusterCommand(): Command {
     .action((node: string, _: object, own: Command) =>
       inSession(own, (session) => transferLeadership(session, node)),
     );
+  addRemoval(command);
+  command.command(
+    "recover",
+    "rebuild a cluster from one node, after a majority has lost its data",
+    {
+      executableFile: RECOVER_FILE,
+    },
+  );
   command
     .command("watch")
     .description("print changes of nodes, leader and partitions as they happen, until interrupted")
@@ -63,6 +74,20 @@ export function clusterCommand(): Command {
       inSession(own, (session) => watch(session, interval)),
     );
   return command;
+}
+
+function addRemoval(command: Command): void {
+  command
+    .command("remove")
+    .description("make the cluster smaller: remove a stopped node for good")
+    .argument(...NODE_ARGUMENT)
+    .action((node: string, _: object, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        await client.cluster.removeNode({ node });
+        const next = "Delete its data directory, and take its address out of cluster.peers";
+        printer.sentence(`${node} is removed. ${next}`, { node });
+      }),
+    );
 }
 
 function withWait(command: Command, description: string): Command {

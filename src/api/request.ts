@@ -4,6 +4,7 @@ import type { LiveConfig } from "../base/config/live-config.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import type { ClusterOperations } from "../cluster/index.ts";
+import type { OpenedNats, Storage } from "../storage/index.ts";
 import type { RecentLog } from "../base/log/recent-log.ts";
 import { RateLimiter } from "../base/rate-limiter.ts";
 import {
@@ -25,6 +26,8 @@ export interface ApiContext {
   readonly kernel: NodeKernel;
   /** Undefined if the node has no cluster. */
   readonly cluster: ClusterOperations | undefined;
+  /** The servers that store the data. */
+  readonly servers: Pick<Storage, "incompleteCopies"> & Pick<OpenedNats, "removeServer">;
   readonly config: LiveConfig;
   readonly log: Logger;
   readonly recentLog: RecentLog;

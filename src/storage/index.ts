@@ -15,6 +15,7 @@ export {
   openJetStreamStorage,
 } from "./jetstream/open-jetstream-storage.ts";
 export { keepCopy } from "./keep-copy.ts";
+export { prepareRecovery } from "./jetstream/membership/recovery.ts";
 export { LineFiles } from "./line-files.ts";
 export { copyStorage, partitionsOf } from "./copy-storage.ts";
 export { NODE_RECORD } from "./port.ts";

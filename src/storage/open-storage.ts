@@ -34,7 +34,7 @@ export interface OpenedStorage {
   close(): Promise<void>;
 }
 
-export interface OpenedNats {
+export interface OpenedNats extends Pick<ConnectedServers, "removeServer"> {
   readonly connection: NatsConnection;
   /** Addresses for NATS clients: the node's own nats-server, or the configured ones. */
   readonly servers: readonly string[];
@@ -151,7 +151,7 @@ async function openParts(
   const { sizeBytesMax, nats } = settings;
   const availability = new StorageAvailability(nats.replicas > 1 ? REPLICATED_LONG_MS : undefined);
   const servers = await connect(options, opened, availability);
-  const { connection, addresses, space, whenReady } = servers;
+  const { connection, addresses, space, whenReady, removeServer } = servers;
   const storage = await whenReady(() =>
     openJetStreamStorage({
       connection,
@@ -177,7 +177,13 @@ async function openParts(
   return {
     storage: withRepeatedCalls(storage, (call) => (isStarting ? whenReady(call) : call())),
     availability,
-    nats: { connection, servers: addresses, whenReady, started },
+    nats: {
+      ...(removeServer && { removeServer }),
+      connection,
+      servers: addresses,
+      whenReady,
+      started,
+    },
   };
 }
 

@@ -195,6 +195,9 @@ export type RecordWrite =
 /** Key of the record that identifies the node that owns the data: a NodeIdentity as JSON. */
 export const NODE_RECORD = "node/identity";
 
+/** Key of a record that exists after `caxton cluster recover`: logs may then lack frames that other logs depend on. */
+export const LOSS_ACCEPTED_RECORD = "cluster/loss-accepted";
+
 export interface NodeIdentity {
   readonly incarnation: number;
   readonly partitions: number;
@@ -260,7 +263,7 @@ export interface Storage {
   bytesFree(): Promise<number>;
   /**
    * Returns the names of the servers whose copy of the data is missing or incomplete. Empty if the engine keeps no copies.
-   * Rejects with STORAGE_UNAVAILABLE.
+   * Rejects with STORAGE_UNAVAILABLE if the servers don't answer or have no majority.
    */
   incompleteCopies(): Promise<readonly string[]>;
   /** Finishes writes in flight, marks the stop as clean and releases the lock on the data. */

@@ -45,6 +45,12 @@ test("says which NATS servers can't replace another one", () => {
   expect(text).toMatch(/^The NATS server b lacks a part of the data. Stop no other server now.$/m);
 });
 
+test("begins with a missing majority, although all partitions are open", () => {
+  const text = textOf({ ...HEALTHY, answeredBy: "b", storageUnavailable: true });
+  expect(text).toMatch(/^Nothing can be stored: b finds no majority of the NATS servers\.\n/);
+  expect(text).not.toContain("partitions work");
+});
+
 test("says of each partition that does not work why, and what happens next", () => {
   const nodes = {
     a: { zone: "north" },

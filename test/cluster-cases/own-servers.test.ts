@@ -77,7 +77,7 @@ test("all nodes stop, and come back with new addresses and ports", async () => {
   await addThrough(...IDS);
 });
 
-test("all machines lose power, and come back with addresses that others had", async () => {
+test("all machines crash, and come back with addresses that others had", async () => {
   await whole();
   await machines.stop("SIGKILL", ...IDS);
   await machines.setAddresses(12);

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
 import { ensureError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { withTimeout } from "../../src/base/with-timeout.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest, Wire } from "../support/wire.ts";
 import { ClientStream, isLoss } from "./client-stream.ts";
@@ -111,6 +112,8 @@ const BLOBS_PER_CHECKPOINT = 2;
  */
 const DEPLOYS_SPAN = 2;
 const RECORDS_PER_DEPLOY = 2;
+/** Time after which a server that still runs has missed its point. */
+const KILL_MS_MAX = 120_000;
 const LOOK_MS = 20;
 const QUIET_LOOKS = 100;
 
@@ -288,9 +291,12 @@ class Campaign {
         );
         const passedOn = (): void => receipt.resolve(undefined);
         const buying = this.#shop.run(wire, server.restPort, () => true, passedOn);
-        await Promise.all([...running, buying]);
-        await deploying;
-        await server.ended;
+        const killed = Promise.all([...running, buying])
+          .then(() => deploying)
+          .then(() => server.ended);
+        if ((await withTimeout(KILL_MS_MAX, killed)) === undefined) {
+          throw new Error(`The server was not killed at "${point}", after ${answers} answers.`);
+        }
         const after = this.#totals();
         return {
           point,

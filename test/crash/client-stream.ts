@@ -4,6 +4,7 @@
  * 1. A number keeps its message id, and is sent until it is answered.
  * 2. Numbers are sent in order. After a crash, the unanswered numbers are sent first.
  */
+import { status } from "@grpc/grpc-js";
 import { ensureError } from "../../src/base/errors.ts";
 import { bytes, type Wire, WireError } from "../support/wire.ts";
 
@@ -109,7 +110,14 @@ export class ClientStream {
   }
 }
 
-/** Returns true if the server was killed before it answered. A running server adds details to its errors. */
+/**
+ * Returns true if the server was killed before it answered. A running server adds details to its errors. The client's own
+ * timeout has none either, but says that the server still runs.
+ */
 export function isLoss(error: unknown): boolean {
-  return error instanceof WireError && error.detail === undefined;
+  return (
+    error instanceof WireError &&
+    error.detail === undefined &&
+    error.status !== status.DEADLINE_EXCEEDED
+  );
 }

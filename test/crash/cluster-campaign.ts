@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { CampaignNodes } from "./campaign-nodes.ts";
-import { ClusterLoad, type Findings, PARTITIONS, type Work } from "./cluster-load.ts";
+import { ClusterLoad, type Findings, SETS, type Work } from "./cluster-load.ts";
 import { Disturber } from "./disturber.ts";
 import { Network } from "./network.ts";
 import type { PorcupineResult, checkWithPorcupine } from "./porcupine.ts";
@@ -36,15 +36,6 @@ export interface ClusterCampaignOptions {
   readonly disturbed: (text: string) => void;
 }
 
-const SETS = [
-  `partitions.count=${PARTITIONS}`,
-  // Prevents messages from becoming dead letters because of the many crashes in this test.
-  "limits.crashesPerMessageMax=100",
-  // Makes the nodes write checkpoints all the time, and passivate and restore actors often.
-  "snapshots.turnsMax=100",
-  "snapshots.intervalMs=100",
-  "retention.logMs=0",
-];
 const THREE_SERVERS = ["storage.nats.replicas=3", "storage.nats.durability=fast"];
 const CLOCKS_AHEAD_MS = [3_600_000, 0, -3_600_000];
 /** Time for the start, the last answers and the checks. A campaign that needs more has failed. */

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestNode } from "../support/cluster.ts";
 import { bytes, type Wire, WireError } from "../support/wire.ts";
-import { isLoss } from "./client-stream.ts";
 
 const RETRY_MS = 50;
 
@@ -44,12 +43,11 @@ export class ClusterClient {
 }
 
 /**
- * Returns true if the node was lost, if it could not reach the owner of a partition in time, or if the operator has
+ * Returns true if the node was lost or silent, if it could not reach the owner of a partition in time, or if the operator has
  * suspended the agent. The request is sent again.
  */
 export function isTemporary(error: unknown): boolean {
   if (!(error instanceof WireError)) return false;
-  return (
-    isLoss(error) || error.detail?.retryable === true || error.detail?.code === "AGENT_SUSPENDED"
-  );
+  const { detail } = error;
+  return detail === undefined || detail.retryable || detail.code === "AGENT_SUSPENDED";
 }

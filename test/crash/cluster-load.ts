@@ -13,6 +13,16 @@ import { NatsStream } from "./nats-stream.ts";
 import { Operator, SEQUENCE } from "./operator.ts";
 
 export const PARTITIONS = 8;
+/** Settings of the nodes under this load. */
+export const SETS = [
+  `partitions.count=${PARTITIONS}`,
+  // Prevents messages from becoming dead letters because of the many crashes in this test.
+  "limits.crashesPerMessageMax=100",
+  // Makes the nodes write checkpoints all the time, and passivate and restore actors often.
+  "snapshots.turnsMax=100",
+  "snapshots.intervalMs=100",
+  "retention.logMs=0",
+];
 
 /** Amounts of work that the clients have done, by their description. */
 export type Work = Readonly<Record<string, number>>;
@@ -176,7 +186,10 @@ function routeOf(stream: number): [receiver: string, sink: string] {
 }
 
 /** Reads until the result is right, or for SETTLED_MS_MAX. Returns the last result. */
-async function settled<T>(read: () => Promise<T>, isRight: (result: T) => boolean): Promise<T> {
+export async function settled<T>(
+  read: () => Promise<T>,
+  isRight: (result: T) => boolean,
+): Promise<T> {
   const endMs = performance.now() + SETTLED_MS_MAX;
   for (;;) {
     const result = await read();

@@ -35,7 +35,7 @@ interface Line {
 export async function balanceOf(wire: Wire, streams: readonly Sent[]): Promise<Balance> {
   const balance = { lost: 0, doubled: 0, strays: 0, missing: [] as string[] };
   for (const { address, sender, count } of expectedOf(streams)) {
-    const [found = 0, last = 0, sum = 0, strays = 0] = await read(wire, address, sender);
+    const [found = 0, last = 0, sum = 0, strays = 0] = await recordedBy(wire, address, sender);
     if (found < count) {
       balance.lost += count - found;
       balance.missing.push(`${address} has ${found} of ${count} messages from ${sender}`);
@@ -63,7 +63,8 @@ function expectedOf(streams: readonly Sent[]): Line[] {
   return [...lines, ...forwarded.values()];
 }
 
-async function read(wire: Wire, address: string, key: string): Promise<number[]> {
+/** Returns the count, the last one, the sum and the strays of the numbers that an actor has had from a sender. */
+export async function recordedBy(wire: Wire, address: string, key: string): Promise<number[]> {
   const { state } = wire;
   try {
     const { entry } = await wire.call(state.getState.bind(state), { address, key });

@@ -115,6 +115,7 @@ export async function startDoorNode(options: DoorNodeOptions): Promise<DoorNode>
   const api: ApiContext = {
     kernel,
     cluster: undefined,
+    servers: storage,
     gate,
     certificate: undefined,
     config: live,

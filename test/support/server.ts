@@ -32,6 +32,7 @@ export interface ServerOptions {
 }
 
 interface Ports {
+  readonly host: string;
   readonly grpcPort: number;
   readonly httpPort: number;
   readonly restPort: number;
@@ -44,6 +45,7 @@ export class ServerProcess {
   readonly httpPort: number;
   readonly restPort: number;
   readonly ended: Promise<Ended>;
+  readonly #host: string;
   readonly #child: ChildProcess;
   readonly #lines: string[];
   readonly #ownsDirectory: boolean;
@@ -55,13 +57,14 @@ export class ServerProcess {
     this.httpPort = ports.httpPort;
     this.restPort = ports.restPort;
     this.ended = started.ended;
+    this.#host = ports.host;
     this.#child = started.child;
     this.#lines = started.lines;
     this.#ownsDirectory = started.ownsDirectory;
   }
 
   get endpoint(): string {
-    return `127.0.0.1:${this.grpcPort}`;
+    return `${this.#host}:${this.grpcPort}`;
   }
 
   /** Standard error so far, with the lines that are not JSON, such as the last words of a crash. */
@@ -108,7 +111,8 @@ export async function startServerProcess(options: ServerOptions = {}): Promise<S
       const match = READY.exec(line);
       if (match === null) return;
       const [grpcPort, httpPort, restPort] = [match[3], match[5], match[7]].map(Number);
-      const ports = { grpcPort: grpcPort!, httpPort: httpPort!, restPort: restPort! };
+      const host = /^[1-9][\d.]+$/.test(match[2]!) ? match[2]! : "127.0.0.1";
+      const ports = { host, grpcPort: grpcPort!, httpPort: httpPort!, restPort: restPort! };
       resolve(new ServerProcess(started, ports));
     });
   });
@@ -126,11 +130,12 @@ export async function startServerProcess(options: ServerOptions = {}): Promise<S
 export async function runServerToItsEnd(
   options: ServerOptions,
   stopAt?: RegExp,
+  signal: NodeJS.Signals = "SIGTERM",
 ): Promise<{ code: number | null; stderr: string }> {
   const started = spawnServer({
     ...options,
     logged: (line, server) => {
-      if (stopAt?.test(line) === true) server.kill("SIGTERM");
+      if (stopAt?.test(line) === true) server.kill(signal);
     },
   });
   const { code } = await started.ended;

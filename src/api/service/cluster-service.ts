@@ -1,5 +1,6 @@
 import { VERSION } from "../../base/version.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { ClusterOperations, ClusterStatus } from "../../cluster/index.ts";
 import type {
   ClusterServiceService,
@@ -9,6 +10,9 @@ import type { ApiContext } from "../request.ts";
 import type { Methods } from "./method.ts";
 import { checkRequired } from "./validate.ts";
 
+/** Time after which silent NATS servers count as unavailable. */
+const COPIES_MS_MAX = 2500;
+
 interface NodeName {
   readonly node: string;
 }
@@ -16,11 +20,14 @@ interface NodeName {
 export function clusterService(api: ApiContext): Methods<ClusterServiceService> {
   return {
     getCluster: async () => {
+      const copies = api.servers.incompleteCopies().catch(() => undefined);
+      const incomplete = await withTimeout(COPIES_MS_MAX, copies);
       const status = api.cluster?.status() ?? (await statusOfSingleNode(api));
       const { mode } = api.config.current.cluster;
-      const incompleteCopies = [...((await api.cluster?.incompleteCopies()) ?? [])];
       const enabled = api.cluster !== undefined;
-      return { cluster: { ...encodeStatus(status), enabled, mode, incompleteCopies } };
+      const [incompleteCopies, storageUnavailable] = [[...(incomplete ?? [])], !incomplete];
+      const storage = { incompleteCopies, storageUnavailable };
+      return { cluster: { ...encodeStatus(status), enabled, mode, ...storage } };
     },
     drainNode: async ({ node }: NodeName) => {
       const cluster = clusterFor(node, api);
@@ -30,6 +37,19 @@ export function clusterService(api: ApiContext): Methods<ClusterServiceService> 
     },
     undrainNode: async ({ node }: NodeName) => {
       await clusterFor(node, api).setDraining(node, false);
+      return {};
+    },
+    removeNode: async ({ node }: NodeName) => {
+      const member = clusterFor(node, api)
+        .status()
+        .nodes.find(({ id }) => id === node);
+      if (member?.isAlive === true) {
+        throw new CaxtonError("NODE_NOT_REMOVABLE", `Node ${node} still runs. Stop it first.`);
+      }
+      const hadServer = (await api.servers.removeServer?.(node)) ?? false;
+      if (!hadServer && member === undefined) {
+        throw new CaxtonError("NODE_NOT_FOUND", `The cluster has no node ${node}.`);
+      }
       return {};
     },
     transferLeadership: async ({ node }: NodeName) => {
@@ -71,7 +91,7 @@ async function statusOfSingleNode({ kernel, config }: ApiContext): Promise<Clust
 
 function encodeStatus(
   status: ClusterStatus,
-): Omit<ClusterStatusMessage, "enabled" | "mode" | "incompleteCopies"> {
+): Omit<ClusterStatusMessage, "enabled" | "mode" | "incompleteCopies" | "storageUnavailable"> {
   const { answeredBy, leader = "", term, voters, nodes, partitions } = status;
   return {
     answeredBy,

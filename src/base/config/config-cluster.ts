@@ -7,7 +7,7 @@ import { itemsOf, filePath } from "./setting-types.ts";
 const STANDBYS_MAX = 2;
 const PORT_MAX = 65_535;
 /** Minimum number of servers, because each message is stored by three of them. */
-const PEERS_MIN = 3;
+export const PEERS_MIN = 3;
 
 /** Returns true for a host or host:port. An IPv6 address needs brackets. */
 function isPeer(text: string): boolean {

@@ -58,6 +58,13 @@ export const NODE_ERRORS = define({
     text: "No other node can take the partitions.",
     hint: "Start another node, or let one get partitions again with `caxton cluster undrain`.",
   },
+  NODE_NOT_REMOVABLE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The node can't be removed from the cluster.",
+    hint: "Only a stopped node can be removed, and three nodes with their own NATS servers must remain.",
+  },
   PARTITION_FENCED: {
     grpc: "UNAVAILABLE",
     http: 503,

@@ -23,7 +23,7 @@ export const STORAGE_ERRORS = define({
     http: 503,
     retryable: true,
     text: "The storage servers do not answer.",
-    hint: "Retry after the delay in the details, and check that a majority of the NATS servers is running. The node continues by itself when they answer.",
+    hint: "Retry after the delay in the details, and check that a majority of the NATS servers is running. The node continues by itself when they answer. If a majority of the nodes has lost its data for good, run 'caxton cluster recover'.",
     startHint:
       "Check that a majority of the NATS servers is running and that the configuration has their addresses. Then start again.",
   },

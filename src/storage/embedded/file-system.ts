@@ -115,13 +115,14 @@ export const nodeFileSystem: FileSystem = {
 };
 
 /**
- * Creates a directory and its missing parents, with access for the owner only. Does not use Node's recursive mkdir: it
- * loops forever if the system reports ENOENT although the parent exists, as in /proc.
+ * Creates a directory and its missing parents durably, with access for the owner only. Does not use Node's recursive
+ * mkdir: it loops forever if the system reports ENOENT although the parent exists, as in /proc.
  */
 export async function makeDirectory(path: string): Promise<void> {
   const make = async (): Promise<void> => {
     try {
       await calls.mkdir(path, { mode: 0o700 });
+      await nodeFileSystem.syncDirectory(dirname(path));
     } catch (error) {
       const isThere = errorCodeOf(error) === "EEXIST" && (await calls.stat(path)).isDirectory();
       if (!isThere) throw error;

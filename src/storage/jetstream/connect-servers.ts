@@ -7,6 +7,7 @@ import { itemsOf } from "../../base/config/setting-types.ts";
 import { invalidConfig, unreadableFile } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { stopRequest } from "../../base/stop-request.ts";
+import { makeDirectory } from "../embedded/file-system.ts";
 import type { Repeat } from "../retrying-storage.ts";
 import { connectNats, type NatsObserver, type NatsTarget } from "./client/connect.ts";
 import type { DiskSpace } from "./client/disk-space.ts";
@@ -15,11 +16,12 @@ import { openClusterCertificate } from "./nats-server/cluster-certificate.ts";
 import { refuseClusterData } from "./nats-server/cluster-mark.ts";
 import { membershipOf } from "./nats-server/cluster-membership.ts";
 import { whenClusterRuns } from "./nats-server/cluster-wait.ts";
-import { keepDataId, refuseOtherData } from "./nats-server/data-id.ts";
+import { keepDataId } from "./nats-server/data-id.ts";
 import { findNatsServer } from "./nats-server/find-nats-server.ts";
+import { joinCluster } from "./membership/join-cluster.ts";
 import { NODE_USER } from "./nats-server/managed-config.ts";
-import { ManagedNatsServer } from "./nats-server/managed-server.ts";
-import { refuseOtherName } from "./nats-server/replaced-server.ts";
+import { ManagedNatsServer, type ManagedServerOptions } from "./nats-server/managed-server.ts";
+import { removeServer } from "./membership/shrinking.ts";
 
 export interface ServersOptions {
   readonly config: Pick<Config, "node" | "storage" | "cluster" | "insecure">;
@@ -43,12 +45,15 @@ export interface ConnectedServers {
   readonly whenReady: Repeat;
   /** Called when the streams exist, before the node uses them. Only the servers of several nodes have it. */
   readonly checkData?: () => Promise<void>;
+  /** See `removeServer` in shrinking.ts. Only the servers of several nodes have it. */
+  readonly removeServer?: (name: string) => Promise<boolean>;
 }
 
 export async function connectServers(options: ServersOptions): Promise<ConnectedServers> {
   const { config, env } = options;
   const { nats } = config.storage;
   if (nats.managed) {
+    await makeDirectory(`${config.storage.directory}/nats`);
     return config.cluster.peers === "" ? connectLoneServer(options) : connectCluster(options);
   }
   const servers = itemsOf(nats.servers);
@@ -60,9 +65,7 @@ export async function connectServers(options: ServersOptions): Promise<Connected
 /** Starts a server that only this node uses. */
 async function connectLoneServer(options: ServersOptions): Promise<ConnectedServers> {
   refuseClusterData(options.config.storage.directory);
-  const server = await startServer(options, {
-    clientPassword: clientPasswordOf(options.config.storage.nats),
-  });
+  const server = await startServer(options, undefined, (plan) => ManagedNatsServer.start(plan));
   const servers = [server.address];
   const login = passwordLogin(NODE_USER, server.password);
   const connection = await connect(options, { servers, login });
@@ -74,20 +77,13 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   const { config, env, log, onOpened } = options;
   const certificate = await openClusterCertificate(config.cluster, log);
   onOpened(() => Promise.resolve(certificate?.stop()));
-  const { cluster, clientAddresses, clientPassword, joined } = membershipOf(
-    config,
-    env,
-    certificate,
-  );
+  const membership = membershipOf(config, env, certificate);
+  const { cluster, clientAddresses, clientPassword } = membership;
   const login = passwordLogin(NODE_USER, cluster.nodePassword, certificate?.paths.ca);
-  const { directory } = config.storage;
-  const others = { servers: clientAddresses, login, ...identityOf(config) };
-  if (cluster.hasJoined) await refuseOtherData(directory, others, log);
-  else await refuseOtherName(cluster, others, log);
-  const server = await startServer(options, {
-    cluster,
-    clientPassword: clientPasswordOf(config.storage.nats) ?? clientPassword,
-  });
+  const { directory, nats } = config.storage;
+  const server = await startServer(options, clientPassword, (plan) =>
+    joinCluster({ membership, server: plan, target: { login, ...identityOf(config) } }),
+  );
   certificate?.onChange(() => server.reloadCertificate());
   // The files may have changed while no node was running.
   if (certificate !== undefined && server.isAdopted) server.reloadCertificate();
@@ -96,10 +92,18 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   const servers = [...new Set([server.address, ...clientAddresses])];
   const target = { servers, isOrdered: true, login, firstConnectMs: 0 };
   const connection = await whenReady(() => connect(options, target));
-  joined();
-  const checkData = (): Promise<void> =>
-    whenReady(() => keepDataId(directory, connection, others.cluster));
-  return { connection, addresses: [server.address], space: server, whenReady, checkData };
+  // Records a new secret, which the others have accepted now.
+  membership.enter("member");
+  const { address } = server;
+  return {
+    connection,
+    addresses: [address],
+    space: server,
+    whenReady,
+    checkData: () => whenReady(() => keepDataId(directory, connection, nats.cluster)),
+    removeServer: (name) =>
+      removeServer(name, { connection, address, servers: cluster, cluster: nats.cluster }),
+  };
 }
 
 async function connect(
@@ -117,11 +121,13 @@ function identityOf({ node, storage }: Pick<Config, "node" | "storage">) {
 
 async function startServer(
   { config, env, log, onOpened }: ServersOptions,
-  more: Pick<Parameters<typeof ManagedNatsServer.start>[0], "cluster" | "clientPassword">,
+  defaultClientPassword: string | undefined,
+  start: (plan: ManagedServerOptions) => Promise<ManagedNatsServer>,
 ): Promise<ManagedNatsServer> {
   const { directory, nats } = config.storage;
+  const clientPassword = clientPasswordOf(nats) ?? defaultClientPassword;
   const binary = await findNatsServer(env);
-  const server = await ManagedNatsServer.start({ directory, binary, nats, log, ...more });
+  const server = await start({ directory, binary, nats, log, clientPassword });
   onOpened(() => server.stop());
   const did = server.isAdopted ? "adopted" : "started";
   log.info({ servers: [server.address], pid: server.pid }, `${did} the node's nats-server`);

@@ -1,5 +1,10 @@
 /** Finds the NATS servers that can't replace another one at the moment. */
-import type { JetStreamApi, StreamReplica } from "./client/jetstream-api.ts";
+import {
+  type JetStreamApi,
+  serversUnavailable,
+  type StreamInfo,
+  type StreamReplica,
+} from "./client/jetstream-api.ts";
 
 /** Number of changes that a running server may lack. Under load, a server always lacks some. */
 const LAG_MAX = 100;
@@ -9,17 +14,46 @@ const SILENT_NS_MAX = 3e9;
 /** What a server calls another one that has not run since its own start. Other streams often know the name. */
 const UNKNOWN_NAME = "Server name unknown";
 const UNREACHABLE = "of an unreachable node";
+const NEW = "of a new node";
 
-/** Returns the names of the servers whose copy of one of the streams is missing or incomplete. */
+/**
+ * Returns the names of the servers whose copy of one of the streams is missing or incomplete. `replicasMin` is the number of
+ * copies that a growing cluster wants. Rejects with STORAGE_UNAVAILABLE if a stream can't store anything.
+ */
 export async function incompleteCopies(
   api: JetStreamApi,
   streams: readonly string[],
+  replicasMin = 0,
 ): Promise<string[]> {
   const infos = await Promise.all(streams.map((stream) => api.streamInfo(stream)));
+  const stopped = infos.find((info) => !hasMajority(info));
+  if (stopped !== undefined) throw serversUnavailable(`${stopped.config.name} has no majority`);
   const incomplete = infos.flatMap(({ cluster }) => cluster?.replicas ?? []).filter(isIncomplete);
-  const names = [...new Set(incomplete.map(({ name }) => name))].toSorted();
+  const lacking = [...incomplete.map(({ name }) => name), ...notCopiedYet(infos, replicasMin)];
+  const names = [...new Set(lacking)].toSorted();
   const known = names.filter((name) => !name.startsWith(UNKNOWN_NAME));
   return names.length > 0 && known.length === 0 ? [UNREACHABLE] : known;
+}
+
+/** A leader that has lost its followers goes on answering for up to 20 s. */
+function hasMajority({ cluster }: StreamInfo): boolean {
+  if (cluster === undefined) return true;
+  const { leader, replicas = [] } = cluster;
+  const heard = replicas.filter(({ active }) => active > 0 && active <= SILENT_NS_MAX);
+  return Boolean(leader) && (heard.length + 1) * 2 > replicas.length + 1;
+}
+
+/** Returns the servers that will get a copy of a stream, but are not among its replicas yet. */
+function notCopiedYet(infos: readonly StreamInfo[], replicasMin: number): string[] {
+  const wanted = Math.max(replicasMin, ...infos.map(({ config }) => config.num_replicas));
+  const all = infos.flatMap(serversOf);
+  const short = infos.filter(({ config }) => config.num_replicas < wanted).map(serversOf);
+  const names = short.flatMap((own) => all.filter((name) => !own.includes(name)));
+  return short.length > 0 && names.length === 0 ? [NEW] : names;
+}
+
+function serversOf({ cluster: { leader, replicas = [] } = {} }: StreamInfo): string[] {
+  return [...(leader ? [leader] : []), ...replicas.map(({ name }) => name)];
 }
 
 function isIncomplete({ current, active, lag = 0 }: StreamReplica): boolean {

@@ -35,7 +35,7 @@ export interface LayoutOptions {
 
 const FORMAT = 1;
 const FORMAT_KEY = "caxton.format";
-const PARTITIONS_KEY = "caxton.partitions";
+export const PARTITIONS_KEY = "caxton.partitions";
 const UNLIMITED = -1;
 /** Size of the record stream as a share of `bytesMax`, if the account allows no stream without a size. */
 const RECORD_SHARE = 1 / 8;

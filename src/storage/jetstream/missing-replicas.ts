@@ -9,12 +9,18 @@ import type { JetStreamApi } from "./client/jetstream-api.ts";
 
 const RETRY_MS = 10_000;
 
-/** Starts in the background, and ends when all streams have the wanted number. Returns a function that stops it. */
+export interface AddingReplicas {
+  /** True when all streams have had the wanted number. */
+  readonly isDone: () => boolean;
+  readonly stop: () => void;
+}
+
+/** Starts in the background, and ends when all streams have the wanted number. */
 export function startAddingReplicas(
   api: JetStreamApi,
   cluster: string,
   wanted: number,
-): () => void {
+): AddingReplicas {
   const stopped = new AbortController();
   const { signal } = stopped;
   void (async () => {
@@ -22,15 +28,20 @@ export function startAddingReplicas(
     while (!signal.aborted && !(await areReplicated(api, cluster, wanted).catch(() => false))) {
       await delay(RETRY_MS, undefined, { ref: false, signal }).catch(() => undefined);
     }
+    stopped.abort();
   })();
-  return () => stopped.abort();
+  return { isDone: () => signal.aborted, stop: () => stopped.abort() };
+}
+
+/** Returns the names of all streams of a cluster, also those of the NATS gateway. */
+export async function streamsOfCluster(api: JetStreamApi, cluster: string): Promise<string[]> {
+  return (await api.streamsOn(">")).filter((name) => name.startsWith(`CAXTON_${cluster}_`));
 }
 
 /** Adds a replica to each stream that needs one. Returns true if none does. */
 async function areReplicated(api: JetStreamApi, cluster: string, wanted: number): Promise<boolean> {
-  const streams = await api.streamsOn(">");
   let isDone = true;
-  for (const name of streams.filter((each) => each.startsWith(`CAXTON_${cluster}_`))) {
+  for (const name of await streamsOfCluster(api, cluster)) {
     const { config, cluster: servers } = await api.streamInfo(name);
     if (config.num_replicas >= wanted) continue;
     isDone = false;

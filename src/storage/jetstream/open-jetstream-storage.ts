@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { inboxPrefixOf, subjectsOf } from "../../base/nats/subjects.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { Durability, Storage } from "../port.ts";
 import { WriteGate } from "../write-gate.ts";
 import { JetStreamBlobs } from "./blobs/blob-store.ts";
@@ -10,7 +11,7 @@ import { startSweep } from "./blobs/blob-sweep.ts";
 import { JetStreamApi, JetStreamRefusal } from "./client/jetstream-api.ts";
 import { incompleteCopies } from "./incomplete-copies.ts";
 import { setUpLayout } from "./layout.ts";
-import { startAddingReplicas } from "./missing-replicas.ts";
+import { startAddingReplicas, streamsOfCluster } from "./missing-replicas.ts";
 import { NatsLink } from "./client/nats-link.ts";
 import { type LogOptions, openLog } from "./log/open-log.ts";
 import { JetStreamRecords } from "./records/record-store.ts";
@@ -61,6 +62,7 @@ const FRAME_BYTES_MIN = 576 * 1024;
 /** Default of `leaderLagMsMax`, which is longer than the election of a leader takes. */
 const LEADER_LAG_MS_MAX = 30_000;
 const OPEN_MS_MAX = 25_000;
+const LISTING_MS_MAX = 500;
 const RETRY_MS = 200;
 
 export async function openJetStreamStorage(options: JetStreamStorageOptions): Promise<Storage> {
@@ -118,9 +120,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const lastSequenceAtOpen = (await api.streamInfo(subjects.blobStream)).state.last_seq;
   await writeStopMark(api, subjects, false);
   const { hasOwnServers, replicas } = layout;
-  const stopAdding = hasOwnServers
-    ? startAddingReplicas(api, subjects.cluster, replicas)
-    : () => undefined;
+  const adding = hasOwnServers ? startAddingReplicas(api, subjects.cluster, replicas) : undefined;
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
   const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
   const stopSweep = startSweep(api, subjects, engine.abandonedMs);
@@ -128,7 +128,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const close = async (): Promise<void> => {
     stopLogEndWatch();
     gate.close();
-    stopAdding();
+    adding?.stop();
     api.link.prepareClose();
     try {
       await Promise.all([log.close(), blobs.close(), stopSweep()]);
@@ -148,7 +148,13 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     blobs,
     opening: { clean, created, tornBytesCut: 0 },
     bytesFree: () => Promise.resolve(api.link.space.bytesFree()),
-    incompleteCopies: () => incompleteCopies(api, streams),
+    incompleteCopies: async () => {
+      if (adding === undefined) return incompleteCopies(api, streams);
+      // The streams work while the server that lists them is being elected.
+      const listing = streamsOfCluster(api, subjects.cluster).catch(() => undefined);
+      const all = (await withTimeout(LISTING_MS_MAX, listing)) ?? streams;
+      return incompleteCopies(api, all, adding.isDone() ? 0 : replicas);
+    },
     close: () => (closing ??= close()),
   };
 }

@@ -75,7 +75,7 @@ async function start(fileSystem?: FileSystem): Promise<Node> {
   );
   const absent = { certificate: undefined, cluster: undefined, spans: undefined };
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, gate };
-  const api = { kernel, ...shared, ...absent };
+  const api = { kernel, servers: storage, ...shared, ...absent };
   const { port } = await lifecycle.start(
     "api",
     () => startGrpc(config.api.grpc, api, apiServices(api), readiness),

@@ -13,6 +13,7 @@ import { EXIT } from "../../../src/base/exit-codes.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { connectNats } from "../../../src/storage/jetstream/client/connect.ts";
 import { passwordLogin } from "../../../src/storage/jetstream/client/nats-login.ts";
+import { joinCluster } from "../../../src/storage/jetstream/membership/join-cluster.ts";
 import { openClusterCertificate } from "../../../src/storage/jetstream/nats-server/cluster-certificate.ts";
 import { membershipOf } from "../../../src/storage/jetstream/nats-server/cluster-membership.ts";
 import { findNatsServer } from "../../../src/storage/jetstream/nats-server/find-nats-server.ts";
@@ -75,31 +76,29 @@ function tlsSets({ certFile, keyFile }: Certificate): string[] {
   return Object.entries(files).map(([name, file]) => `cluster.tls.${name}=${file}`);
 }
 
-interface LoneServer {
-  readonly server: ManagedNatsServer;
-  /** Called when the server has joined the others, as the node would do. */
-  readonly joined: () => void;
-}
-
-/** Starts the nats-server of a node without the node. */
-async function startServer({ sets }: Machine, secret = ""): Promise<LoneServer> {
+/** Starts the nats-server of a node without the node. By default, waits until it is a member. */
+async function startServer(
+  { sets }: Machine,
+  { secret = "", isJoining = true } = {},
+): Promise<ManagedNatsServer> {
   const config = loadConfig({ sets });
   const { log } = listeningLog();
   const certificate = await openClusterCertificate(config.cluster, log);
-  const env = { CAXTON_CLUSTER_SECRET: secret };
-  const { cluster, joined } = membershipOf(config, env, certificate);
-  const server = await ManagedNatsServer.start({
-    directory: config.storage.directory,
-    binary: await findNatsServer(process.env),
-    nats: config.storage.nats,
-    clientPassword: undefined,
-    cluster,
-    log,
-    aloneSMax: 0,
-  });
+  const membership = membershipOf(config, { CAXTON_CLUSTER_SECRET: secret }, certificate);
+  const { directory, nats } = config.storage;
+  const binary = await findNatsServer(process.env);
+  const options = { directory, binary, nats, clientPassword: undefined, log, aloneSMax: 0 };
+  const login = passwordLogin("caxton", membership.cluster.nodePassword, certificate?.paths.ca);
+  const target = { login, name: "test", cluster: "default" };
+  const server = isJoining
+    ? await joinCluster({ membership, server: options, target })
+    : await ManagedNatsServer.start({
+        ...options,
+        cluster: { ...membership.cluster, stage: "member" },
+      });
   opened.push(server);
   certificate?.stop();
-  return { server, joined };
+  return server;
 }
 
 async function startNode(options: ServerOptions): Promise<{ node: ServerProcess; wire: Wire }> {
@@ -147,18 +146,14 @@ test("three servers replicate a node's data over TLS, and survive the loss of a 
   const certificate = makeCertificate(folder, "cluster", { names });
   const machines = await threeMachines(certificate);
   const [first, second, third] = HOSTS;
-  // An earlier attempt with a wrong list of nodes must not matter.
+  // An attempt of an earlier version with a wrong list of nodes must not matter.
   for (const { directory, sets } of Object.values(machines)) {
     const mistaken = [...sets, `cluster.peers=${HOSTS.join()},127.0.0.4`];
-    await (await startServer({ directory, sets: mistaken })).server.stop();
+    await (await startServer({ directory, sets: mistaken }, { isJoining: false })).stop();
   }
   const starting = startNode(machines[first]);
-  // JetStream elects its first leader sooner if all servers start at about the same time.
-  const pidFile = join(machines[first].directory, "nats/nats-server.pid");
-  await expect.poll(() => existsSync(pidFile), SOON).toBe(true);
-  const servers = [await startServer(machines[second]), await startServer(machines[third])];
+  const servers = await Promise.all([second, third].map((host) => startServer(machines[host])));
   const { node, wire } = await starting;
-  for (const { joined } of servers) joined();
   await wire.deploy(manifest("adder"), fixtureModule("adder"));
   let sent = 0;
   const add = async (to: Wire): Promise<void> => {
@@ -168,11 +163,11 @@ test("three servers replicate a node's data over TLS, and survive the loss of a 
 
   for (const [i, machine] of [machines[second], machines[third]].entries()) {
     await add(wire);
-    await servers[i]!.server.stop();
+    await servers[i]!.stop();
     await add(wire);
     // The second server returns with its old data, the third with none.
     if (i === 1) rmSync(machine.directory, { recursive: true });
-    const { server } = await startServer(machine);
+    const server = await startServer(machine);
     const connection = await connectTo(server, certificate.certFile);
     await expect.poll(() => areCurrent(connection, "CAXTON_default_LOG_0"), SOON).toBe(true);
   }
@@ -180,7 +175,7 @@ test("three servers replicate a node's data over TLS, and survive the loss of a 
   const renewed = makeCertificate(folder, "renewed", { names });
   copyFileSync(renewed.keyFile, certificate.keyFile);
   copyFileSync(renewed.certFile, certificate.certFile);
-  const { password, port } = servers[0]!.server;
+  const { password, port } = servers[0]!;
   const own = { address: `${first}:${port}`, password };
   const isRenewed = (): Promise<boolean> =>
     connectTo(own, renewed.certFile).then(
@@ -228,12 +223,12 @@ test("a new cluster continues with the data of a single node", async () => {
   for (const stop of serving) expect(await stop()).toEqual([EXIT.ok, null]);
 
   const starting = startNode(machines[first]);
-  const servers: LoneServer[] = [];
+  const servers: ManagedNatsServer[] = [];
   for (const host of others) servers.push(await startServer(machines[host]));
   expect(await (await starting).wire.askText(RECEIVER, "0")).toMatch(/^5 /);
 
   // A machine that replaces another one needs its id.
-  await servers[1]!.server.stop();
+  await servers[1]!.stop();
   const replaced = [...machines[others[1]].sets, `storage.directory=${temporaryFolder()}`];
   const { stderr } = await runServerToItsEnd({ sets: [...replaced, "node.id=other"] });
   expect(stderr).toContain("other is new, but the 3 addresses in cluster.peers belong to n");
@@ -242,7 +237,7 @@ test("a new cluster continues with the data of a single node", async () => {
 test("a node waits for the servers of the others, says what they lack, and can be stopped meanwhile", async () => {
   const machines = await threeMachines();
   const [first, second, third] = HOSTS;
-  await startServer(machines[second], "another secret");
+  await startServer(machines[second], { secret: "another secret", isJoining: false });
   const { stderr } = await runServerToItsEnd(machines[first], /waiting for/);
   const lines = stderr.split("\n").filter((line) => line.startsWith("{"));
   const log = lines.map((line) => JSON.parse(line) as Record<string, unknown>);
@@ -257,8 +252,7 @@ test("a node waits for the servers of the others, says what they lack, and can b
       },
     }),
   );
-  const { pid } = log.find(({ msg }) => msg === "started the node's nats-server")!;
-  expect(commandOf(pid as number)).toEqual([]);
+  expect(existsSync(join(machines[first].directory, "nats/nats-server.pid"))).toBe(false);
 });
 
 test("a node that loses the other servers in the middle of its start waits for them", async () => {
@@ -278,10 +272,7 @@ test("a node that loses the other servers in the middle of its start waits for t
   });
   const servers = await Promise.all(others.map((host) => startServer(machines[host])));
   const node = await paused.promise;
-  for (const { server, joined } of servers) {
-    joined();
-    await server.stop();
-  }
+  for (const server of servers) await server.stop();
   node.kill("SIGCONT");
   await Promise.race([waiting.promise, starting]);
   await startServer(machines[others[0]]);

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { ApiContext } from "../../../src/api/index.ts";
 import { clusterService } from "../../../src/api/service/cluster-service.ts";
+import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import type { ClusterOperations } from "../../../src/cluster/index.ts";
 
 const CALL = {
@@ -34,7 +35,11 @@ function serviceWith(nodes: Readonly<Record<string, "alive" | "draining" | "dead
       changes.push(`lead ${node}`);
     },
   };
-  return { service: clusterService({ cluster } as ApiContext), changes };
+  const servers: ApiContext["servers"] = {
+    incompleteCopies: () => Promise.reject(new Error("no majority")),
+  };
+  const config = new LiveConfig({});
+  return { service: clusterService({ cluster, servers, config } as ApiContext), changes };
 }
 
 test("the last node that can own partitions can't be drained", async () => {
@@ -49,4 +54,9 @@ test("the leader does not transfer the leadership to itself", async () => {
   const { service, changes } = serviceWith({ a: "alive", c: "alive" });
   await service.transferLeadership({ node: "a" }, CALL);
   expect(changes).toEqual([]);
+});
+
+test("the status says that the storage is unavailable", async () => {
+  const { cluster } = await serviceWith({ a: "alive" }).service.getCluster({}, CALL);
+  expect(cluster).toMatchObject({ storageUnavailable: true, incompleteCopies: [] });
 });

@@ -37,6 +37,8 @@ export interface ClusterStatus {
   mode: string;
   /** NATS servers whose copy of the data is missing or incomplete. Another server should not be stopped meanwhile. */
   incompleteCopies: string[];
+  /** The NATS servers have no majority, or don't answer this node. Nothing can be stored then, also in open partitions. */
+  storageUnavailable: boolean;
 }
 
 export interface ClusterMember {
@@ -90,6 +92,14 @@ export interface UndrainNodeRequest {
 export interface UndrainNodeResponse {
 }
 
+export interface RemoveNodeRequest {
+  /** Id of the node. */
+  node: string;
+}
+
+export interface RemoveNodeResponse {
+}
+
 export interface TransferLeadershipRequest {
   /** Id of the next leader. */
   node: string;
@@ -108,6 +118,7 @@ function createBaseClusterStatus(): ClusterStatus {
     partitions: [],
     mode: "",
     incompleteCopies: [],
+    storageUnavailable: false,
   };
 }
 
@@ -136,6 +147,9 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
     }
     for (const v of message.incompleteCopies) {
       writer.uint32(66).string(v!);
+    }
+    if (message.storageUnavailable !== false) {
+      writer.uint32(160).bool(message.storageUnavailable);
     }
     return writer;
   },
@@ -217,6 +231,14 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
             message.incompleteCopies.push(reader.string());
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.storageUnavailable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -242,6 +264,7 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
     message.partitions = object.partitions?.map((e) => ClusterPartition.fromPartial(e)) || [];
     message.mode = object.mode ?? "";
     message.incompleteCopies = object.incompleteCopies?.map((e) => e) || [];
+    message.storageUnavailable = object.storageUnavailable ?? false;
     return message;
   },
 };
@@ -793,6 +816,104 @@ export const UndrainNodeResponse: MessageFns<UndrainNodeResponse> = {
   },
 };
 
+function createBaseRemoveNodeRequest(): RemoveNodeRequest {
+  return { node: "" };
+}
+
+export const RemoveNodeRequest: MessageFns<RemoveNodeRequest> = {
+  encode(message: RemoveNodeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveNodeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRemoveNodeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RemoveNodeRequest>): RemoveNodeRequest {
+    return RemoveNodeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RemoveNodeRequest>): RemoveNodeRequest {
+    const message = createBaseRemoveNodeRequest();
+    message.node = object.node ?? "";
+    return message;
+  },
+};
+
+function createBaseRemoveNodeResponse(): RemoveNodeResponse {
+  return {};
+}
+
+export const RemoveNodeResponse: MessageFns<RemoveNodeResponse> = {
+  encode(_: RemoveNodeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveNodeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRemoveNodeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RemoveNodeResponse>): RemoveNodeResponse {
+    return RemoveNodeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<RemoveNodeResponse>): RemoveNodeResponse {
+    const message = createBaseRemoveNodeResponse();
+    return message;
+  },
+};
+
 function createBaseTransferLeadershipRequest(): TransferLeadershipRequest {
   return { node: "" };
 }
@@ -929,6 +1050,19 @@ export const ClusterServiceService = {
     responseSerialize: (value: UndrainNodeResponse): Buffer => Buffer.from(UndrainNodeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UndrainNodeResponse => UndrainNodeResponse.decode(value),
   },
+  /**
+   * Removes a stopped node for good. Its own NATS server then no longer counts for majorities, and keeps no copy of the
+   * data. Can be repeated after a failure.
+   */
+  removeNode: {
+    path: "/caxton.v1.ClusterService/RemoveNode" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RemoveNodeRequest): Buffer => Buffer.from(RemoveNodeRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RemoveNodeRequest => RemoveNodeRequest.decode(value),
+    responseSerialize: (value: RemoveNodeResponse): Buffer => Buffer.from(RemoveNodeResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RemoveNodeResponse => RemoveNodeResponse.decode(value),
+  },
   /** Asks the leader to make another voter the leader. GetCluster shows when that has happened. */
   transferLeadership: {
     path: "/caxton.v1.ClusterService/TransferLeadership" as const,
@@ -956,6 +1090,11 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   drainNode: handleUnaryCall<DrainNodeRequest, DrainNodeResponse>;
   /** Lets a drained node get partitions again. */
   undrainNode: handleUnaryCall<UndrainNodeRequest, UndrainNodeResponse>;
+  /**
+   * Removes a stopped node for good. Its own NATS server then no longer counts for majorities, and keeps no copy of the
+   * data. Can be repeated after a failure.
+   */
+  removeNode: handleUnaryCall<RemoveNodeRequest, RemoveNodeResponse>;
   /** Asks the leader to make another voter the leader. GetCluster shows when that has happened. */
   transferLeadership: handleUnaryCall<TransferLeadershipRequest, TransferLeadershipResponse>;
 }
@@ -1014,6 +1153,25 @@ export interface ClusterServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UndrainNodeResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Removes a stopped node for good. Its own NATS server then no longer counts for majorities, and keeps no copy of the
+   * data. Can be repeated after a failure.
+   */
+  removeNode(
+    request: RemoveNodeRequest,
+    callback: (error: ServiceError | null, response: RemoveNodeResponse) => void,
+  ): ClientUnaryCall;
+  removeNode(
+    request: RemoveNodeRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RemoveNodeResponse) => void,
+  ): ClientUnaryCall;
+  removeNode(
+    request: RemoveNodeRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RemoveNodeResponse) => void,
   ): ClientUnaryCall;
   /** Asks the leader to make another voter the leader. GetCluster shows when that has happened. */
   transferLeadership(

@@ -106,7 +106,7 @@ async function connectOnce(
   observer: NatsObserver,
 ): Promise<PersistentConnection> {
   const handshakeFirst = target.foreign !== undefined && (await isTlsFirst(target.servers));
-  const options = optionsOf(target, handshakeFirst);
+  const options = connectionOptions(target, handshakeFirst);
   // Tests the servers with a connection that does not reconnect, because such a connection reports why it failed. A
   // connection that reconnects would retry forever.
   const probe = await connect({ ...options, reconnect: false });
@@ -132,7 +132,7 @@ async function connectOnce(
   };
 }
 
-function optionsOf(target: NatsTarget, handshakeFirst: boolean): ConnectionOptions {
+export function connectionOptions(target: NatsTarget, handshakeFirst: boolean): ConnectionOptions {
   const { servers, isOrdered, login, name, cluster } = target;
   const { authenticator } = login;
   const tls = handshakeFirst ? { ...login.tls, handshakeFirst } : login.tls;

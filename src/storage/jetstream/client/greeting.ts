@@ -9,6 +9,10 @@ export interface Greeting {
   readonly server_name: string;
   /** Only sent on ports for clients. */
   readonly client_id?: number;
+  /** Name of the server's cluster. */
+  readonly cluster?: string;
+  /** On the port for servers: the addresses at which the server accepts clients, if it advertises them. */
+  readonly connect_urls?: readonly string[];
   /** True if clients need TLS. */
   readonly tls_required?: boolean;
   /** True if clients need a certificate. */

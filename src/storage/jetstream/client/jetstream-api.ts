@@ -56,6 +56,8 @@ export interface StreamState {
 /** A server that has a copy of a stream. */
 export interface StreamReplica {
   readonly name: string;
+  /** The id by which JetStream knows the server. */
+  readonly peer: string;
   /** Whether the server has all messages that the leader has. */
   readonly current: boolean;
   /** Time since the leader last heard of the server, in nanoseconds. 0 if it has not heard of it. */

@@ -5,19 +5,26 @@
  * their leader and delete their own streams. And a server that joins a cluster deletes the streams that it had stored
  * alone.
  *
- * The file has a line with the name of the server, and a line with the cluster's key. The key is added when the server
- * has joined, so that a wrong secret can be corrected before that.
+ * The file has a line with the name of the server, a line with its stage unless that is `empty` or `member`, and a line with
+ * the cluster's key. The key is added when the server may have data, so that a wrong secret can be corrected before that.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { invalidConfig } from "../../../base/errors.ts";
 import { replaceFile } from "../../../base/replace-file.ts";
+import type { ServerStage } from "./server-stage.ts";
 
 export interface ClusterMark {
   /** Name of the server when it first joined. JetStream knows its replicas by this name, so it never changes. */
   readonly serverName: string;
-  readonly hasJoined: boolean;
-  /** Records that the server has joined the cluster. */
-  readonly joined: () => void;
+  readonly stage: ServerStage;
+  /** Records the next stage durably. Called before the server runs in it, and when a member has reached the others. */
+  readonly enter: (stage: ServerStage) => void;
+}
+
+interface MarkFile {
+  readonly serverName: string;
+  readonly stage: ServerStage;
+  readonly key: string | undefined;
 }
 
 /** Operators write this word in place of the key when the cluster gets a new secret. */
@@ -29,7 +36,7 @@ const NEW_KEY = "new";
  */
 export function markCluster(directory: string, nodeId: string, key: string): ClusterMark {
   const found = read(directory);
-  if (found === undefined && existsSync(`${directory}/nats/jetstream`)) {
+  if (found === undefined && existsSync(dataIn(directory))) {
     throw invalidConfig({
       at: "cluster.peers",
       message: `is set, but ${directory} holds data of a nats-server without cluster`,
@@ -44,12 +51,33 @@ export function markCluster(directory: string, nodeId: string, key: string): Clu
       hint: `Name another directory, or restore the secret. If all nodes got a new secret, change the last line of ${pathIn(directory)} to "key ${NEW_KEY}".`,
     });
   }
-  const serverName = found?.serverName ?? nodeId;
-  if (found === undefined) write(directory, `server ${serverName}\n`);
-  const joined = (): void => {
-    if (!isSettled) write(directory, `server ${serverName}\nkey ${key}\n`);
+  const { stage = "empty" } = found ?? {};
+  const serverName = found?.key === undefined ? nodeId : found.serverName;
+  if (found === undefined) write(directory, { serverName, stage, key: undefined });
+  const enter = (next: ServerStage): void => {
+    const now = read(directory);
+    // Writes nothing at a normal start, which must also work on a full disk.
+    if (now?.stage === next && now.key === key) return;
+    const hasData = next !== "founding";
+    if (hasData) mkdirSync(dataIn(directory), { recursive: true, mode: 0o700 });
+    write(directory, { serverName, stage: next, key: hasData ? key : undefined });
   };
-  return { serverName, hasJoined: found?.key !== undefined, joined };
+  return { serverName, stage, enter };
+}
+
+/** Returns the name of the server. Throws INVALID_CONFIG if the directory has no data of a cluster. */
+export function nameOfMember(directory: string): string {
+  const found = read(directory);
+  if (found?.stage === "member" || found?.stage === "recovering") return found.serverName;
+  throw invalidConfig({
+    at: "storage.directory",
+    message: `${directory} holds no data of a cluster`,
+    hint: "Run this on the machine of a node that still has its data, with the settings of that node.",
+  });
+}
+
+export function markRecovering(directory: string): void {
+  write(directory, { ...read(directory)!, stage: "recovering" });
 }
 
 /** Throws INVALID_CONFIG if the directory has the data of a server that has joined a cluster. */
@@ -70,16 +98,33 @@ function pathIn(directory: string): string {
   return `${directory}/nats/cluster`;
 }
 
-function read(directory: string): { serverName: string; key: string | undefined } | undefined {
+function dataIn(directory: string): string {
+  return `${directory}/nats/jetstream`;
+}
+
+function read(directory: string): MarkFile | undefined {
   if (!existsSync(pathIn(directory))) return undefined;
   const text = readFileSync(pathIn(directory), "utf8");
   const valueOf = (name: string): string | undefined =>
     new RegExp(`^${name} (.+)$`, "m").exec(text)?.[1];
-  const serverName = valueOf("server");
-  return serverName === undefined ? undefined : { serverName, key: valueOf("key") };
+  const [serverName, key] = [valueOf("server"), valueOf("key")];
+  if (serverName === undefined) return undefined;
+  const written = valueOf("stage") as ServerStage | undefined;
+  if (key === undefined) return { serverName, key, stage: written ?? "empty" };
+  // The key does not prove that the data is there: an operator may have deleted it.
+  return {
+    serverName,
+    key,
+    stage: existsSync(dataIn(directory)) ? (written ?? "member") : "empty",
+  };
 }
 
-function write(directory: string, text: string): void {
+function write(directory: string, { serverName, stage, key }: MarkFile): void {
+  const lines = [
+    `server ${serverName}\n`,
+    stage === "empty" || stage === "member" ? "" : `stage ${stage}\n`,
+    key === undefined ? "" : `key ${key}\n`,
+  ];
   mkdirSync(`${directory}/nats`, { recursive: true, mode: 0o700 });
-  replaceFile(pathIn(directory), text);
+  replaceFile(pathIn(directory), lines.join(""));
 }

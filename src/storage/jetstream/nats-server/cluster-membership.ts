@@ -5,17 +5,15 @@ import type { Config } from "../../../base/config/config-schema.ts";
 import { itemsOf } from "../../../base/config/setting-types.ts";
 import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
 import { clusterKeys, readClusterSecret } from "./cluster-keys.ts";
-import { markCluster } from "./cluster-mark.ts";
+import { type ClusterMark, markCluster } from "./cluster-mark.ts";
 import type { ServerCluster } from "./managed-config.ts";
 
-export interface Membership {
+export interface Membership extends Pick<ClusterMark, "enter"> {
   readonly cluster: ServerCluster;
   /** Addresses at which NATS clients reach the servers of all nodes. */
   readonly clientAddresses: readonly string[];
   /** Password of NATS clients if the configuration has none. Undefined if they need none. */
   readonly clientPassword: string | undefined;
-  /** Called when the server has joined the others. Their data then belongs to this data directory. */
-  readonly joined: () => void;
 }
 
 /**
@@ -29,7 +27,7 @@ export function membershipOf(
 ): Membership {
   const { directory, nats } = storage;
   const keys = clusterKeys(readClusterSecret(cluster, insecure, env), nats.cluster);
-  const { serverName, hasJoined, joined } = markCluster(directory, node.id, keys.data);
+  const { serverName, stage, enter } = markCluster(directory, node.id, keys.data);
   const { host, port } = cluster;
   const peers = addressesOf(cluster);
   const isOpen = insecure || isLoopback(host);
@@ -37,7 +35,7 @@ export function membershipOf(
     cluster: {
       name: `caxton-${nats.cluster}`,
       serverName,
-      hasJoined,
+      stage,
       host,
       port,
       peers,
@@ -48,7 +46,7 @@ export function membershipOf(
     clientAddresses: peers.map((peer) => peer.replace(/\d+$/, String(nats.port))),
     // Other machines reach the port for clients too. So a client without a password is refused there.
     clientPassword: isOpen ? undefined : keys.client,
-    joined,
+    enter,
   };
 }
 

@@ -8,9 +8,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { ServerCluster } from "./managed-config.ts";
-import { checkPeers, type PeerProblem } from "./peer-check.ts";
+import { type PeerSurvey, surveyPeers } from "./peer-check.ts";
+import { majorityOf, type ServerStage } from "./server-stage.ts";
 
-const RETRY_MS = 500;
+const RETRY_MS = 300;
 
 /**
  * Calls `open` again and again while it rejects with STORAGE_UNAVAILABLE. Rejects with NOT_READY after `stopped` was
@@ -31,7 +32,7 @@ export async function whenClusterRuns<T>(
         const text = "The node was stopped while it waited for the NATS servers of other nodes.";
         throw new CaxtonError("NOT_READY", text, { cause: error });
       }
-      said = report(await checkPeers(cluster), cluster, log, { said, reason: error.message });
+      said = report(await surveyPeers(cluster), cluster, log, { said, reason: error.message });
     }
     await delay(RETRY_MS);
   }
@@ -39,19 +40,37 @@ export async function whenClusterRuns<T>(
 
 /** Logs the state of the cluster if it differs from `said`, which was logged last. Returns the logged state. */
 function report(
-  problems: readonly PeerProblem[],
+  survey: PeerSurvey,
   { peers }: ServerCluster,
   log: Logger,
   { said, reason }: { readonly said: string; readonly reason: string },
 ): string {
+  const { servers, problems } = survey;
   const missing = Object.fromEntries(problems.map(({ peer, problem }) => [peer, problem]));
-  const says = JSON.stringify(missing);
+  const stages = Object.fromEntries(servers.map(({ name, stage }) => [name, stage]));
+  const says = JSON.stringify([missing, stages]);
   if (says === said) return said;
-  if (problems.length === 0) {
-    log.info({ reason }, `waiting for the ${peers.length} NATS servers to elect a leader`);
+  const advice = adviceOnLoss(survey, peers.length);
+  if (advice !== undefined) log.error({ missing, stages }, advice);
+  else if (problems.length === 0) {
+    log.info({ reason, stages }, `waiting for the ${peers.length} NATS servers to elect a leader`);
   } else {
     const level = problems.some(({ isMistake }) => isMistake) ? "error" : "warn";
-    log[level]({ missing }, `waiting for ${problems.length} of ${peers.length} NATS servers`);
+    const text = `waiting for ${problems.length} of ${peers.length} NATS servers`;
+    log[level]({ missing, stages }, text);
   }
   return says;
+}
+
+/** Returns what an operator must do because servers have lost their data. Undefined if waiting may be enough. */
+export function adviceOnLoss({ servers }: PeerSurvey, size: number): string | undefined {
+  const namesOf = (...stages: ServerStage[]): string[] =>
+    servers.filter(({ stage }) => stages.includes(stage)).map(({ name }) => name);
+  const [empty, withData] = [namesOf("empty"), namesOf("member", "recovering")];
+  if (namesOf("recovering").length > 0) {
+    if (withData.length === 1 || withData.length >= majorityOf(size)) return undefined;
+    return `can't recover the cluster while ${withData.join(" and ")} have data. Keep one that 'caxton cluster recover' was run on, and start the others with empty directories`;
+  }
+  if (withData.length === 0 || size - empty.length >= majorityOf(size)) return undefined;
+  return `${empty.join(", ")} have no data, and the other servers are no majority. If that data is lost for good, stop the node ${withData.join(" or ")}, run 'caxton cluster recover' on its machine with its settings, and start it again`;
 }

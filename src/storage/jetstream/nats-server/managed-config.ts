@@ -1,4 +1,5 @@
 /** Creates the configuration of the node's own nats-server, with the permissions of its users. */
+import { createHmac } from "node:crypto";
 import type { NatsConfig } from "../../../base/config/config-nats.ts";
 import {
   ALL_ASK_SUBJECTS,
@@ -11,11 +12,14 @@ import {
   TOPIC_SUBJECTS,
 } from "../../../base/nats/subjects.ts";
 import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
+import { isOutside, type ServerStage } from "./server-stage.ts";
 
 export const NODE_USER = "caxton";
 const CLIENT_USER = "client";
 /** User as which a server connects to the others of its cluster. */
 export const SERVER_USER = "server";
+/** User of the system account in a cluster. It has the password of the nodes. */
+export const SYSTEM_USER = "system";
 
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
 /**
@@ -61,8 +65,7 @@ export interface ServerCluster {
   readonly name: string;
   /** Name of this server. JetStream knows the owner of a replica by it, so it must be unique and never change. */
   readonly serverName: string;
-  /** True if the server has joined the others before. */
-  readonly hasJoined: boolean;
+  readonly stage: ServerStage;
   /** Address on which the server listens, for other servers and for clients. */
   readonly host: string;
   /** Port for other servers. */
@@ -104,7 +107,7 @@ function clientPermissions(): Permissions {
   };
 }
 
-const NODE_ACCOUNT = "CAXTON";
+export const NODE_ACCOUNT = "CAXTON";
 /**
  * Subjects on which clients send requests to the node. The server delivers the responses only to the clients' account,
  * whatever reply subject a request contains.
@@ -149,12 +152,16 @@ function accountsOf(node: object, client: object): object {
  * others are off.
  */
 function clusterOf(cluster: ServerCluster): object {
-  const { name, host, port, serverPassword: password, peers } = cluster;
+  const { name, serverName, stage, host, port, serverPassword: password } = cluster;
+  const peers = isOutside(stage) ? [] : cluster.peers;
   return {
-    name,
+    name: isOutside(stage) ? outsideName(name, stage) : name,
     host,
     port,
-    authorization: { user: SERVER_USER, password },
+    authorization: {
+      user: SERVER_USER,
+      password: stage === "filling" ? fillingPassword(password, serverName) : password,
+    },
     routes: peers.map((peer) => `nats://${SERVER_USER}:${password}@${peer}`),
     // A server on all interfaces would advertise all its addresses to clients, also those that other machines can't
     // reach.
@@ -163,6 +170,16 @@ function clusterOf(cluster: ServerCluster): object {
     // Both servers of a connection then need a certificate.
     ...tlsOf(cluster),
   };
+}
+
+/** Returns the name of the cluster that a server outside shows. The members refuse routes to another cluster. */
+export function outsideName(cluster: string, stage: ServerStage): string {
+  return `${cluster}:${stage}`;
+}
+
+/** Returns the password that a filling server accepts. No other server sends it, so two that fill have no route. */
+export function fillingPassword(serverPassword: string, serverName: string): string {
+  return createHmac("sha256", serverPassword).update(serverName).digest("hex");
 }
 
 function tlsOf({ certificate }: ServerCluster): object {
@@ -207,12 +224,18 @@ export function managedConfiguration(
     logfile_size_limit: LOG_FILE_BYTES_MAX,
     logfile_max_num: 2,
     jetstream: {
+      enabled: cluster === undefined || !isOutside(cluster.stage),
       store_dir: paths.store,
       max_file_store: STORE_BYTES_MAX,
       sync_interval: durability === "durable" ? "always" : "2m",
     },
     ...(cluster !== undefined && { ...tlsOf(cluster), cluster: clusterOf(cluster) }),
-    accounts: accountsOf({ user: NODE_USER, password: nodePassword }, client),
+    accounts: {
+      ...accountsOf({ user: NODE_USER, password: nodePassword }, client),
+      ...(cluster !== undefined && {
+        $SYS: { users: [{ user: SYSTEM_USER, password: nodePassword }] },
+      }),
+    },
     ...(clientPassword === undefined && { no_auth_user: CLIENT_USER }),
   };
   return `${JSON.stringify(configuration, null, 2)}\n`;

@@ -107,7 +107,7 @@ export class ManagedNatsServer implements DiskSpace {
       }
       if (space.shortage !== undefined) throw storageFull(space.shortage);
       if (cluster !== undefined) await refuseNamesake(cluster);
-      if (cluster?.hasJoined === false) await forgetAttempts(paths);
+      if (cluster?.stage === "empty") await forgetAttempts(paths);
       const started = await startOnPort(options, { plan, makePlan, stopper });
       return new ManagedNatsServer(options, { ...started, stopper, isAdopted: false }, space);
     } catch (error) {
@@ -206,8 +206,8 @@ export class ManagedNatsServer implements DiskSpace {
 }
 
 /**
- * Deletes the data of a server that has never joined its cluster. This data contains only the number of servers to wait
- * for. If the list of addresses has changed since, the server would wait for the wrong number forever.
+ * Deletes what an earlier version has stored while it tried to join. This is only the number of servers to wait for, which
+ * is wrong if the list of addresses has changed since.
  */
 async function forgetAttempts({ store }: ManagedPaths): Promise<void> {
   await rm(`${store}/jetstream`, { recursive: true, force: true });

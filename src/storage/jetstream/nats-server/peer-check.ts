@@ -7,7 +7,8 @@ import { connect as connectTls } from "node:tls";
 import { usedId } from "../../../base/errors.ts";
 import { parseGreeting } from "../client/greeting.ts";
 import { hostOf, portOf } from "../client/server-address.ts";
-import { type ServerCluster, SERVER_USER } from "./managed-config.ts";
+import { fillingPassword, outsideName, type ServerCluster, SERVER_USER } from "./managed-config.ts";
+import { OUTSIDE_STAGES, type ServerStage } from "./server-stage.ts";
 
 interface Problem {
   readonly problem: string;
@@ -15,9 +16,25 @@ interface Problem {
   readonly isMistake: boolean;
 }
 
-export interface PeerProblem extends Problem {
+interface PeerProblem extends Problem {
   /** Address of the server as host:port. */
   readonly peer: string;
+}
+
+/** A running server of this cluster. */
+export interface PeerServer {
+  readonly peer: string;
+  readonly name: string;
+  readonly stage: ServerStage;
+  /** Addresses that the server advertises to clients. None if it listens on all interfaces. */
+  readonly clientAddresses: readonly string[];
+}
+
+export interface PeerSurvey {
+  /** Includes the server of this node. */
+  readonly servers: readonly PeerServer[];
+  /** The servers that do not run or would refuse this one. */
+  readonly problems: readonly PeerProblem[];
 }
 
 const ANSWER_MS_MAX = 1000;
@@ -25,15 +42,21 @@ const SILENT: Problem = { problem: "does not answer", isMistake: false };
 /** The password of the servers is derived from the secret and from storage.nats.cluster. */
 const OTHER_SECRET = "has another cluster secret, or another storage.nats.cluster";
 
-/** Returns the servers that do not run or would refuse this one. */
-export async function checkPeers(cluster: ServerCluster): Promise<PeerProblem[]> {
-  const { peers } = cluster;
-  const answers = await Promise.all(peers.map((peer) => logIn(peer, cluster)));
-  const idsByName = new Map<string, string>();
-  return answers.flatMap((answer, i) => {
-    const found = problemOf(answer, idsByName);
-    return found === undefined ? [] : [{ peer: peers[i]!, ...found }];
-  });
+export async function surveyPeers(cluster: ServerCluster): Promise<PeerSurvey> {
+  const answers = await Promise.all(cluster.peers.map((peer) => ask(peer, cluster)));
+  const servers: (PeerServer & { readonly id: string })[] = [];
+  const problems: PeerProblem[] = [];
+  for (const [i, answer] of answers.entries()) {
+    const peer = cluster.peers[i]!;
+    if ("problem" in answer) {
+      problems.push({ peer, ...answer });
+      continue;
+    }
+    const seen = servers.find(({ name }) => name === answer.name);
+    if (seen === undefined) servers.push(answer);
+    else problems.push({ peer, ...duplicate(answer.name, seen.id === answer.id) });
+  }
+  return { servers, problems };
 }
 
 /**
@@ -49,21 +72,33 @@ export async function refuseNamesake(cluster: ServerCluster): Promise<void> {
   if (isUsed) throw usedId(serverName);
 }
 
-/** Returns undefined if there is no problem. `idsByName` has the servers that were checked before. */
-function problemOf(answer: string | Problem, idsByName: Map<string, string>): Problem | undefined {
+async function ask(
+  peer: string,
+  cluster: ServerCluster,
+): Promise<(PeerServer & { readonly id: string }) | Problem> {
+  const answer = await logIn(peer, cluster);
   if (typeof answer !== "string") return answer;
   const greeting = parseGreeting(answer);
   if (greeting === undefined) return { problem: answer, isMistake: false };
-  const { server_id: id, server_name: name, client_id } = greeting;
+  const { server_id: id, server_name: name, client_id, connect_urls = [] } = greeting;
   if (client_id !== undefined) return mistake("is the port for clients, not the one for servers");
+  const server = { peer, id, name, clientAddresses: connect_urls };
   const refusal = /^-ERR '(.*)'/m.exec(answer)?.[1];
-  if (refusal === "Authorization Violation") return mistake(OTHER_SECRET);
-  if (refusal !== undefined) return mistake(refusal);
-  const seenId = idsByName.get(name);
-  idsByName.set(name, id);
-  if (seenId === undefined) return undefined;
+  if (refusal === undefined) return { ...server, stage: "member" };
+  if (refusal === "Authorization Violation") {
+    const serverPassword = fillingPassword(cluster.serverPassword, name);
+    const second = await logIn(peer, { ...cluster, serverPassword });
+    if (typeof second !== "string") return second;
+    return /^PONG/m.test(second) ? { ...server, stage: "filling" } : mistake(OTHER_SECRET);
+  }
+  // A server outside accepts the password, and then refuses the name of the cluster.
+  const stage = OUTSIDE_STAGES.find((each) => greeting.cluster === outsideName(cluster.name, each));
+  return stage === undefined ? mistake(refusal) : { ...server, stage };
+}
+
+function duplicate(name: string, isSameServer: boolean): Problem {
   // A second address of a server is a mistake, because JetStream waits for as many servers as there are addresses.
-  if (seenId === id) return mistake("is another address of a node in the list");
+  if (isSameServer) return mistake("is another address of a node in the list");
   return mistake(`has the same node.id as another node: ${name}`);
 }
 

@@ -1,5 +1,5 @@
 /** What a node's own nats-server needs to join the others, and the data directories with which it must not. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { loadConfig } from "../../../../src/base/config/config.ts";
@@ -72,7 +72,7 @@ test("the secret can come from a file", async () => {
 test("a wrong secret can be corrected until the server has joined", async () => {
   const directory = await temporaryDirectory();
   joinThree(directory, "wrong");
-  joinThree(directory, "secret").joined();
+  joinThree(directory, "secret").enter("member");
   expect(refusal(() => joinThree(directory, "wrong"))).toBe(
     `INVALID_CONFIG storage.directory: ${directory} holds data of another cluster, or of this cluster with another secret`,
   );
@@ -84,16 +84,16 @@ test("a wrong secret can be corrected until the server has joined", async () => 
 
 test("the server keeps its name when the node gets another id", async () => {
   const directory = await temporaryDirectory();
-  joinThree(directory, "secret").joined();
+  joinThree(directory, "secret").enter("member");
   expect(joinThree(directory, "secret", ["node.id=n9"]).cluster.serverName).toBe("n1");
 });
 
 test("a new secret is accepted if the operator says so", async () => {
   const directory = await temporaryDirectory();
-  joinThree(directory, "old").joined();
+  joinThree(directory, "old").enter("member");
   const file = join(directory, "nats/cluster");
   writeFileSync(file, readFileSync(file, "utf8").replace(/^key .*/m, "key new"));
-  joinThree(directory, "new").joined();
+  joinThree(directory, "new").enter("member");
   expect(refusal(() => joinThree(directory, "old"))).toContain("another cluster");
 });
 
@@ -105,10 +105,28 @@ test("data of a lone server does not join a cluster, nor the other way round", a
     `INVALID_CONFIG cluster.peers: is set, but ${alone} holds data of a nats-server without cluster`,
   );
   const joined = await temporaryDirectory();
-  const { joined: markAsJoined } = joinThree(joined, "secret");
+  const { enter } = joinThree(joined, "secret");
   refuseClusterData(joined);
-  markAsJoined();
+  enter("member");
   expect(refusal(() => refuseClusterData(joined))).toBe(
     `INVALID_CONFIG cluster.peers: is empty, but ${joined} holds data of a cluster`,
   );
+});
+
+test("a server has the stage that it has entered last, and is empty again without its data", async () => {
+  const directory = await temporaryDirectory();
+  const stageNow = (): string => joinThree(directory, "secret").cluster.stage;
+  expect(stageNow()).toBe("empty");
+  for (const stage of ["founding", "filling", "member"] as const) {
+    joinThree(directory, "secret").enter(stage);
+    expect(stageNow()).toBe(stage);
+  }
+  rmSync(join(directory, "nats/jetstream"), { recursive: true });
+  expect(stageNow()).toBe("empty");
+});
+
+test("a wrong id can be corrected until the server has joined", async () => {
+  const directory = await temporaryDirectory();
+  joinThree(directory, "secret", ["node.id=wrong"]);
+  expect(joinThree(directory, "secret").cluster.serverName).toBe("n1");
 });

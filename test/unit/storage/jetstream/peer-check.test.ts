@@ -5,8 +5,8 @@ import { createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { CertificateAndKey } from "../../../../src/base/tls/server-certificate.ts";
 import {
-  checkPeers,
   refuseNamesake,
+  surveyPeers,
 } from "../../../../src/storage/jetstream/nats-server/peer-check.ts";
 import { makeCertificate } from "../../../support/certificates.ts";
 import { temporaryDirectory } from "../support.ts";
@@ -28,7 +28,7 @@ async function peer(greeting: object, answer: string, pem?: CertificateAndKey): 
 const clusterOf = (peers: readonly string[]) => ({
   name: "caxton-default",
   serverName: "n1",
-  hasJoined: false,
+  stage: "empty" as const,
   host: "127.0.0.1",
   port: 6222,
   peers,
@@ -46,7 +46,7 @@ async function problemsWith(
   peers: readonly string[],
 ): Promise<string[]> {
   const certificate = pem && { paths: pem, current: pem };
-  const found = await checkPeers({ ...clusterOf(peers), certificate });
+  const { problems: found } = await surveyPeers({ ...clusterOf(peers), certificate });
   return found.map((each) => `${peers.indexOf(each.peer)} ${each.isMistake} ${each.problem}`);
 }
 
