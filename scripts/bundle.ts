@@ -79,6 +79,8 @@ await build({
   platform: "node",
   external: EXTERNAL,
   logLevel: "warning",
+  // The generated code has one for each alias in an enum of the protocol.
+  logOverride: { "duplicate-case": "silent" },
   banner: {
     js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url); const bundledRoot = new URL("../../", import.meta.url);',
   },

@@ -152,12 +152,12 @@ test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => 
     [["actor", "list", "--status", "idle"], actor],
     [["actor", "inspect", actor], "idle"],
     [["state", "get", actor, "last"], "hello"],
-    [["state", "history", actor, "last"], "hello"],
+    [["state", "history", actor], "hello"],
     [["message", "trace", "--message", "first"], actor],
     [["supervisor", "tree"], "counter"],
     [["node", "status"], "embedded"],
     [["config", "show"], "partitions"],
-    [["health"], "serving"],
+    [["health"], "ready"],
   ];
   for (const [args, expected] of outputs) {
     expect((await run(...args)).toLowerCase(), args.join(" ")).toContain(expected);

@@ -51,6 +51,7 @@ import type { LoadedModule } from "./loaded-module.ts";
 import { DeltaEncoder, decodeDelta } from "./memory-delta.ts";
 import type { MemoryImage } from "./memory-delta.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
+import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
 
@@ -443,7 +444,11 @@ export class WasmExecutor implements TurnExecutor {
       throw new HostTrap("EFFECTS_TOO_LARGE", `its state has ${bytes} of ${String(most)} bytes`);
     }
     this.checkNoEffects();
-    return Buffer.from(exported);
+    const [from, to] = [actor.revision, this.host.revision(fields.revision)].map(
+      (revision) => this.host.module(templateKeyOf(revision)).guestKind,
+    );
+    const isOlder = from === "quickjs-first-runtime" && (to === "quickjs" || to === "python");
+    return isOlder ? stateForLaterRuntime(exported) : Buffer.from(exported);
   }
 
   private importState(actor: Actor, imported: ReplayImport): void {

@@ -12,6 +12,14 @@ import { AT_DELIVER, AT_FINISH, QuickJsGuest } from "./quickjs-guest.ts";
 /** Result of a turn whose handler is pending, although it awaits no reply and no timer. */
 const NEVER_SETTLES = 2;
 
+/** The list of timers that later runtimes expect after the first byte of an exported state: its u32 length, and `[]`. */
+const NO_TIMERS = Buffer.from("\x02\0\0\0[]", "latin1");
+
+/** Converts a state that such a program has exported, for a program in TypeScript or Python with a later runtime. */
+export function stateForLaterRuntime(state: Buffer): Buffer {
+  return Buffer.concat([state.subarray(0, 1), NO_TIMERS, state.subarray(1)]);
+}
+
 export class FirstRuntimeGuest extends QuickJsGuest {
   override readonly escapesKeys = true;
   protected override readonly layout = { undefined: 16, arguments: 20, length: 24 };
