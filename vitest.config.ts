@@ -12,6 +12,7 @@ const SPECIAL = {
   integration: ["integration", "api", "cli"],
   bench: ["bench"],
   upgrade: ["upgrade"],
+  python: ["python"],
   crash: ["crash"],
   proxies: ["proxies"],
   clusterCases: ["cluster-cases"],
@@ -94,6 +95,7 @@ export default defineConfig({
         isolate: false,
       }),
       project("upgrade", { include: globs(SPECIAL.upgrade), testTimeout: 600_000, maxWorkers: 1 }),
+      project("python", { include: globs(SPECIAL.python), testTimeout: 120_000, maxWorkers: 1 }),
       project("bench", { include: globs(SPECIAL.bench), testTimeout: 120_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
       project("cluster-cases", {

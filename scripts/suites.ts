@@ -1,16 +1,19 @@
 /**
  * Runs the project's checks on two cores and counts them.
- * Usage: node scripts/suites.ts test | verify | <suite>...
+ * Usage: node scripts/suites.ts test | verify | ci | <suite>...
  * A suite that uses one core runs beside another one, and its output is printed when it has ended.
  * Every suite has a budget. A suite that exceeds it is marked in the summary; one that exceeds it four times over is
  * killed and fails. The last line is "N passed, N failed": a static check counts as one, a vitest suite as its tests.
+ * A skipped test fails unless test/skipped-tests.txt lists it.
+ * If the variable SUITES_TALLY names a file, the summary also has the suites of earlier runs with the same file.
  */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync, statfsSync } from "node:fs";
+import { mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
+import { CHECKPOINT_4, OLDEST, PREVIOUS } from "../test/upgrade/versions.ts";
 
 interface Suite {
   readonly name: string;
@@ -25,6 +28,10 @@ interface Suite {
   readonly inMemory?: boolean;
   /** True to use the oldest nats-server that Caxton accepts. */
   readonly hasOldestNats?: boolean;
+  /** A command that must succeed first. */
+  readonly prepare?: readonly string[];
+  /** True if it needs earlier commits of the repository. */
+  readonly needsHistory?: boolean;
 }
 
 interface Count {
@@ -43,12 +50,15 @@ const FAILURE_LINE_CHARS_MAX = 300;
 const HANG_FACTOR = 4;
 
 const CORES = 2;
+const FETCH_MS_MAX = 180_000;
 
 const MEMORY_FOLDER = "/dev/shm";
 /** Several times what the tests write at once. */
 const MEMORY_BYTES_MIN = 8 * 1024 ** 3;
 
 const ROOT = join(import.meta.dirname, "..");
+
+const MAY_BE_SKIPPED = readFileSync(join(ROOT, "test/skipped-tests.txt"), "utf8").split("\n");
 
 const vitest = (project: string) => ["vitest", "run", "--project", project];
 const isVitest = ({ command }: Suite) => command[0] === "vitest";
@@ -113,10 +123,29 @@ const ALL: readonly Suite[] = [
   },
 ];
 
-/** Run by name only. */
-const SPECIAL: readonly Suite[] = [
-  // Installs earlier versions from the history of the repository.
-  { name: "upgrade", budgetS: 240, cores: 2, command: vitest("upgrade") },
+const breaking = (commit: string): string =>
+  `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
+
+/** What `.ci/run` runs after `npm test`. */
+const CI: readonly Suite[] = [
+  // Installs earlier versions, and waits for servers much of the time.
+  { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
+  // Builds the interpreter, which takes nearly all of the budget, unless the machine has it from an earlier run.
+  {
+    name: "python",
+    budgetS: 540,
+    cores: 1,
+    prepare: ["nice", "sh", "scripts/cached-python.sh"],
+    command: vitest("python"),
+  },
+  { name: "types", budgetS: 90, cores: 1, command: ["tsc", "--noEmit"] },
+  {
+    name: "breaking",
+    budgetS: 10,
+    cores: 1,
+    command: ["sh", "-c", [OLDEST, PREVIOUS].map(breaking).join(" && ")],
+    needsHistory: true,
+  },
   // Builds its nats-server with Go, which takes a third of the budget on a new machine.
   {
     name: "oldest-nats",
@@ -126,6 +155,10 @@ const SPECIAL: readonly Suite[] = [
     inMemory: true,
     hasOldestNats: true,
   },
+];
+
+/** Run by name only. */
+const SPECIAL: readonly Suite[] = [
   // Tests the benchmarks, not the product.
   { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
   // Downloads HAProxy and nginx if the machine has none.
@@ -137,8 +170,9 @@ const SPECIAL: readonly Suite[] = [
 function choose(names: readonly string[]): readonly Suite[] {
   if (names.length === 1 && names[0] === "test") return ALL;
   if (names.length === 1 && names[0] === "verify") return VERIFY;
+  if (names.length === 1 && names[0] === "ci") return CI;
   return names.map((name) => {
-    const suites = [...ALL, ...SPECIAL];
+    const suites = [...ALL, ...CI, ...SPECIAL];
     const suite = suites.find((candidate) => candidate.name === name);
     if (!suite) {
       console.error(`no suite '${name}'; there are: ${suites.map((each) => each.name).join(", ")}`);
@@ -173,6 +207,21 @@ async function prepareStarts(): Promise<void> {
   const child = spawn(join(ROOT, "bin/caxton"), args, { stdio: "ignore", timeout: 60_000 });
   process.once("exit", () => child.kill());
   await once(child, "close");
+}
+
+/**
+ * Returns false if the repository has no history, or is a shallow clone whose history can't be fetched. A complete clone
+ * that lacks a commit gets true, so that its suites fail.
+ */
+function hasHistory(): boolean {
+  const git = (...args: string[]) =>
+    spawnSync("git", args, { cwd: ROOT, encoding: "utf8", timeout: FETCH_MS_MAX });
+  const isShallow = (): boolean => git("rev-parse", "--is-shallow-repository").stdout !== "false\n";
+  const has = (commit: string): boolean => git("cat-file", "-e", `${commit}^{commit}`).status === 0;
+  if ([OLDEST, CHECKPOINT_4, PREVIOUS].every(has) || !isShallow()) return true;
+  console.log("This clone lacks the commits of earlier releases. Fetching its history.");
+  git("fetch", "--unshallow");
+  return !isShallow();
 }
 
 /** Returns a folder in memory, or undefined if this machine has none that is large enough. */
@@ -240,15 +289,26 @@ interface Report {
 function readReport(file: string): Count {
   try {
     const report = JSON.parse(readFileSync(file, "utf8")) as Report;
+    const unlisted = report.testResults.flatMap(unlistedSkipsOf);
     return {
       passed: report.numPassedTests,
-      failed: report.numFailedTests,
-      skipped: report.numPendingTests + report.numTodoTests,
-      failures: report.testResults.flatMap(failuresOf),
+      failed: report.numFailedTests + unlisted.length,
+      skipped: report.numPendingTests + report.numTodoTests - unlisted.length,
+      failures: [...report.testResults.flatMap(failuresOf), ...unlisted],
     };
   } catch {
     return NOTHING;
   }
+}
+
+function unlistedSkipsOf(file: Report["testResults"][number]): string[] {
+  // A file that fails while it prepares its tests skips them, and is reported anyway.
+  if (file.status === "failed") return [];
+  return file.assertionResults
+    .filter(({ status }) => status !== "passed")
+    .map(({ fullName }) => `${relative(ROOT, file.name)} > ${fullName}`)
+    .filter((name) => !MAY_BE_SKIPPED.includes(name))
+    .map((name) => `${name}\n    It was skipped, but test/skipped-tests.txt does not list it.`);
 }
 
 /** Each with the first lines of why: of a long log often only the end is kept. */
@@ -274,6 +334,14 @@ async function runCounted(suite: Suite, output: number | "inherit"): Promise<Cou
   if (isVitest(suite)) await compiled;
   if (isVitest(suite) && server === undefined) {
     return { ...NOTHING, failed: 1, failures: [`${suite.name}: no nats-server`] };
+  }
+  if (suite.prepare !== undefined) {
+    const prepared = await run({ ...suite, command: suite.prepare }, [], {
+      natsServer: server,
+      output,
+    });
+    const failure = `${suite.name}: '${suite.prepare.join(" ")}' failed`;
+    if (prepared !== 0) return { ...NOTHING, failed: 1, failures: [failure] };
   }
   const report = join(scratch, `${suite.name}.json`);
   const code = await run(
@@ -314,8 +382,10 @@ async function runShown(suite: Suite): Promise<{ readonly count: Count; readonly
   return { count, row };
 }
 
+type Results = readonly Awaited<ReturnType<typeof runShown>>[];
+
 /** Starts the suites in their order, each as soon as there are cores for it. */
-async function runAll(): Promise<readonly Awaited<ReturnType<typeof runShown>>[]> {
+async function runAll(): Promise<Results> {
   const results = [];
   const running = new Set<Promise<unknown>>();
   let coresFree = CORES;
@@ -333,7 +403,10 @@ async function runAll(): Promise<readonly Awaited<ReturnType<typeof runShown>>[]
   return Promise.all(results);
 }
 
-const suites = choose(process.argv.slice(2));
+const chosen = choose(process.argv.slice(2));
+const historic = chosen.filter(({ needsHistory }) => needsHistory === true);
+const impossible = historic.length === 0 || hasHistory() ? [] : historic;
+const suites = chosen.filter((suite) => !impossible.includes(suite));
 const scratch = mkdtempSync(join(tmpdir(), "caxton-suites-"));
 const memory = suites.some(({ inMemory }) => inMemory) ? folderInMemory() : undefined;
 process.once("exit", () => {
@@ -348,8 +421,19 @@ const natsServer = suites.some(isVitest) ? findNatsServer() : undefined;
 process.env["NODE_COMPILE_CACHE"] ??= join(ROOT, ".cache/node-compile");
 const compiled = suites.some(isVitest) ? prepareStarts() : undefined;
 
-const results = await runAll();
-const rows = results.map(({ row }) => row);
+const tally = process.env["SUITES_TALLY"];
+// Tests may run this script too.
+delete process.env["SUITES_TALLY"];
+const earlier = tally === undefined ? "" : readFileSync(tally, "utf8");
+const results = [...(JSON.parse(earlier || "[]") as Results), ...(await runAll())];
+if (tally !== undefined) writeFileSync(tally, JSON.stringify(results));
+const rows = [
+  ...results.map(({ row }) => row),
+  ...impossible.map(
+    ({ name }) =>
+      `${name.padEnd(12)}NOT RUN: this clone lacks the commits of earlier releases, and 'git fetch --unshallow' failed`,
+  ),
+];
 const failures = results.flatMap(({ count }) => count.failures);
 const sum = (counts: readonly number[]) => counts.reduce((total, each) => total + each, 0);
 const passed = sum(results.map(({ count }) => count.passed));

@@ -285,11 +285,13 @@ describe.each(PROBES)("%s", (name) => {
       expect(asked("ask default/other/x 0 hello").effects[0]).toMatchObject({ timeoutMs });
     });
 
-    test.skipIf(isComponent)("may wait for years", () => {
-      const timeoutMs = 10 * 366 * 86_400_000;
-      const [effect] = asked(`ask default/other/x ${timeoutMs} hello`).effects;
-      expect(effect).toMatchObject({ timeoutMs });
-    });
+    if (!isComponent) {
+      test("may wait for years", () => {
+        const timeoutMs = 10 * 366 * 86_400_000;
+        const [effect] = asked(`ask default/other/x ${timeoutMs} hello`).effects;
+        expect(effect).toMatchObject({ timeoutMs });
+      });
+    }
 
     test("that fails says so", () => {
       const [effect] = asked("ask default/other/x 500 hello").effects;
@@ -324,39 +326,41 @@ describe.each(PROBES)("%s", (name) => {
   });
 
   // Components have no kit, and test/agents/web-globals.test.ts tests the fetch of programs.
-  describe.skipIf(isComponent || isScript)("an HTTP call", () => {
-    const call = (url: string): Effect => {
-      const turn = asked(`http ${url} two books`);
-      expect(turn.isOpen).toBe(true);
-      return turn.effects[0]!;
-    };
-    const answer = (content: string, more: SoloMessage): string => {
-      const correlation = numberOf(call("https://example.com/"));
-      return replyOf(probe.deliver({ content, correlation, ...more }));
-    };
+  if (!isComponent && !isScript) {
+    describe("an HTTP call", () => {
+      const call = (url: string): Effect => {
+        const turn = asked(`http ${url} two books`);
+        expect(turn.isOpen).toBe(true);
+        return turn.effects[0]!;
+      };
+      const answer = (content: string, more: SoloMessage): string => {
+        const correlation = numberOf(call("https://example.com/"));
+        return replyOf(probe.deliver({ content, correlation, ...more }));
+      };
 
-    test("is a request that the node can read, whatever is in its URL and headers", () => {
-      const effect = call("https://example.com/büro%20eins?a=b&c\r\nd:[#top");
-      expect(effect).toMatchObject({ kind: "ask", timeoutMs: 2 ** 63 });
-      const { method, url, headers, body } = parseRequest(contentOf(effect));
-      expect([method, url.href, headers, Buffer.from(body).toString()]).toEqual([
-        ...["POST", "https://example.com/b%C3%BCro%20eins?a=b&c%0D%0Ad:[#top"],
-        ...[{ "x-probe": "a  b: c" }, "two books"],
-      ]);
-    });
+      test("is a request that the node can read, whatever is in its URL and headers", () => {
+        const effect = call("https://example.com/büro%20eins?a=b&c\r\nd:[#top");
+        expect(effect).toMatchObject({ kind: "ask", timeoutMs: 2 ** 63 });
+        const { method, url, headers, body } = parseRequest(contentOf(effect));
+        expect([method, url.href, headers, Buffer.from(body).toString()]).toEqual([
+          ...["POST", "https://example.com/b%C3%BCro%20eins?a=b&c%0D%0Ad:[#top"],
+          ...[{ "x-probe": "a  b: c" }, "two books"],
+        ]);
+      });
 
-    test("gets the response", () => {
-      const response =
-        "HTTP/1.1 201 Created\r\nx-kinds: all\r\nx-kind: book\r\n\r\n\r\n\r\nfür dich";
-      expect(answer(response, { flags: FLAG_REPLY })).toBe("201 book \r\n\r\nfür dich");
-      expect(answer("HTTP/1.1 204 \r\n\r\n", { flags: FLAG_REPLY })).toBe("204 none ");
-    });
+      test("gets the response", () => {
+        const response =
+          "HTTP/1.1 201 Created\r\nx-kinds: all\r\nx-kind: book\r\n\r\n\r\n\r\nfür dich";
+        expect(answer(response, { flags: FLAG_REPLY })).toBe("201 book \r\n\r\nfür dich");
+        expect(answer("HTTP/1.1 204 \r\n\r\n", { flags: FLAG_REPLY })).toBe("204 none ");
+      });
 
-    test("that fails says so", () => {
-      const failure = { flags: FLAG_FAILURE, errorCode: "OUTCOME_UNKNOWN" };
-      expect(answer("no answer", failure)).toBe("failure OUTCOME_UNKNOWN no answer");
+      test("that fails says so", () => {
+        const failure = { flags: FLAG_FAILURE, errorCode: "OUTCOME_UNKNOWN" };
+        expect(answer("no answer", failure)).toBe("failure OUTCOME_UNKNOWN no answer");
+      });
     });
-  });
+  }
 
   describe("a timer", () => {
     const timerOf = ({ effects }: Turn): Extract<Effect, { kind: "timer" }> => {
@@ -476,20 +480,24 @@ describe.each(PROBES)("%s", (name) => {
       expect(failure.message).toContain("no more");
     });
 
-    test.skipIf(isComponent)("may refuse its message for good", () => {
-      const failure = failureOf("refuse no such order");
-      expect(failure.code).toBe("AGENT_REFUSED");
-      expect(failure.message).toContain("no such order");
-    });
+    if (!isComponent) {
+      test("may refuse its message for good", () => {
+        const failure = failureOf("refuse no such order");
+        expect(failure.code).toBe("AGENT_REFUSED");
+        expect(failure.message).toContain("no such order");
+      });
+    }
 
     test("traps", () => {
       expect(["AGENT_TRAPPED", "AGENT_FAILED"]).toContain(failureOf("trap").code);
     });
 
-    test.runIf(name === "probe-rust")("tells the text and the place of a panic", () => {
-      const noText = Buffer.from("http \xff x", "latin1");
-      expect(() => asked(noText)).toThrow(/panicked at [^]*Utf8Error[^]*agent\.rs:\d+/);
-    });
+    if (name === "probe-rust") {
+      test("tells the text and the place of a panic", () => {
+        const noText = Buffer.from("http \xff x", "latin1");
+        expect(() => asked(noText)).toThrow(/panicked at [^]*Utf8Error[^]*agent\.rs:\d+/);
+      });
+    }
 
     test("leaves memory as it was", () => {
       expect(ask("count 2")).toBe("2");

@@ -31,32 +31,22 @@ afterEach(async () => {
 });
 
 const hasCurl = spawnSync("curl", ["--version"]).status === 0;
-if (!hasCurl) {
-  console.warn(
-    "SKIPPED: docs/rest.md, security.md, mcp.md and waiting.md, because this machine has no curl",
-  );
-}
-const withCurl = hasCurl
-  ? ["docs/rest.md", "docs/security.md", "docs/mcp.md", "docs/waiting.md"]
-  : [];
+const WITH_CURL = ["docs/rest.md", "docs/security.md", "docs/mcp.md", "docs/waiting.md"];
 
-test.each([
+test.for([
   "README.md",
   "docs/first-agent.md",
   "docs/assemblyscript.md",
   "docs/streaming.md",
-  ...withCurl,
-])(
-  "%s does what it says",
-  async (document) => {
-    const steps = stepsOf(document);
-    expect(steps.length).toBeGreaterThan(2);
-    const startedMs = performance.now();
-    for (const { script, output } of steps) {
-      expect(oneLine(await terminal.run(script)), script).toMatch(shown(output));
-    }
-    const elapsedSeconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-    console.info(`${document}: ${String(steps.length)} steps typed in ${elapsedSeconds} s`);
-  },
-  DOCUMENT_TIMEOUT_MS,
-);
+  ...WITH_CURL,
+])("%s does what it says", { timeout: DOCUMENT_TIMEOUT_MS }, async (document, { skip }) => {
+  skip(!hasCurl && WITH_CURL.includes(document), "this machine has no curl");
+  const steps = stepsOf(document);
+  expect(steps.length).toBeGreaterThan(2);
+  const startedMs = performance.now();
+  for (const { script, output } of steps) {
+    expect(oneLine(await terminal.run(script)), script).toMatch(shown(output));
+  }
+  const elapsedSeconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+  console.info(`${document}: ${String(steps.length)} steps typed in ${elapsedSeconds} s`);
+});

@@ -1,8 +1,5 @@
-/**
- * An agent in Python on a real server. Skipped where the interpreter is not built, because that takes minutes: run
- * `npm run python` first.
- */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+/** An agent in Python on a real server. Needs the interpreter: `node scripts/suites.ts python` provides it. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -11,13 +8,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { manifest, refusal, Wire } from "../support/wire.ts";
-
-const IS_BUILT = existsSync(join(import.meta.dirname, "../../.cache/python/python.wasm"));
-if (!IS_BUILT) {
-  console.warn(
-    "SKIPPED: agents in Python are not tested here. Run 'npm run python' to build the interpreter.",
-  );
-}
 
 const SHOP = `
 import asyncio, gzip, random
@@ -183,7 +173,7 @@ async function settle(address: string, body = ""): Promise<void> {
   expect((await fetch(url, { method: "POST", body })).status).toBeLessThan(300);
 }
 
-describe.skipIf(!IS_BUILT)("an agent in Python", () => {
+describe("an agent in Python", () => {
   beforeAll(async () => {
     await start();
     mkdirSync(join(folder, "goods"));
