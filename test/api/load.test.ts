@@ -78,6 +78,10 @@ test("refuses subscriptions above the limit until one ends", async () => {
   const second = await subscribe();
   const third = await subscribe();
   expect([first, second, third].map(({ response }) => response.status)).toEqual([200, 200, 429]);
+  // An EventSource gives up for good after any other status.
+  const later = await fetch(third.response.url, { headers: { accept: "text/event-stream" } });
+  expect(later.status).toBe(200);
+  expect(await later.text()).toMatch(/^retry: 1000\nevent: error\ndata: .*"OVERLOADED"/);
   const { messages } = wire;
   const stream = messages.subscribeMessages({
     address: "",

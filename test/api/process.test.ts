@@ -164,6 +164,8 @@ describe("stopping and starting again", () => {
     await expect.poll(open).toBe(2);
     const ended = server.kill("SIGTERM");
     await expect.poll(() => readiness(server)).toBe(503);
+    const events = await fetch(url.replace(":ask", ":stream"));
+    expect([events.status, await events.text()]).toEqual([200, expect.stringMatching(/^retry: /)]);
     expect(await asked).toBe("timer 1");
     expect(await (await fetched).json()).toMatchObject({ reply: { content: "timer 2" } });
     expect(await ended).toEqual({ code: EXIT.ok, signal: null });

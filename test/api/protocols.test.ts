@@ -3,6 +3,8 @@ import { Role, type SendMessageRequest, TaskState } from "@a2a-js/sdk";
 import { type Client as A2aClient, ClientFactory } from "@a2a-js/sdk/client";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { connect as connectCaxton } from "../../sdk/client-ts/index.ts";
+import type { DeployAgentResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { manifest, Wire } from "../support/wire.ts";
 
@@ -12,6 +14,10 @@ import { TerminalError, type Context, type Message } from "caxton";
 let orders = 0;
 
 export async function onMessage(message: Message, ctx: Context): Promise<unknown> {
+  if (message.text === "file") {
+    const headers = { "content-disposition": 'attachment; filename="café.txt"; title=é' };
+    return ctx.reply("menu", { headers });
+  }
   if (message.contentType === "text/plain") return message.text.toUpperCase();
   if (message.text.includes("amount")) {
     ctx.reply(message.content, { contentType: "application/json" });
@@ -20,6 +26,7 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
   const { item, step } = message.json<{ item: string; step: string }>();
   if (item === "gold") throw new TerminalError("We have no gold.");
   ctx.write("packing " + item);
+  if (item === "nothing") await ctx.sleep(Infinity);
   // Long enough for a test to kill the node.
   if (item === "desk") await ctx.sleep(1000);
   return { step, customer: ctx.key, order: ++orders };
@@ -32,7 +39,7 @@ const ORDER = {
   input: {
     type: "object",
     properties: {
-      customer: { type: "string" },
+      customer: { type: "string", "x-mcp-header": "Customer" },
       item: { type: "string", minLength: 2 },
       amount: { type: "integer" },
     },
@@ -50,6 +57,7 @@ const SHOUT = {
 };
 
 let node: ServerProcess;
+let deployed: DeployAgentResponse;
 
 async function start(directory?: string): Promise<void> {
   node = await startServerProcess(directory === undefined ? {} : { directory });
@@ -58,8 +66,9 @@ async function start(directory?: string): Promise<void> {
 beforeAll(async () => {
   await start();
   const wire = new Wire(node.endpoint);
-  const spec = JSON.stringify({ tools: [ORDER, SHOUT] });
-  await wire.deployTypeScript(manifest("shop", spec), { "index.ts": SHOP });
+  const http = [{ path: "/file", public: true, bodyBytesMax: 5_000_000 }];
+  const spec = JSON.stringify({ tools: [ORDER, SHOUT], http });
+  deployed = await wire.deployTypeScript(manifest("shop", spec), { "index.ts": SHOP });
   wire.close();
 });
 
@@ -173,6 +182,72 @@ test("the official A2A client sends messages and follows tasks", async () => {
   await expect(client.getTask({ id: unknown, tenant: "" })).rejects.toThrow("no ask with this id");
 });
 
+test("callers that use the same id get only their own parts", async () => {
+  const [a2a, mcp] = [await connectA2a(), await connect("auto")];
+  // The client learns from the list which arguments it has to send as headers too.
+  await mcp.listTools();
+  const library = connectCaxton({ endpoint: node.endpoint });
+  const overA2a = async (customer: string, item: string): Promise<unknown[]> => {
+    const request = order(customer, item);
+    const parts: unknown[] = [];
+    const message = { ...request.message!, messageId: "1" };
+    for await (const { payload } of a2a.sendMessageStream({ ...request, message })) {
+      if (payload?.$case !== "statusUpdate") continue;
+      parts.push(
+        ...(payload.value.status?.message?.parts.map(({ content }) => content?.value) ?? []),
+      );
+    }
+    return parts;
+  };
+  const overMcp = async (customer: string, item: string): Promise<unknown[]> => {
+    const parts: unknown[] = [];
+    const call = {
+      name: "shop_order",
+      arguments: { customer, item },
+      _meta: { "caxton/message-id": "1" },
+    };
+    await mcp.callTool(call, { onprogress: ({ message }) => parts.push(message) });
+    return parts;
+  };
+  const overLibrary = async (customer: string, item: string, client = ""): Promise<unknown[]> => {
+    const parts: unknown[] = [];
+    const options = { id: "1", client, onPart: ({ text }: { text: string }) => parts.push(text) };
+    await library.ask(`default/shop/${customer}`, { item }, options);
+    return parts;
+  };
+  // These three wait for a second, and the others ask meanwhile.
+  const slow = [overA2a("ann", "desk"), overMcp("bea", "desk"), overLibrary("cy", "desk")];
+  const quick = [overA2a("ann/b", "pen"), overMcp("dan", "ink"), overLibrary("cy", "mug", "other")];
+  const items = ["desk", "desk", "desk", "pen", "ink", "mug"];
+  expect(await Promise.all([...slow, ...quick])).toEqual(items.map((item) => [`packing ${item}`]));
+  library.close();
+  await mcp.close();
+});
+
+test("a repeated A2A message finds its task at once while the task is working", async () => {
+  const client = await connectA2a();
+  const working = { status: { state: TaskState.TASK_STATE_WORKING } };
+  const request = order("eve", "nothing", true);
+  const task = await client.sendMessage(request);
+  expect([task, await client.sendMessage(request)]).toMatchObject([working, working]);
+  const leaving = new AbortController();
+  const { value } = await client.sendMessageStream(request, { signal: leaving.signal }).next();
+  expect(value).toMatchObject({ payload: { $case: "task", value: working } });
+  leaving.abort();
+  const next = (taskId: string) =>
+    client.sendMessage({ ...request, message: { ...request.message!, taskId } });
+  await expect(next((task as { id: string }).id)).rejects.toThrow("takes one message");
+  await expect(next("unknown")).rejects.toThrow("no such task");
+});
+
+test("a route sends a file name with an accent, and its deployment warns of a limit without effect", async () => {
+  const url = `http://127.0.0.1:${node.restPort}/agents/default/shop/file`;
+  const response = await fetch(url, { method: "POST", body: "file" });
+  expect(await response.text()).toBe("menu");
+  expect(response.headers.get("content-disposition")).toContain("filename*=UTF-8''caf%C3%A9.txt");
+  expect(deployed.warnings).toMatchObject([{ at: "spec.http.0.bodyBytesMax" }]);
+});
+
 test("requests and results keep the digits of numbers, and files beside texts", async () => {
   const post = async (path: string, method: string, params: string): Promise<string> => {
     const body = `{"jsonrpc":"2.0","id":9007199254740993,"method":"${method}","params":${params}}`;
@@ -270,6 +345,41 @@ test("malformed requests are refused as the protocol says", async () => {
   expect(await post(list, current)).toMatchObject([200, { result: { resultType: "complete" } }]);
   expect(await post(list)).toMatchObject([400, code(-32_020)]);
   expect(await post(request("tools/list"), current)).toMatchObject([400, code(-32_602)]);
+  const tea = { name: "shop_order", arguments: { customer: "zoë", item: "tea" } };
+  const call = request("tools/call", { ...tea, _meta: meta });
+  const named = { ...current, "mcp-method": "tools/call", "mcp-name": "shop_order" };
+  const earlier = request("tools/call", {
+    ...tea,
+    _meta: { "io.modelcontextprotocol/protocolVersion": "2025-11-25" },
+  });
+  for (const [body, headers] of [
+    [call, named],
+    [call, { ...named, "mcp-param-customer": "ada" }],
+    [earlier, named],
+    [request("tools/call", tea), { "mcp-name": "shop_shout" }],
+    [request("tools/call", { ...tea, arguments: {} }), { "mcp-param-customer": "ada" }],
+  ] as const) {
+    expect(await post(body, headers)).toMatchObject([400, code(-32_020)]);
+  }
+  const zoe = { ...named, "mcp-param-customer": "=?base64?em/Dqw==?=" };
+  expect(await post(call, zoe)).toMatchObject([
+    200,
+    { result: { structuredContent: { order: 1 } } },
+  ]);
+  const batch = [request("ping"), { jsonrpc: "2.0", method: "x" }, { ...request("x"), id: 2 }];
+  expect(await post(batch)).toMatchObject([
+    200,
+    [
+      { id: 1, result: {} },
+      { id: 2, ...code(-32_601) },
+    ],
+  ]);
+  const unbatched = [200, [code(-32_600), code(-32_600)]];
+  expect(await post(batch, { "mcp-protocol-version": "2025-06-18" })).toMatchObject(unbatched);
+  expect(await post(Array.from({ length: 101 }, () => request("ping")))).toMatchObject([
+    400,
+    code(-32_600),
+  ]);
   const old = { "mcp-protocol-version": "1900-01-01" };
   expect(await post(request("tools/list"), old)).toMatchObject([400, code(-32_022)]);
   expect(await post(list, { ...current, origin: "https://evil.example" })).toMatchObject([
@@ -285,7 +395,14 @@ test("malformed requests are refused as the protocol says", async () => {
     ListTaskPushNotificationConfigs: -32_003,
     Unknown: -32_601,
     "message/send": -32_009,
+    GetTask: -32_001,
   })) {
     expect(await post(request(method), {}, a2a)).toMatchObject([200, code(answer)]);
+  }
+  const empty = request("SendMessage", { message: { messageId: "1", parts: [] } });
+  const data = [{ "@type": "type.googleapis.com/google.rpc.ErrorInfo" }];
+  for (const [version, number] of Object.entries({ "1.0.2": -32_602, "1.1": -32_009 })) {
+    const answer = await post(empty, { "a2a-version": version }, a2a);
+    expect(answer).toMatchObject([200, { error: { code: number, data } }]);
   }
 });

@@ -63,7 +63,10 @@ beforeAll(async () => {
   });
   operator = client({ token: OPERATOR_TOKEN });
   const source = { $case: "module" as const, value: fixtureModule("echo") };
-  await operator.deploy({ manifest: manifest("echo"), source });
+  await operator.deploy({
+    manifest: manifest("echo", "{ http: [{ method: GET, path: /, public: true }] }"),
+    source,
+  });
 });
 
 afterAll(async () => {
@@ -178,6 +181,15 @@ describe("a server with tokens", () => {
     }
     await operator.send(TO, "4");
     expect(await senders).toEqual(["shop", "shop:worker-1", "operator"]);
+  });
+
+  test("answers a public route that gets a token, which the last test must not find", async () => {
+    for (const token of [await newToken("visitor"), OPERATOR_TOKEN]) {
+      const status = async (path: string) =>
+        (await http(server.restPort, "GET", path, token)).status;
+      expect(await status(`/agents/default/echo?token=${token}`)).toBe(200);
+      expect(await status(`/mcp?token=${token}`)).toBe(405);
+    }
   });
 
   test("refuses a revoked token, and ends its streams", async () => {

@@ -295,7 +295,12 @@ test("parts of a reply go to the client that waits for this reply, also those of
   const parts: string[] = [];
   await expect(ask(({ text }) => parts.push(text))).rejects.toThrow("has replied already");
   expect(parts).toEqual([]);
-  const options = { onPart: ({ text }: Content) => parts.push(text) };
+  await client.send(
+    "default/caller/other",
+    { url: "scheduled" },
+    { id: "same", conversationId: "other" },
+  );
+  const options = { id: "same", onPart: ({ text }: Content) => parts.push(text) };
   const whole = client.ask("default/caller/pipes", { url: `${base}/piped` }, options);
   await expect.poll(() => parts).toEqual(["one"]);
   speaking[0]!.write("two ");
@@ -304,6 +309,9 @@ test("parts of a reply go to the client that waits for this reply, also those of
   speaking.shift()!.end(Buffer.from("€").subarray(2));
   expect((await whole).text).toBe("onetwo €");
   expect(parts).toEqual(["one", "two ", "€"]);
+  // The other conversation has a message with the same id, but none of these parts.
+  const { events } = await client.messages.traceMessage({ conversationId: "other" });
+  expect(new Set(events.map(({ messageId }) => messageId))).toEqual(new Set(["same"]));
   client.close();
 });
 

@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
+import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>
@@ -71,6 +73,34 @@ describe.each(LIVES)("in a partition %s", (_what, pass) => {
     expect(said(driver, ADDER, "5", again)).toMatchObject({ text: "5 1", duplicate: true });
   });
 
+  const hook = (driver: ShardDriver, path: string, text: string, client = "http") => {
+    const headers = { "http-method": "POST", "http-path": path };
+    return said(driver, ADDER, text, { id: "event", client, wantsReply: true, headers });
+  };
+
+  test("the id of a webhook holds for one route, whatever the body is", () => {
+    const driver = new ShardDriver([adder]);
+    driver.control({ kind: "cluster-version", version: 2 });
+    expect(hook(driver, "/review", "5")).toMatchObject({ text: "5 1" });
+    pass(driver);
+    expect(hook(driver, "/build", "5")).toMatchObject({ text: "10 2" });
+    expect(hook(driver, "/review", "6")).toMatchObject({ text: "5 1", duplicate: true });
+    expect(hook(driver, "/review", "1", "ada")).toMatchObject({ text: "11 3" });
+    expect(hook(driver, "/build", "1", "ada")).toMatchObject({ text: "12 4" });
+    expect(hook(driver, "/build", "2", "ada")).toMatchObject(REUSED);
+  });
+
+  test("a webhook from before cluster version 2 is still recognised", () => {
+    const driver = new ShardDriver([adder]);
+    hook(driver, "/review", "5");
+    driver.control({ kind: "cluster-version", version: 2 });
+    driver.settle();
+    driver.nowMs += DAY_MS;
+    driver.ask(ADDER, "0", "later");
+    pass(driver);
+    expect(hook(driver, "/review", "5")).toMatchObject({ text: "5 1", duplicate: true });
+  });
+
   test("an ask with the id of a send is refused at once, and the other way round", () => {
     const driver = new ShardDriver([adder]);
     driver.submit(ADDER, "5", { id: "sent" });
@@ -110,6 +140,41 @@ test.each([
   for (const id of ["a", "b", "c"]) ask("1", id);
   pass(1);
   expect(["a", "b", "c"].map((id) => ask("1", id)?.duplicate)).toEqual([false, true, true]);
+});
+
+test("an idle partition forgets the failure of a webhook", () => {
+  const driver = new ShardDriver([
+    { name: "probe", wasm: module("probe"), spec: "attemptsMax: 1" },
+  ]);
+  const fail = () =>
+    said(driver, "default/probe/one", "trap", { id: "1", client: "http", wantsReply: true });
+  expect([fail(), fail()]).toMatchObject([{ duplicate: false }, { duplicate: true }]);
+  driver.nowMs += DAY_MS;
+  expect(fail()).toMatchObject({ kind: "failure", duplicate: false });
+});
+
+test("a reply that asks the sender of a webhook to try again is not kept", () => {
+  const webhooks = new AnsweredWebhooks(100, 100_000, DAY_MS);
+  const isKept = (status: string): boolean => {
+    const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
+    const headers = { "x-http-status": "500", "http-status": status };
+    const envelope = encodeEnvelope({ ...names, content: Buffer.alloc(0), headers });
+    const key = [ADDER, "http", status].join("\0");
+    const times = { keptFromMs: 0, frame: 1 };
+    webhooks.keep({
+      key,
+      digest: 1,
+      wantsReply: true,
+      ...times,
+      outcome: { kind: "reply", envelope },
+    });
+    return webhooks.get(key) !== undefined;
+  };
+  expect(["200", "400", "408", "410", "429", "500", "503"].filter(isKept)).toEqual([
+    "200",
+    "400",
+    "410",
+  ]);
 });
 
 test("an agent that was deleted and is deployed again does not know the ids of the old one", () => {
