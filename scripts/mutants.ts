@@ -10,6 +10,7 @@ import { spawn } from "node:child_process";
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   readdirSync,
@@ -70,7 +71,12 @@ process.once("exit", () => {
   rmSync(copy, { recursive: true, force: true });
 });
 cpSync(ROOT, copy, { recursive: true, filter: (path) => !NOT_COPIED.has(basename(path)) });
-symlinkSync(join(ROOT, "node_modules"), join(copy, "node_modules"));
+// The tests of upgrades need the history, and install earlier versions.
+mkdirSync(join(copy, ".cache"));
+mkdirSync(join(ROOT, ".cache/versions"), { recursive: true });
+for (const path of ["node_modules", ".git", ".cache/versions"]) {
+  if (existsSync(join(ROOT, path))) symlinkSync(join(ROOT, path), join(copy, path));
+}
 process.env["CAXTON_NATS_SERVER"] ??= natsServerPath();
 
 const passing = await passingTests(mutants);

@@ -16,6 +16,7 @@ import {
   serveStorage,
   type StorageOptions,
 } from "../storage/index.ts";
+import { ageOf } from "../storage/older-frames.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 
 const ENGINES = ["embedded", "jetstream"] as const;
@@ -85,6 +86,11 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
     throw new CaxtonError("INVALID_CONFIG", text);
   }
   const partitions = { count: await partitionsOf(source.storage) };
+  // The migration ends with the last partition.
+  if (config.cluster.enabled && (await ageOf(source.storage.log, partitions.count - 1)) === "old") {
+    await source.close();
+    throw new CaxtonError("STORAGE_FORMAT_OLDER");
+  }
   const target = await open({ ...config, partitions }, to, toDirectory);
   const report = await copyStorage({
     from: source.storage,

@@ -1,12 +1,13 @@
 /** The migration of the first release's data: all that it can contain, kills in its middle, and the way back. */
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { existsSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { smallDisk } from "../integration/nats/small-disk.ts";
 import { runCommand } from "../support/command-line.ts";
 import { startNatsServer } from "../support/nats-servers.ts";
-import { runServerToItsEnd } from "../support/server.ts";
+import { LAUNCHER, runServerToItsEnd } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { command, moduleOf, type Node, startNode, temporaryDirectory } from "./nodes.ts";
 import { launcherOf, OLDEST } from "./versions.ts";
@@ -27,6 +28,17 @@ async function run({ server }: Node, ...args: string[]): Promise<string> {
 
 async function list(node: Node, ...args: string[]): Promise<Record<string, unknown>[]> {
   return JSON.parse(await run(node, ...args, "--output", "json")) as Record<string, unknown>[];
+}
+
+async function copyToJetStream(
+  version: string,
+  from: string,
+  to: string,
+  ...more: string[]
+): Promise<void> {
+  const engines = ["--from", "embedded", "--to", "jetstream", "--to-directory", to];
+  const sets = ["--set", `storage.directory=${from}`, "--set", "storage.sizeBytesMax=67108864"];
+  await command(version, ["storage", "copy", ...engines, ...sets, ...more]);
 }
 
 /** Returns what a node says about its actors and dead letters, without what a restart changes. */
@@ -78,14 +90,7 @@ test.for(["embedded", "jetstream"])(
     let back = copy;
     if (engine === "jetstream") {
       back = temporaryDirectory();
-      const engines = ["--from", "embedded", "--to", "jetstream", "--to-directory", back];
-      const sets = [`storage.directory=${copy}`, "storage.sizeBytesMax=67108864"];
-      await command(launcher, [
-        "storage",
-        "copy",
-        ...engines,
-        ...sets.flatMap((set) => ["--set", set]),
-      ]);
+      await copyToJetStream(launcher, copy, back);
     }
     const downgraded = await startNode({ ...options, launcher, directory: back });
     expect(await add(downgraded.wire)).toEqual(sums(51));
@@ -117,6 +122,19 @@ async function useEverything(node: Node): Promise<void> {
   await wire.askText("default/table-grower/a", "grow");
   expect(await wire.askText("default/asker/a", "default/asker/a 9000 x")).toMatch(/REENTRANT_ASK/);
   expect(await wire.askText("default/asker/a", "default/nobody/a 9000 x")).toMatch(/NOT_FOUND/);
+  const failing = `export function onMessage(message) { if (message.text === "fail") throw new Error("no"); }
+    export const exportState = () => 1;
+    export function importState() { if (Date.now() > 1e12 + VERSION) throw new Error("no"); }`;
+  const slowRetries = manifest("failing", "{backoff: {initialMs: 600000, maxMs: 600000}}");
+  for (const version of ["1", "2"]) {
+    await wire.deployTypeScript(slowRetries, { "index.ts": failing.replace("VERSION", version) });
+    await send("failing/held", "hello");
+    await expect
+      .poll(() => run(node, "actor", "inspect", "default/failing/held"))
+      .toMatch(version === "1" ? /idle/ : /quarantined/);
+  }
+  await send("failing/waiting", "fail");
+  await expect.poll(() => run(node, "actor", "list", "--status", "backoff")).toContain("waiting");
   await deploy("counter", "counter-v2");
   await wire.askText("default/counter/k0", "add");
   await send("emptied/k0", "wait long");
@@ -162,6 +180,47 @@ test.for([
     return Promise.all(asked);
   };
   expect(await answersOf(upgraded)).toEqual(await answersOf(reference));
+});
+
+test("changes nothing if the disk has no space for the copy", async ({ skip }) => {
+  const disk = await smallDisk(100);
+  if (disk === undefined) return skip();
+  const options = { directory: join(disk.directory, "data"), via: disk.via };
+  const earlier = await startNode({ ...options, launcher });
+  await earlier.wire.deploy(manifest("adder"), moduleOf(launcher, "adder"));
+  await add(earlier.wire);
+  await earlier.server.kill("SIGTERM");
+  disk.fill(4);
+  expect((await runServerToItsEnd(options)).stderr).toMatch(/no space for the copy/);
+  expect(await add((await startNode({ ...options, launcher })).wire)).toEqual(sums(2));
+});
+
+test("migrates a copy of the data directory, after today's version has moved it to the other engine", async () => {
+  const [original, backup, directory] = [
+    temporaryDirectory(),
+    temporaryDirectory(),
+    temporaryDirectory(),
+  ];
+  const earlier = await startNode({ launcher, directory: original });
+  await earlier.wire.deploy(manifest("adder"), moduleOf(launcher, "adder"));
+  await add(earlier.wire);
+  await earlier.server.kill("SIGTERM");
+  cpSync(original, backup, { recursive: true });
+  const nats = await startNatsServer();
+  onTestFinished(() => nats.dispose());
+  const toCluster = copyToJetStream(
+    LAUNCHER,
+    backup,
+    directory,
+    "--set",
+    "cluster.enabled=true",
+    "--set",
+    `storage.nats.servers=${nats.url}`,
+  );
+  await expect(toCluster).rejects.toThrow(/A cluster does not migrate/);
+  await copyToJetStream(LAUNCHER, backup, directory);
+  const { wire } = await startNode({ directory, sets: ["storage.engine=jetstream"] });
+  expect(await add(wire)).toEqual(sums(2));
 });
 
 test("replays the modules of each kit, and upgrades a program to today's runtime", async () => {

@@ -18,8 +18,8 @@ import {
   readFrameHeader,
 } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
-import { keepCopy, type Log } from "../../storage/index.ts";
-import { isFrame2, VERSION_END } from "../../storage/older-frames.ts";
+import { keepCopy } from "../../storage/index.ts";
+import { ageOf } from "../../storage/older-frames.ts";
 import type { KernelOptions } from "../kernel-options.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
 import { isClientAsk } from "../message/envelope.ts";
@@ -67,13 +67,6 @@ export async function migrateOldData(options: MigrationOptions): Promise<void> {
     await migratePartition(options, partition);
     progress("migrated partitions", done + 1, old.length);
   }
-}
-
-async function ageOf(log: Log, partition: number): Promise<"empty" | "old" | "new"> {
-  const sequence = await log.lastSequence(partition);
-  if (sequence === 0) return "empty";
-  const [start] = await log.readRanges(partition, [{ sequence, offset: 0, length: VERSION_END }]);
-  return isFrame2(asBuffer(start!)) ? "old" : "new";
 }
 
 async function migratePartition(options: MigrationOptions, partition: number): Promise<void> {

@@ -80,8 +80,8 @@ export const STORAGE_ERRORS = define({
     grpc: "FAILED_PRECONDITION",
     http: 409,
     retryable: false,
-    text: "The data directory was written by an older Caxton, in a format this one no longer reads.",
-    hint: "Start the version that wrote it, or start with a new data directory.",
+    text: "The data was written by an older Caxton, and is not migrated.",
+    hint: "A cluster does not migrate data. Start a single node on the original data once, and copy it again: see docs/upgrading.md. If a single node refuses the data, no release has written it.",
   },
   NATS_REFUSED: {
     grpc: "FAILED_PRECONDITION",
