@@ -18,10 +18,15 @@ const NO_MAJORITY_NOTES = [
 export function clusterLines(cluster: ClusterStatus): string[] {
   const { leader, partitions, incompleteCopies } = cluster;
   const isWorking = workingOf(cluster).length === partitions.length && leader !== "";
-  const isFine = isWorking && incompleteCopies.length === 0 && !cluster.storageUnavailable;
+  const faults = nodeNotes(cluster);
+  const isFine =
+    isWorking &&
+    faults.length === 0 &&
+    incompleteCopies.length === 0 &&
+    !cluster.storageUnavailable;
   const notes = cluster.storageUnavailable
     ? NO_MAJORITY_NOTES
-    : [...partitionNotes(cluster), ...copyNotes(cluster)];
+    : [...faults, ...partitionNotes(cluster), ...copyNotes(cluster), ...versionNotes(cluster)];
   return [
     styled(isFine ? "green" : "yellow", printableCell(headline(cluster))),
     "",
@@ -46,8 +51,28 @@ export function headline(cluster: ClusterStatus): string {
   return `${place} There is no leader, so partitions get no new owners. Electing one needs a majority of the nodes, or half a minute without them.`;
 }
 
-function workingOf(cluster: ClusterStatus): ClusterPartition[] {
-  return cluster.partitions.filter(({ open }) => open);
+function workingOf({ partitions, nodes }: ClusterStatus): ClusterPartition[] {
+  const troubled = nodes.filter(({ trouble }) => trouble !== "").map(({ id }) => id);
+  return partitions.filter(({ open, owner }) => open && !troubled.includes(owner));
+}
+
+function nodeNotes({ nodes }: ClusterStatus): string[] {
+  return nodes.flatMap(({ id, trouble, cutFrom }) => [
+    ...(trouble === "" ? [] : [`${id} accepts no messages: ${trouble}.`]),
+    ...cutFrom
+      .filter((other) => id < other)
+      .map(
+        (other) => `The link between ${id} and ${other} is cut. Check the network between them.`,
+      ),
+  ]);
+}
+
+function versionNotes({ nodes, clusterVersion }: ClusterStatus): string[] {
+  const newest = Math.max(...nodes.map(({ clusterVersionMax }) => clusterVersionMax));
+  const older = nodes.filter(({ clusterVersionMax }) => clusterVersionMax < newest);
+  if (clusterVersion >= newest || older.length === 0) return [];
+  const ids = older.map(({ id }) => id).join(", ");
+  return [`The cluster version stays ${clusterVersion} until Caxton is upgraded on ${ids}.`];
 }
 
 /** Returns the columns of the nodes. Leaves out what is the same for all nodes. */

@@ -71,7 +71,14 @@ export async function startServer(
   const receiving = new Receiving(live);
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, spans };
   const servers = { ...nats, incompleteCopies: () => storage.incompleteCopies() };
-  const api: ApiContext = { kernel, cluster, servers, gate, certificate, ...shared };
+  const api: ApiContext = {
+    kernel,
+    cluster: cluster?.operations,
+    servers,
+    gate,
+    certificate,
+    ...shared,
+  };
   const services = apiServices(api);
   // Starts gRPC and REST in one stage, so that both also stop together. Calls of both then have the same api.drainMs to
   // finish.
@@ -141,12 +148,12 @@ async function startKernelAndCluster(
   }
   let cluster: ClusterNode | undefined;
   const join = (host: PartitionHost): ClusterNode => {
-    const { connection } = nats!;
+    const { connection, moveLeaders } = nats!;
     const time = { clock: systemClock, scheduler: systemScheduler, seed: randomInt(2 ** 32) };
     const watcher = watchers.watcher.cluster;
     const { signal } = stopRequest;
     const options = { config, storage, connection, log, watcher, stopRequest: signal, ...time };
-    cluster = new ClusterNode(options, host);
+    cluster = new ClusterNode({ ...options, moveLeaders }, host);
     return cluster;
   };
   const settings = {

@@ -65,9 +65,12 @@ export type { EndedHttpCall } from "./egress/http-gateway.ts";
 export type {
   BetweenPartitions,
   Cluster,
+  HostedPartitions,
   PartitionCalls,
   PartitionHost,
+  Role,
 } from "./pool/cluster-port.ts";
+export type { LogEnd, LogEndEvidence } from "./log/lost-log-ends.ts";
 export {
   type AskInput,
   type AskResult,

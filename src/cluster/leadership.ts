@@ -40,6 +40,8 @@ export interface LeadershipOptions {
   readonly log: Logger;
   /** Term of the newest placement table. */
   readonly tableTerm: number;
+  /** Returns how much longer than usual nodes may be silent. Elections wait that much longer. */
+  readonly slownessMs: () => number;
   readonly post: (to: string, message: Message) => void;
 }
 
@@ -134,6 +136,7 @@ export class Leadership {
   }
 
   tick(): void {
+    this.election.setTimeout(ELECTION_TIMEOUT_MS + this.options.slownessMs());
     // A node that votes for a candidate with a newer list must know that list. Otherwise it can't become a candidate.
     if (this.newestVoters > this.voters.version) void this.followVoters();
     this.carryOut(this.election.tick(this.options.clock.monotonicMs()));

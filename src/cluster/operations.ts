@@ -1,42 +1,15 @@
 /** The operations on a cluster that a node offers to its API. Every node answers for the whole cluster. */
-import { ensureError } from "../base/errors.ts";
-import type { MemberStatus } from "./membership/members.ts";
-import type { NodePartKind, NodeRequests } from "./transport/node-messages.ts";
+import { CaxtonError, ensureError } from "../base/errors.ts";
+import type { ClusterOptions } from "./cluster-options.ts";
+import type { Leadership } from "./leadership.ts";
+import type { Members } from "./membership/members.ts";
+import type { NewestTable } from "./placement/newest-table.ts";
+import { EVERYONE } from "./raft/messages.ts";
+import { type ClusterStatus, statusOf } from "./status.ts";
+import type { Answer, NodePartKind, NodeRequests, Transport } from "./transport/node-messages.ts";
 
-export interface ClusterStatus {
-  /** Id of the node that answers. */
-  readonly answeredBy: string;
-  /** Undefined while no leader is known. Partitions keep working then, but get no new owners. */
-  readonly leader: string | undefined;
-  /** Number of the election that the leader has won. */
-  readonly term: number;
-  /** Nodes that elect the leader. `witness` is no node, but a record in the storage. */
-  readonly voters: readonly string[];
-  readonly nodes: readonly ClusterMember[];
-  /** Placement of each partition, by partition number. */
-  readonly partitions: readonly ClusterPartition[];
-}
-
-export interface ClusterMember {
-  readonly id: string;
-  /** False if the node has not reported for about a second. */
-  readonly isAlive: boolean;
-  /** True if the node gives its partitions to other nodes and gets no new ones. */
-  readonly isDraining: boolean;
-  /** Empty if the node has none. */
-  readonly zone: string;
-  readonly version: string;
-}
-
-export interface ClusterPartition {
-  /** Undefined if no node is alive that could own the partition. */
-  readonly owner: string | undefined;
-  /** False while the owner takes the partition over. */
-  readonly isOpen: boolean;
-  /** Node that gets the partition as soon as it has caught up. */
-  readonly nextOwner: string | undefined;
-  readonly standbys: readonly string[];
-}
+/** Time for which another node may take to answer an operation. */
+const CALL_MS_MAX = 5000;
 
 /** The answer of one node to a question that was sent to all nodes. */
 export type NodePart<K extends NodePartKind> =
@@ -44,10 +17,35 @@ export type NodePart<K extends NodePartKind> =
   /** The node did not answer in time, or with an error. */
   | { readonly node: string; readonly failure: string };
 
-export interface ClusterOperations {
-  status(): ClusterStatus;
-  /** See `Storage`. Resolves with nothing while the storage does not answer. */
-  incompleteCopies(): Promise<readonly string[]>;
+export interface OperationParts {
+  readonly members: Members;
+  readonly placement: NewestTable;
+  readonly transport: Transport;
+  readonly answer: Answer;
+  leadership(): Leadership;
+}
+
+export class ClusterOperations {
+  readonly #options: ClusterOptions;
+  readonly #parts: OperationParts;
+
+  constructor(options: ClusterOptions, parts: OperationParts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  status(): ClusterStatus {
+    const { config, clock } = this.#options;
+    const { members, placement } = this.#parts;
+    const parts = {
+      self: config.node.id,
+      members,
+      placement,
+      leadership: this.#parts.leadership(),
+    };
+    return statusOf(parts, clock.monotonicMs());
+  }
+
   /**
    * Asks all nodes, this one too. `requestFor` returns the request for a node. Returns a part for every node of the
    * cluster, sorted by id.
@@ -55,28 +53,57 @@ export interface ClusterOperations {
   askAll<K extends NodePartKind>(
     kind: K,
     requestFor: (node: string) => NodeRequests[K]["request"],
-  ): Promise<NodePart<K>[]>;
+  ): Promise<NodePart<K>[]> {
+    const { config, clock } = this.#options;
+    const { members, transport, answer } = this.#parts;
+    const ask = (node: string): Promise<NodeRequests[K]["answer"]> =>
+      node === config.node.id
+        ? answer(kind, requestFor(node))
+        : transport.request(node, kind, requestFor(node), CALL_MS_MAX);
+    const parts = members
+      .all(clock.monotonicMs())
+      .map(async ({ id: node, isAlive }): Promise<NodePart<K>> => {
+        if (!isAlive) return { node, failure: `Node ${node} is unreachable.` };
+        try {
+          return { node, answer: await ask(node) };
+        } catch (error) {
+          return { node, failure: ensureError(error).message };
+        }
+      });
+    return Promise.all(parts);
+  }
+
   /**
    * Makes a node give its partitions to other nodes, for example before maintenance, or ends that. A restart of the node
    * ends it too. Rejects with NODE_NOT_FOUND if the node is not alive.
    */
-  setDraining(node: string, isDraining: boolean): Promise<void>;
+  async setDraining(node: string, isDraining: boolean): Promise<void> {
+    this.#checkAlive(node);
+    await this.#parts.transport.request(node, "drain", { isDraining }, CALL_MS_MAX);
+  }
+
   /** Makes another voter the leader. Rejects with NODE_NOT_FOUND if the node is not an alive voter. */
-  transferLeadership(node: string): Promise<void>;
+  async transferLeadership(node: string): Promise<void> {
+    const { leader, votingIds } = this.#parts.leadership();
+    this.#checkAlive(node);
+    if (!votingIds.includes(node)) throw notFound(node, "does not vote, so it can't lead");
+    if (leader === undefined) throw new CaxtonError("NOT_READY", "The cluster has no leader now.");
+    await this.#parts.transport.request(leader, "transfer-leadership", { to: node }, CALL_MS_MAX);
+  }
+
+  /** Takes a node that was removed out of the status of all nodes. It returns there if it reports again. */
+  forget(node: string): void {
+    const { members, placement, transport } = this.#parts;
+    members.forget(node);
+    if (placement.clusterVersion >= 2) transport.post(EVERYONE, { kind: "forget", node });
+  }
+
+  #checkAlive(node: string): void {
+    const alive = this.#parts.members.alive(this.#options.clock.monotonicMs());
+    if (!alive.some(({ id }) => id === node)) throw notFound(node, "is not alive");
+  }
 }
 
-/** Asks all members. Returns the answer of each one, or the reason why it has not answered. */
-export function partsOf<K extends NodePartKind>(
-  members: readonly MemberStatus[],
-  ask: (node: string) => Promise<NodeRequests[K]["answer"]>,
-): Promise<NodePart<K>[]> {
-  const parts = members.map(async ({ id: node, isAlive }): Promise<NodePart<K>> => {
-    if (!isAlive) return { node, failure: `Node ${node} is unreachable.` };
-    try {
-      return { node, answer: await ask(node) };
-    } catch (error) {
-      return { node, failure: ensureError(error).message };
-    }
-  });
-  return Promise.all(parts);
+function notFound(node: string, why: string): CaxtonError {
+  return new CaxtonError("NODE_NOT_FOUND", `Node ${node} ${why}.`);
 }

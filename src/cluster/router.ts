@@ -22,9 +22,16 @@ import {
 } from "../actors/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
+import type { SeededRandom } from "../base/random.ts";
 import type { Scheduler } from "../base/scheduler.ts";
 import { CallOrder } from "./call-order.ts";
-import type { NodeRequests, PartitionRequestKind, Transport } from "./transport/node-messages.ts";
+import type { NewestTable } from "./placement/newest-table.ts";
+import type {
+  Answer,
+  NodeRequests,
+  PartitionRequestKind,
+  Transport,
+} from "./transport/node-messages.ts";
 
 /** Time for which a call waits for an owner. An ask has a timeout of its own. */
 const CALL_MS_MAX = 15_000;
@@ -39,15 +46,14 @@ const MOVED: ReadonlySet<string> = new Set([
 export interface RouterPorts {
   readonly self: string;
   readonly partitions: number;
-  readonly own: PartitionCalls;
   readonly transport: Transport;
+  /** Answers the calls to the partitions of this node. */
+  readonly answer: Answer;
+  readonly placement: Pick<NewestTable, "table" | "version" | "clusterVersion">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  ownerOf(partition: number): string | undefined;
-  /** Version of the table that `ownerOf` uses. */
-  tableVersion(): number;
-  /** Resolves when this node has opened the partition, or does not own it. Undefined if it is open. */
-  untilOpen(partition: number): Promise<void> | undefined;
+  readonly random: SeededRandom;
+  isAlive(node: string): boolean;
   /** Called for each call that goes to another node. */
   forwarded(): void;
 }
@@ -66,7 +72,7 @@ export class Router implements PartitionCalls {
     const id = input.id ?? randomUUID();
     const partition = this.partitionOf(input);
     const sent = await this.call("send", partition, CALL_MS_MAX, () => {
-      return { partition, version: this.ports.tableVersion(), input: { ...input, id } };
+      return { partition, version: this.ports.placement.version, input: { ...input, id } };
     });
     // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
     return input.id === undefined ? { ...sent, duplicate: false } : sent;
@@ -77,7 +83,7 @@ export class Router implements PartitionCalls {
     const timeoutMs = input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS;
     const partition = this.partitionOf(input);
     const asked = await this.call("ask", partition, timeoutMs, (leftMs) => {
-      const version = this.ports.tableVersion();
+      const version = this.ports.placement.version;
       return { partition, version, input: { ...input, id, timeoutMs: leftMs } };
     });
     return input.id === undefined ? { ...asked, duplicate: false } : asked;
@@ -102,12 +108,10 @@ export class Router implements PartitionCalls {
 
   deliver(message: BetweenPartitions): void {
     if (message.kind !== "relay") {
-      this.post(this.ports.ownerOf(message.source), message);
+      this.post(this.ownerOf(message.source), message);
       return;
     }
-    const groups = Map.groupBy(message.relays, ({ destination }) =>
-      this.ports.ownerOf(destination),
-    );
+    const groups = Map.groupBy(message.relays, ({ destination }) => this.ownerOf(destination));
     for (const [owner, relays] of groups) this.post(owner, packed(message, relays));
   }
 
@@ -147,44 +151,24 @@ export class Router implements PartitionCalls {
     }
   }
 
-  private async callOnce<K extends PartitionRequestKind>(
+  private callOnce<K extends PartitionRequestKind>(
     kind: K,
     partition: number,
     leftMs: number,
     request: NodeRequests[K]["request"],
   ): Promise<NodeRequests[K]["answer"]> {
-    const { self, transport, own } = this.ports;
-    const owner = this.ports.ownerOf(partition);
+    const { self, transport, answer } = this.ports;
+    const owner = this.ownerOf(partition);
     if (owner === undefined) throw withoutOwner(partition);
-    if (owner !== self) {
-      this.ports.forwarded();
-      return transport.request(owner, kind, request, leftMs);
-    }
-    const opening = this.ports.untilOpen(partition);
-    if (opening !== undefined) await opening;
-    return callOwn(own, { kind, request } as PartitionRequest);
+    if (owner === self) return answer(kind, request);
+    this.ports.forwarded();
+    return transport.request(owner, kind, request, leftMs);
   }
-}
 
-/** A request to the owner of a partition. */
-type PartitionRequest = {
-  readonly [K in PartitionRequestKind]: {
-    readonly kind: K;
-    readonly request: NodeRequests[K]["request"];
-  };
-}[PartitionRequestKind];
-
-/** Calls a partition of this node. */
-function callOwn(own: PartitionCalls, call: PartitionRequest): Promise<unknown> {
-  switch (call.kind) {
-    case "send":
-      return own.send(call.request.input);
-    case "ask":
-      return own.ask(call.request.input);
-    case "query":
-      return own.query(call.request);
-    case "control":
-      return own.control(call.request.partition, call.request.control);
+  /** Returns the owner of a partition. Undefined if there is none, or if the leader has not replaced a dead one yet. */
+  private ownerOf(partition: number): string | undefined {
+    const owner = this.ports.placement.table?.partitions[partition]?.owner;
+    return owner !== undefined && this.ports.isAlive(owner) ? owner : undefined;
   }
 }
 

@@ -18,7 +18,7 @@ export { keepCopy } from "./keep-copy.ts";
 export { prepareRecovery } from "./jetstream/membership/recovery.ts";
 export { LineFiles } from "./line-files.ts";
 export { copyStorage, partitionsOf } from "./copy-storage.ts";
-export { NODE_RECORD } from "./port.ts";
+export { LOSS_ACCEPTED_RECORD, NODE_RECORD } from "./port.ts";
 export { restoreBackup } from "./restore-backup.ts";
 export { SharedList } from "./shared-list.ts";
 export { type Hold, StorageHold } from "./storage-hold.ts";

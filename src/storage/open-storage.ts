@@ -34,7 +34,7 @@ export interface OpenedStorage {
   close(): Promise<void>;
 }
 
-export interface OpenedNats extends Pick<ConnectedServers, "removeServer"> {
+export interface OpenedNats extends Pick<ConnectedServers, "removeServer" | "moveLeaders"> {
   readonly connection: NatsConnection;
   /** Addresses for NATS clients: the node's own nats-server, or the configured ones. */
   readonly servers: readonly string[];
@@ -179,6 +179,7 @@ async function openParts(
     availability,
     nats: {
       ...(removeServer && { removeServer }),
+      moveLeaders: servers.moveLeaders,
       connection,
       servers: addresses,
       whenReady,

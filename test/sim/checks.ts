@@ -174,12 +174,12 @@ export class Checks {
   private checkPoison({ poison }: Clients): void {
     const { swarm, coverage } = this.ports;
     // Other messages may be blamed if the process also crashes for other reasons, or if a single crash is enough. A
-    // repeated start counts as a crash, because other partitions were already open. In a cluster, each unplanned move of
+    // repeated recovery may count as a crash. In a cluster, each unplanned move of
     // a partition counts as a crash.
     const isAlone =
       swarm.nodes === 1 &&
       swarm.crashesPerMessageMax > 1 &&
-      !coverage.counts.has("start repeated") &&
+      !coverage.counts.has("recovery of a partition repeated") &&
       CRASHES.every((fault) => !swarm.faults.has(fault));
     for (const { deadLettered } of this.shadows) {
       for (const [token, { code, crashMarkers }] of deadLettered) {

@@ -10,7 +10,6 @@ export const EXPECTED = [
   "replaced node stopped PARTITION_FENCED",
   "epoch frame misplaced",
   "epoch frame void",
-  "start repeated",
   "recovery of a partition repeated",
   "append resent",
   "leader lost",

@@ -237,7 +237,7 @@ export class SimCluster {
   get isSettled(): boolean {
     if (this.isAlone) return true;
     const isSettled = (node: SimNode): boolean =>
-      node.member!.cluster.status().leader === this.table!.leader &&
+      node.member!.cluster.operations.status().leader === this.table!.leader &&
       this.table!.partitions.every(({ owner }, p) => node.isReady(p) === (owner === node.id));
     return this.absent === 0 && [...this.running].every(isSettled);
   }
@@ -245,7 +245,7 @@ export class SimCluster {
   /** Describes how each node sees the cluster, for error texts. */
   describe(): string[] {
     return [...this.running].flatMap(({ member }) =>
-      member === undefined ? [] : JSON.stringify(member.cluster.status()),
+      member?.isServing === true ? JSON.stringify(member.cluster.operations.status()) : [],
     );
   }
 }

@@ -3,11 +3,10 @@
  * placement, the router and the transport. It runs the partitions of the process, like src/actors/node-kernel.ts.
  */
 import type { NatsConnection } from "@nats-io/transport-node";
-import type { BetweenPartitions, PartitionHost } from "../../src/actors/index.ts";
-import type { LogAppender } from "../../src/actors/log/log-appender.ts";
+import type { BetweenPartitions, Cluster, PartitionHost } from "../../src/actors/index.ts";
 import type { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
 import type { Config } from "../../src/base/config/config-schema.ts";
-import { CaxtonError } from "../../src/base/errors.ts";
+import { CaxtonError, hasCode } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-options.ts";
 import { ClusterNode } from "../../src/cluster/index.ts";
@@ -18,8 +17,6 @@ import type { SimLog } from "./sim-log.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Swarm } from "./swarm.ts";
 
-/** Errors of a partition that can't be recovered. */
-const BROKEN: ReadonlySet<string> = new Set(["INTERNAL", "STORAGE_CORRUPT"]);
 const REPEAT_MS_MAX = 40;
 
 /** The things that a process gets from its cluster. */
@@ -34,7 +31,6 @@ export interface SimMemberPorts
   extends Membership, Pick<ClusterOptions, "clock" | "scheduler" | "log"> {
   readonly node: SimNode;
   readonly pool: WorkerPool;
-  readonly appender: LogAppender;
   readonly swarm: Swarm;
   readonly random: SeededRandom;
   readonly coverage: Coverage;
@@ -46,6 +42,8 @@ export interface SimMemberPorts
 
 export class SimMember {
   readonly cluster: ClusterNode;
+  readonly forKernel: Cluster;
+  private caughtUp: ReadonlySet<number> = new Set();
   readonly requests: RoutedRequests;
   /** True from the end of the start to the beginning of the stop. */
   isServing = false;
@@ -64,7 +62,6 @@ export class SimMember {
     const storage = {
       records: this.records(),
       bytesFree: () => Promise.resolve(Infinity),
-      incompleteCopies: () => Promise.resolve([]),
     };
     const watcher = {
       callForwarded: () => {
@@ -77,6 +74,13 @@ export class SimMember {
       { config, storage, connection, clock, scheduler, log, watcher, seed, stopRequest },
       this.host(),
     );
+    this.forKernel = this.counted(this.cluster);
+    let before: ReadonlySet<number> = new Set();
+    ports.pool.watch((open) => {
+      for (const partition of open.difference(before))
+        node.after(0, () => this.reconcile(partition));
+      before = open;
+    });
     this.requests = new RoutedRequests({
       ...ports,
       partitions: swarm.partitions,
@@ -112,7 +116,7 @@ export class SimMember {
   }
 
   private host(): PartitionHost {
-    const { node, pool, appender, swarm, coverage } = this.ports;
+    const { node, pool } = this.ports;
     const notUsed = (): never => {
       throw new Error("not simulated");
     };
@@ -126,27 +130,12 @@ export class SimMember {
           this.deliver(message);
         },
       },
-      open: async (partition, wasClean) => {
-        const { length: known } = this.cluster.status().nodes;
-        if (known < swarm.nodes) coverage.hit("opened with unknown clocks");
-        if (wasClean) coverage.hit("partition released");
-        await this.unlessBroken(pool.open(partition, wasClean));
-      },
-      reconcile: (partition) => this.ports.reconcile(partition),
-      follow: async (partition) => {
-        const isCaughtUp = await this.unlessBroken(pool.follow(partition));
-        coverage.hit(isCaughtUp ? "partition followed" : "partition followed from scratch again");
-        return isCaughtUp;
-      },
-      close: (partition) => pool.close(partition),
-      newestFrame: (partition) => appender.newestFrame(partition),
+      partitions: pool,
+      trouble: () => undefined,
       watchMessages: notUsed,
       kernel: notUsed,
       // Only blobs that are older than an hour would be deleted.
       sweepBlobs: () => Promise.resolve(),
-      probe: () => {
-        void pool.probe();
-      },
       failed: (error) => {
         this.ports.failed(error);
       },
@@ -166,13 +155,44 @@ export class SimMember {
     });
   }
 
-  /** The cluster tries again if a partition can't be recovered. Here this is a fault, unless the partition is contended. */
-  private async unlessBroken<T>(work: Promise<T>): Promise<T> {
-    try {
-      return await work;
-    } catch (error) {
-      if (error instanceof CaxtonError && BROKEN.has(error.code)) this.ports.failed(error);
-      throw error;
-    }
+  /** Counts what the kernel and the cluster do. */
+  private counted(cluster: ClusterNode): Cluster {
+    const { pool, swarm, coverage } = this.ports;
+    return {
+      calls: cluster.calls,
+      watchMessages: cluster.watchMessages,
+      durable: cluster.durable,
+      clocksAheadMs: cluster.clocksAheadMs,
+      evidence: cluster.evidence,
+      unreachable: () => cluster.unreachable(),
+      release: async (partition) => {
+        const { length: known } = cluster.operations.status().nodes;
+        if (known < swarm.nodes) coverage.hit("opened with unknown clocks");
+        const wasClean = await cluster.release(partition);
+        if (wasClean) coverage.hit("partition released");
+        return wasClean;
+      },
+      changed: () => {
+        const caughtUp = new Set(pool.summary().caughtUp);
+        if (caughtUp.size > 0) coverage.hit("partition followed");
+        const isDropped = (id: number): boolean =>
+          pool.partition(id).isStandby && !caughtUp.has(id);
+        if ([...this.caughtUp].some(isDropped))
+          coverage.hit("partition followed from scratch again");
+        this.caughtUp = caughtUp;
+        cluster.changed();
+      },
+      lost: (partition, error) => {
+        if (hasCode(error, "PARTITION_FENCED")) coverage.hit("partition taken over");
+        return cluster.lost(partition, error);
+      },
+    };
+  }
+
+  /** Tries until it succeeds or the partition is closed. */
+  private reconcile(partition: number): void {
+    const { node } = this.ports;
+    if (!node.isReady(partition)) return;
+    this.ports.reconcile(partition).catch(() => node.after(1000, () => this.reconcile(partition)));
   }
 }

@@ -6,6 +6,8 @@ import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
 import { HttpRequests } from "../../src/actors/pool/http-requests.ts";
+import type { PartitionCalls } from "../../src/actors/index.ts";
+import { SingleNode } from "../../src/actors/pool/single-node.ts";
 import { WorkerBlobs } from "../../src/actors/pool/worker-blobs.ts";
 import { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
@@ -63,6 +65,8 @@ export class SimNode implements Writer {
   private readonly storage: SimStorage;
   private readonly appender: LogAppender;
   private readonly pool: WorkerPool;
+  private single!: SingleNode;
+  private readonly opening = { clean: false, created: false, tornBytesCut: 0 };
   private readonly httpRequests: HttpRequests;
   private readonly revisions = new Map<number, AgentRevision>();
 
@@ -107,6 +111,13 @@ export class SimNode implements Writer {
     const { coverage } = this.ports;
     const report = ({ err }: { readonly err?: unknown }, text: string): void => {
       if (err instanceof PartitionContended) coverage.hit("recovery of a partition repeated");
+      const isBroken = hasCode(err, "INTERNAL") || hasCode(err, "STORAGE_CORRUPT");
+      if (
+        text === "refused a message of another node" ||
+        (isBroken && text.startsWith("could not"))
+      ) {
+        this.ports.failed(this, ensureError(err));
+      }
       if (text === "became the leader") coverage.hit("node elected");
       coverage.hitNamed(`log: ${text}`);
     };
@@ -130,21 +141,25 @@ export class SimNode implements Writer {
       faultPoint: () => undefined,
       dropped: () => undefined,
     };
-    return new WorkerPool({
-      ...{ workers, partitions, incarnation, eventKey: "", sendNoMin: 1, limits, snapshots },
-      ...{ slowTurnMs: 0, tracing: false, clock, scheduler, storage, log },
+    const blobs = new WorkerBlobs(storage, log, retention, options);
+    const failed = (error: Error): void => ports.failed(this, error);
+    const start = { partitions, incarnation, eventKey: "", sendNoMin: 1, limits, snapshots };
+    const pool: WorkerPool = new WorkerPool({
+      start: { ...start, slowTurnMs: 0, tracing: false },
+      ...{ workers, clock, scheduler, storage, log, blobs, failed },
       watcher: NO_WATCHER,
       startThread: (start, listener) =>
         (this.threads[start.worker] = new SimWorker(start, listener, this, ports)),
       appender: this.appender,
-      blobs: new WorkerBlobs(storage, log, retention, options),
       registry: {
         allRevisions: () => [...this.revisions.values()],
         allModules: () => new Map(),
         ephemeral: () => [...ports.ephemeralAgents()],
-        blobs: () => [],
       },
       committed: () => undefined,
+      opened: () => undefined,
+      closing: () => Promise.resolve(),
+      cluster: () => this.member?.forKernel ?? this.single,
       received: (message) => {
         this.guarded(() => {
           this.received(message);
@@ -156,23 +171,21 @@ export class SimNode implements Writer {
           this.httpRequests.lost(lost);
         });
       },
-      takenOver: (partition, error) => {
-        ports.coverage.hit("partition taken over");
-        if (this.member === undefined) ports.failed(this, error);
-        else this.member.cluster.takenOver(partition);
-      },
-      clocksAheadMs: () => this.member?.cluster.clocksAheadMs() ?? [],
       refreshAgents: () => {
         this.refreshAgents();
         return Promise.resolve();
       },
-      elsewhere: (message) => {
-        this.member?.cluster.calls.deliver(message);
-      },
+    });
+    this.single = new SingleNode({
+      ...{ partitions, pool, blobs, appender: this.appender, agentBlobs: () => [] },
+      own: { deliver: () => undefined } as unknown as PartitionCalls,
+      storage: { blobs: storage.blobs, opening: this.opening },
       failed: (error) => {
-        ports.failed(this, error);
+        if (hasCode(error, "PARTITION_FENCED")) ports.coverage.hit("partition taken over");
+        failed(error);
       },
     });
+    return pool;
   }
 
   private createHttpRequests(): HttpRequests {
@@ -190,19 +203,17 @@ export class SimNode implements Writer {
 
   /** Starts a process that runs alone, and opens all partitions. */
   start(wasClean: boolean): void {
-    const partitions = Array.from({ length: this.ports.swarm.partitions }, (_, p) => p);
-    this.startWith(partitions, wasClean, () => {
-      this.ports.opened(this);
-    });
+    this.opening.clean = wasClean;
+    this.startWith(() => this.single.start().then(() => this.ports.opened(this)));
   }
 
   /** Starts a process of a cluster. */
   join(membership: Membership): void {
-    const { ports, pool, appender, clock, scheduler, log } = this;
+    const { ports, pool, clock, scheduler, log } = this;
     const { swarm, random, coverage } = ports;
     const member = new SimMember({
       ...{ ...membership, records: this.storage.records(membership.records), faults: ports.log },
-      ...{ node: this, pool, appender, clock, scheduler, log, swarm, random, coverage },
+      ...{ node: this, pool, clock, scheduler, log, swarm, random, coverage },
       reconcile: async (partition) => {
         this.refreshAgents();
         await ports.reconcile(this, partition);
@@ -212,17 +223,15 @@ export class SimNode implements Writer {
       },
     });
     this.member = member;
-    this.startWith([], false, () => member.start());
+    this.startWith(() => member.start());
   }
 
-  private startWith(partitions: number[], wasClean: boolean, then: () => unknown): void {
+  private startWith(start: () => Promise<void>): void {
     this.refreshAgents();
-    this.pool
-      .start(partitions, wasClean)
-      .then(then)
-      .catch((error: unknown) => {
-        this.ports.failed(this, ensureError(error));
-      });
+    this.pool.threads.start();
+    start().catch((error: unknown) => {
+      this.ports.failed(this, ensureError(error));
+    });
   }
 
   /** Ends the process. */
@@ -308,9 +317,9 @@ export class SimNode implements Writer {
     for (const [id, revision] of this.ports.revisions) {
       if (this.revisions.has(id)) continue;
       this.revisions.set(id, revision);
-      this.pool.broadcast({ kind: "revision", revision });
+      this.pool.threads.broadcast({ kind: "revision", revision });
     }
-    this.pool.broadcast({ kind: "ephemeral", agents: this.ports.ephemeralAgents() });
+    this.pool.threads.broadcast({ kind: "ephemeral", agents: this.ports.ephemeralAgents() });
   }
 
   // --- Requests -----------------------------------------------------------------------------------------
@@ -332,7 +341,7 @@ export class SimNode implements Writer {
   operate(operation: (cluster: ClusterOperations) => Promise<void>): void {
     this.run(() => {
       if (this.member?.isServing !== true) return;
-      const operated = operation(this.member.cluster).catch((error: unknown) => {
+      const operated = operation(this.member.cluster.operations).catch((error: unknown) => {
         if (!hasCode(error, "NODE_NOT_FOUND")) throw error;
       });
       this.attempt(operated);

@@ -165,8 +165,7 @@ export class World {
     const { cluster, coverage } = this;
     if (!node.alive) return;
     if (error instanceof RestartRecovery) {
-      // The node starts again, like in src/actors/node-kernel.ts.
-      coverage.hit("start repeated");
+      // The node has given up after several attempts, and its service manager starts it again.
       cluster.down(node, false);
     } else if (
       error instanceof CaxtonError &&

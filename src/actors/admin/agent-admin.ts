@@ -4,7 +4,6 @@
  */
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
-import { missingEntries } from "../deploy/agent-entries.ts";
 import type { AgentRecord, AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
 import type {
@@ -14,9 +13,7 @@ import type {
   DeployResult,
   OutdatedActors,
 } from "../contract/kernel.ts";
-import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { PartitionAccess } from "../pool/partition-access.ts";
-import type { Control } from "../partition/control.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -45,29 +42,8 @@ export class AgentAdmin implements AgentOperations {
   }
 
   /**
-   * Finishes changes of agents that a crash interrupted. The agent's record has such a change, but the logs of some
-   * partitions don't have it yet. Called when partitions of this node were recovered and opened, and in a cluster
-   * after each change of a record.
-   */
-  async reconcile(partitions: readonly number[], own: PartitionCalls): Promise<void> {
-    const reconcileOne = async (partition: number): Promise<void> => {
-      const shares = await own.query<AgentShareInfo[]>({ kind: "agents", partition });
-      const known = new Map(shares.map((share) => [share.name, share]));
-      const controls: Control[] = [];
-      for (const record of this.registry.all()) {
-        const agent = `${record.namespace}/${record.name}`;
-        controls.push(...missingEntries(record, agent, known.get(agent)));
-        known.delete(agent);
-      }
-      for (const agent of known.keys()) controls.push({ kind: "remove", agent });
-      await Promise.all(controls.map((control) => own.control(partition, control)));
-    };
-    await Promise.all(partitions.map(reconcileOne));
-  }
-
-  /**
-   * Deletes revisions and modules that nothing needs any more. Called when a node starts alone, regularly in a cluster,
-   * and after each deployment or deletion of an agent.
+   * Deletes revisions and modules that nothing needs any more. Called regularly, and
+   * after each deployment or deletion of an agent.
    */
   async removeUnused(): Promise<void> {
     await this.deployer.removeUnused().catch((error: unknown) => {

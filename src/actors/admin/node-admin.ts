@@ -1,6 +1,7 @@
 /**
  * The API's operations on the node: they return its supervision tree, its status, and the reasons why it is not ready.
  */
+import { systemClock } from "../../base/clock.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
@@ -15,7 +16,7 @@ import type {
   ProcessStatus,
   SupervisorNode,
 } from "../contract/kernel.ts";
-import type { PartitionCalls } from "../pool/cluster-port.ts";
+import type { Cluster, PartitionCalls } from "../pool/cluster-port.ts";
 import type { AgentShareInfo, PartitionCounts, Query } from "../partition/queries.ts";
 import { TURN_METRICS_LENGTH, turnCounts } from "../partition/state/turn-metrics.ts";
 import type { NodeHealth } from "../pool/node-health.ts";
@@ -51,7 +52,8 @@ export class NodeAdmin implements NodeOperations {
   private readonly partitions: PartitionCalls;
   private readonly health: NodeHealth;
   private readonly limits: () => NodeLimits;
-  private readonly startedAtMs: number;
+  private readonly cluster: Pick<Cluster, "unreachable">;
+  private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
@@ -61,7 +63,7 @@ export class NodeAdmin implements NodeOperations {
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
-    startedAtMs: number,
+    cluster: Pick<Cluster, "unreachable">,
   ) {
     this.config = config;
     this.storage = storage;
@@ -69,7 +71,7 @@ export class NodeAdmin implements NodeOperations {
     this.pool = pool;
     this.partitions = partitions;
     this.health = health;
-    this.startedAtMs = startedAtMs;
+    this.cluster = cluster;
   }
 
   async supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode> {
@@ -85,7 +87,7 @@ export class NodeAdmin implements NodeOperations {
       kind: "worker",
       name: String(worker),
       status: "running",
-      restarts: this.pool.restartsOf(worker),
+      restarts: this.pool.threads.slots[worker]!.restarts,
       children: partitions.filter((each) => each.worker === worker).map(({ tree }) => tree),
       omitted: 0,
     }));
@@ -192,13 +194,12 @@ export class NodeAdmin implements NodeOperations {
     if (this.health.isStorageFull) add("storage", `STORAGE_FULL: ${this.health.whyStorageFull}`);
     if (outage !== undefined) add("storage", `storage: ${outage}`);
     if (outage !== undefined) return reasons;
-    const waiting = partitions.filter((p) => !p.ready).map((p) => p.partition);
-    const recovering = waiting.filter((partition) => !this.pool.isReady(partition));
-    const silent = waiting.filter((partition) => this.pool.isReady(partition));
-    // A node of a cluster is ready without them, because calls wait until a partition is open on this or another node.
-    if (recovering.length > 0 && !this.config.cluster.enabled) {
-      add("partitions", `partitions recovering: ${recovering.join(", ")}`);
-    }
+    const silent = partitions
+      .filter(({ ready, partition }) => !ready && this.pool.isReady(partition))
+      .map(({ partition }) => partition);
+    const unreachable = this.cluster.unreachable();
+    if (unreachable.length > 0)
+      add("partitions", `partitions recovering: ${unreachable.join(", ")}`);
     if (silent.length > 0 && reasons.length === 0) {
       add("partitions", `partitions not responding: ${silent.join(", ")}`);
     }

@@ -1,17 +1,17 @@
 /** Notifies the workers of changes in the registry, whether this node or another one has made them. */
 import { sharingRuns } from "../pool/sharing-runs.ts";
 import { type AgentRevision, templateKeyOf } from "../agent/agent-revision.ts";
-import type { WorkerPool } from "../pool/worker-pool.ts";
+import type { WorkerThreads } from "../pool/worker-threads.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
 export class AgentAnnouncer {
   private readonly registry: AgentRegistry;
-  private readonly pool: WorkerPool;
+  private readonly workers: WorkerThreads;
   private readonly isInCluster: boolean;
 
-  constructor(registry: AgentRegistry, pool: WorkerPool, isInCluster: boolean) {
+  constructor(registry: AgentRegistry, workers: WorkerThreads, isInCluster: boolean) {
     this.registry = registry;
-    this.pool = pool;
+    this.workers = workers;
     this.isInCluster = isInCluster;
   }
 
@@ -24,21 +24,21 @@ export class AgentAnnouncer {
   announce(revisions: readonly AgentRevision[]): void {
     for (const revision of revisions) {
       const sha256 = templateKeyOf(revision);
-      this.pool.broadcast({ kind: "module", sha256, module: this.registry.module(sha256) });
-      this.pool.broadcast({ kind: "revision", revision });
+      this.workers.broadcast({ kind: "module", sha256, module: this.registry.module(sha256) });
+      this.workers.broadcast({ kind: "revision", revision });
     }
     this.announceEphemeral();
   }
 
   /** Sends the names of the agents whose turns are not logged to every worker. */
   announceEphemeral(): void {
-    this.pool.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
+    this.workers.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
   }
 
   /** Notifies every worker that revisions and modules were deleted. */
   announceRemoval(): void {
     const revisions = this.registry.allRevisions().map(({ id }) => id);
     const modules = [...this.registry.allModules().keys()];
-    this.pool.broadcast({ kind: "retain", revisions, modules });
+    this.workers.broadcast({ kind: "retain", revisions, modules });
   }
 }

@@ -6,7 +6,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
-import { missingEntries } from "./agent-entries.ts";
+import { reconcile } from "./reconcile.ts";
 import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
 import type {
   DeployRequest,
@@ -130,18 +130,9 @@ export class Deployer {
    * writes the deployment to the partitions that lack it.
    */
   private async finish({ namespace, name }: AgentManifest, revision: number): Promise<Deployed> {
-    const { registry, partitions } = this.ports;
-    const agent = `${namespace}/${name}`;
-    const record = registry.find(namespace, name);
-    if (record?.revision !== revision) throw conflict(agent);
-    const byPartition = await partitions.queryAll<AgentShareInfo[]>("agents");
-    const written = byPartition.map(async (shares, partition) => {
-      const share = shares.find((each) => each.name === agent);
-      for (const control of missingEntries(record, agent, share)) {
-        await partitions.control(partition, control);
-      }
-    });
-    await Promise.all(written);
+    const record = this.ports.registry.find(namespace, name);
+    if (record?.revision !== revision) throw conflict(`${namespace}/${name}`);
+    await this.reconcileAll(`${namespace}/${name}`);
     return { record, changed: false, stages: [], impact: NO_IMPACT };
   }
 
@@ -154,7 +145,8 @@ export class Deployer {
     const { source } = request;
     const before = registry.find(manifest.namespace, manifest.name);
     await this.checkMemory(manifest, code, before, request.resetMemory);
-    if (before === undefined) await this.finishDeletion(`${manifest.namespace}/${manifest.name}`);
+    // Partitions may still have the actors of a deleted agent. A new agent with its name must not get them.
+    if (before === undefined) await this.reconcileAll(`${manifest.namespace}/${manifest.name}`);
     const language = source.kind === "source" ? source.language : "wasm";
     const revision = await registry.addVersion({ version, manifest, original, code });
     // Announces the revision first, because the write of the record may fail and still take effect.
@@ -226,10 +218,11 @@ export class Deployer {
     );
   }
 
-  /** Removes the actors that partitions still have of a deleted agent. A new agent with this name must not get them. */
-  private async finishDeletion(agent: string): Promise<void> {
-    if ((await this.sharesOf(agent)).length === 0) return;
-    await this.ports.partitions.controlAll({ kind: "remove", agent });
+  private async reconcileAll(agent: string): Promise<void> {
+    const { registry, partitions } = this.ports;
+    await Promise.all(
+      partitions.ids.map((partition) => reconcile(registry, partition, partitions, agent)),
+    );
   }
 
   private async sharesOf(agent: string): Promise<AgentShareInfo[]> {

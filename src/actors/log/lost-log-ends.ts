@@ -1,62 +1,83 @@
 /**
- * Detects that a log has lost its newest frames. Compares the numbers of the messages that partitions have sent to each
- * other with the numbers of the messages that the partitions have received.
+ * Detects that a partition's log has lost its newest frames, before the partition is opened.
  *
- * Storage servers that acknowledge frames before syncing them to disk can lose the newest frames in a power failure.
- * The number of lost frames can be different for each partition.
- * 1. A partition can't have received messages that the other partition has not sent. If it has, the sender's log has
- *    lost its end, and new messages would get numbers that were already used.
- * 2. A partition must have received all messages that the sender has deleted as acknowledged. If it has not, the
- *    receiver's log has lost its end.
+ * Storage servers that acknowledge frames before syncing them to disk can lose the newest frames in a power failure, and a
+ * surviving replica may lag. The number of lost frames can be different for each partition. A log has lost its end if
+ * 1. an earlier owner has reported a later frame as durable,
+ * 2. another partition has received messages that this one has not sent, so new messages would get used numbers, or
+ * 3. another partition has deleted messages as acknowledged that this one has not received.
  */
-import type { SentTo } from "../partition/state/outbox.ts";
+import type { Clock } from "../../base/clock.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
 import type { Log } from "../../storage/index.ts";
+import type { SkipLost } from "../partition/control.ts";
+import type { SentTo } from "../partition/state/outbox.ts";
+import { sendNoMinOf } from "./node-identity.ts";
 import { PartitionContended } from "./restart-recovery.ts";
 
-export interface RecoveredLogEnd {
+/** The messages that a partition has exchanged with other partitions. */
+export interface LogEnd {
   readonly partition: number;
   /** Number of the newest message received, by source partition. */
   readonly cursors: readonly (readonly [number, number])[];
   readonly sent: readonly SentTo[];
 }
 
-/** Describes the first lost log end, or returns undefined if no log end is lost. */
-export function findLostLogEnd(tails: readonly RecoveredLogEnd[]): string | undefined {
-  const taken = new Map(tails.map(({ partition, cursors }) => [partition, new Map(cursors)]));
-  const sentN = new Map<string, number>();
-  for (const { partition: source, sent } of tails) {
-    for (const { destination, acknowledgedN, newestN } of sent) {
-      sentN.set(`${String(source)} ${String(destination)}`, newestN);
-      const n = taken.get(destination)?.get(source) ?? 0;
-      if (n >= acknowledgedN) continue;
-      return `partition ${String(destination)} had taken message ${String(acknowledgedN)} of partition ${String(source)}, now its log ends with ${String(n)}`;
-    }
+/** Facts from outside a log. They may be old, but must have been durable before the partition is opened. */
+export interface LogEndEvidence {
+  readonly others: readonly LogEnd[];
+  /** Number of a frame that was durable. 0 if none is known. */
+  readonly frameNo: number;
+  /** True if the operator wants to continue without the lost frames. */
+  readonly isLossAccepted: boolean;
+}
+
+type Numbers = [partition: number, n: number][];
+
+/** Returns the numbers that the log would have if it were complete, where they are higher than its own. */
+function missingNumbers(
+  own: LogEnd,
+  others: readonly LogEnd[],
+): { readonly received: Numbers; readonly sent: Numbers } {
+  const ownCursors = new Map(own.cursors);
+  const ownSent = new Map(own.sent.map(({ destination, newestN }) => [destination, newestN]));
+  const [received, sent]: [Numbers, Numbers] = [[], []];
+  for (const { partition, ...other } of others) {
+    const { acknowledgedN = 0 } = other.sent.find((to) => to.destination === own.partition) ?? {};
+    if (acknowledgedN > (ownCursors.get(partition) ?? 0)) received.push([partition, acknowledgedN]);
+    const [, takenN = 0] = other.cursors.find(([source]) => source === own.partition) ?? [];
+    if (takenN > (ownSent.get(partition) ?? 0)) sent.push([partition, takenN]);
   }
-  for (const { partition: destination, cursors } of tails) {
-    for (const [source, n] of cursors) {
-      const newestN = sentN.get(`${String(source)} ${String(destination)}`) ?? 0;
-      if (n <= newestN) continue;
-      return `partition ${String(destination)} has taken message ${String(n)} of partition ${String(source)}, whose log ends with ${String(newestN)}`;
-    }
-  }
-  return undefined;
+  return { received, sent };
 }
 
 /**
- * Throws STORAGE_CORRUPT if a log has lost its end. Throws PartitionContended if another node has written to a log
- * while the logs were read, because the comparison is then meaningless.
+ * Throws STORAGE_CORRUPT if the log has lost its end. Throws PartitionContended if another node has written to the log since
+ * it was read, because the comparison is then meaningless. If the loss is accepted, returns the entry that skips the numbers
+ * of the lost messages.
  */
-export async function checkLogEnds(
-  log: Pick<Log, "lastSequence">,
-  recovered: readonly (RecoveredLogEnd & { readonly lastFrameNo: number })[],
-): Promise<void> {
-  const lost = findLostLogEnd(recovered);
-  if (lost === undefined) return;
-  for (const { partition, lastFrameNo } of recovered) {
-    if ((await log.lastSequence(partition)) !== lastFrameNo)
-      throw new PartitionContended(partition);
+export async function checkLogEnd(
+  own: LogEnd & { readonly lastFrameNo: number },
+  { others, frameNo, isLossAccepted }: LogEndEvidence,
+  ports: { storage: { log: Pick<Log, "lastSequence"> }; clock: Clock; log: Logger },
+): Promise<SkipLost | undefined> {
+  const { partition, lastFrameNo } = own;
+  const { received, sent } = missingNumbers(own, others);
+  const [proof] = [
+    ...sent.map(([other, n]) => `partition ${other} has taken its message ${n}`),
+    ...received.map(([other, n]) => `it had taken message ${n} of partition ${other}`),
+    ...(frameNo > lastFrameNo ? [`frame ${frameNo} was durable`] : []),
+  ];
+  if (proof !== undefined) {
+    const lastSequence = await ports.storage.log.lastSequence(partition);
+    if (lastSequence !== lastFrameNo) throw new PartitionContended(partition);
+    const lost = `the log of partition ${partition} ends too early, at frame ${lastFrameNo}: ${proof}`;
+    const text = `The storage servers have lost acknowledged frames: ${lost}.`;
+    if (!isLossAccepted) throw new CaxtonError("STORAGE_CORRUPT", text);
+    ports.log.error({ partition, lastFrameNo, received, sent }, "skipped lost frames");
   }
-  const text = `The storage servers have lost acknowledged frames: ${lost}.`;
-  throw new CaxtonError("STORAGE_CORRUPT", text);
+  if (!isLossAccepted) return undefined;
+  const sendNoMin = sendNoMinOf({ restoredAtS: Math.floor(ports.clock.wallMs() / 1000) });
+  return { kind: "skip-lost", received, sent, sendNoMin };
 }

@@ -58,7 +58,7 @@ async function write(
  * backed up may have sent more messages after the backup. Therefore a restored node starts with a number that is
  * computed from the time of the restore.
  */
-export function sendNoMinOf({ restoredAtS = 0 }: NodeIdentity): number {
+export function sendNoMinOf({ restoredAtS = 0 }: Pick<NodeIdentity, "restoredAtS">): number {
   return Math.max(1, restoredAtS * SENDS_A_SECOND);
 }
 

@@ -15,6 +15,7 @@ import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
 import { changeSchedule, deployedSchedules } from "./apply-schedule.ts";
 import type { Control } from "./control.ts";
+import { Outbox } from "./state/outbox.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
 import type { Delivery, PartitionState } from "./state/partition-state.ts";
@@ -108,6 +109,11 @@ export function applyControl(
       break;
     case "cluster-version":
       state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
+      break;
+    case "skip-lost":
+      for (const [source, n] of control.received) state.cursors.set(source, n);
+      for (const [other, n] of control.sent) state.outboxes.set(other, Outbox.restored(n, []));
+      state.nextSendNo = Math.max(state.nextSendNo, control.sendNoMin);
       break;
     default:
       throw unknownControl(state, control);

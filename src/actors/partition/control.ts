@@ -10,6 +10,7 @@ export type Control =
     }
   /** Allows the formats of this cluster version in all later entries and checkpoints. */
   | { readonly kind: "cluster-version"; readonly version: number }
+  | SkipLost
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }
@@ -85,6 +86,18 @@ export type Control =
    * entry that accepts the message. For example, the message was a repeat.
    */
   | { readonly kind: "stream-done"; readonly n: number; readonly storedS?: number };
+
+/**
+ * Written when the operator has accepted that the log may have lost its end. `received` and `sent` have, by other partition,
+ * the number of the newest message that the lost frames had accepted from it or sent to it. Later messages of actors get ids
+ * from `sendNoMin` on. Needs cluster version 2.
+ */
+export interface SkipLost {
+  readonly kind: "skip-lost";
+  readonly received: readonly (readonly [source: number, n: number])[];
+  readonly sent: readonly (readonly [destination: number, n: number])[];
+  readonly sendNoMin: number;
+}
 
 /** A deployment as the log stores it. The id of the agent revision is in the field `environment`. */
 type StoredDeploy = Omit<Extract<Control, { kind: "deploy" }>, "revision"> & {

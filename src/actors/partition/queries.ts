@@ -22,6 +22,7 @@ import { hasUnfinishedRun } from "./apply-schedule.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare, ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
+import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
@@ -70,15 +71,16 @@ type Question =
       readonly max: number;
     })
   | { readonly kind: "dead-letter"; readonly partition: number; readonly seq: number }
-  | { readonly kind: "agents"; readonly partition: number }
+  /** Requests an `AgentShareInfo` for each agent. `isBrief` leaves out the counts that need a pass over all actors. */
+  | { readonly kind: "agents"; readonly partition: number; readonly isBrief?: boolean }
   /** Requests a `ScheduleShare` for each schedule whose actor is in the partition. */
   | { readonly kind: "schedules"; readonly partition: number }
   /** Requests the ids of the agent revisions that a recovery of the partition would need. */
   | { readonly kind: "revisions"; readonly partition: number }
   /** Requests the SHA-256 hashes of the blobs that the partition needs. */
   | { readonly kind: "blobs"; readonly partition: number }
-  /** Requests the number of the last accepted message from each source partition. */
-  | { readonly kind: "cursors"; readonly partition: number }
+  /** Requests the numbers of the messages that the partition has exchanged with other partitions. */
+  | { readonly kind: "log-end"; readonly partition: number }
   /** Requests a `StreamPosition`: the partition's position in the stream that clients publish to. */
   | { readonly kind: "stream"; readonly partition: number }
   | { readonly kind: "status"; readonly partition: number }
@@ -173,13 +175,13 @@ export function answerQuery(
       return record === undefined ? undefined : deadLetter(processor, record);
     }
     case "agents":
-      return agentShares(processor);
+      return agentShares(processor, query.isBrief);
     case "schedules":
       return scheduleShares(processor);
     case "revisions":
       return state.revisions.ids;
-    case "cursors":
-      return [...state.cursors];
+    case "log-end":
+      return { partition: state.id, cursors: [...state.cursors], sent: sentOf(state) };
     case "stream": {
       const { incarnation, upTo, upToS, floor } = state.stream;
       const position: StreamPosition = { incarnation, upTo, upToS, floor };
@@ -237,11 +239,11 @@ function selects({ prefix, agent }: AddressFilter, address: string): boolean {
   return address.startsWith(prefix) && (agent === undefined || address.split("/", 2)[1] === agent);
 }
 
-function agentShares(processor: PartitionProcessor): AgentShareInfo[] {
+function agentShares(processor: PartitionProcessor, isBrief = false): AgentShareInfo[] {
   return [...processor.state.agents.values()].map((share) => ({
     name: share.name,
     actors: share.actors.size,
-    ...countActors(share),
+    ...countActors(isBrief ? [] : share.actors),
     messagesHandled: share.messagesHandled,
     messagesFailed: share.messagesFailed,
     suspended: share.suspended,
@@ -281,11 +283,11 @@ interface OutdatedGroup {
  * Computes all counts in one pass over the actors. An agent may have a million actors, and each scrape of the metrics
  * calls this function.
  */
-function countActors(share: AgentShare): ActorCounts {
+function countActors(actors: Iterable<Actor>): ActorCounts {
   const byRevision = new Map<number, number>();
   const outdated: OutdatedGroup[] = [];
   let [openHandlers, memoryBytes] = [0, 0];
-  for (const actor of share.actors) {
+  for (const actor of actors) {
     const { id, version } = actor.revision;
     openHandlers += actor.handlers.size;
     memoryBytes += actor.live?.memoryBytes ?? 0;

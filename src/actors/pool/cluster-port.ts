@@ -3,7 +3,8 @@
  * partitions the node owns, and passes calls and messages between the nodes.
  */
 import type { CaxtonError } from "../../base/errors.ts";
-import type { FrameWatcher } from "./message-feed.ts";
+import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
+import type { FrameWatcher, PartitionFrames } from "./message-feed.ts";
 import type { Control } from "../partition/control.ts";
 import type { Query } from "../partition/queries.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "../worker/worker-protocol.ts";
@@ -35,39 +36,61 @@ export interface PartitionCalls {
   deliver(message: BetweenPartitions): void;
 }
 
+/** A `next-owner` is a standby that gets the partition as soon as it has caught up. */
+export type Role = "owner" | "next-owner" | "standby" | "none";
+
+export interface PartitionSummary {
+  /** Open partitions, with the numbers of their newest durable frames. */
+  readonly open: PartitionFrames;
+  /** Partitions that this node follows and has caught up with. */
+  readonly caughtUp: readonly number[];
+  /** Number of times that this node has opened a partition. */
+  readonly opened: number;
+  /** Highest lag of the partitions that this node follows. 0 if it follows none. */
+  readonly standbyLagMs: number;
+}
+
 /** Runs the partitions that the cluster gives to this node. */
+export interface HostedPartitions {
+  /** Called once, when failures of partitions and workers no longer belong to the start of the node. */
+  started(): void;
+  /**
+   * Sets the role of each partition, by partition number. A missing role is `none`. Resolves when the partitions are open or
+   * closed accordingly, as far as they can be.
+   */
+  assign(roles: readonly Role[]): Promise<void>;
+  partition(id: number): {
+    /** Resolves when the partition matches its role, or can't be opened for now. */
+    settled(): Promise<void>;
+    /** Like `settled`, but undefined if the partition is open. The calls that wait for it continue in their order. */
+    untilOpen(): Promise<void> | undefined;
+  };
+  /** Reads what the owners have written to this share of the partitions that this node follows. Called regularly. */
+  follow(share: number): void;
+  summary(): PartitionSummary;
+  /** Resolves when all partitions that this node owns are recovered, with their log ends. */
+  logEnds(): Promise<LogEnd[]>;
+  /** Lets the partitions write the formats of this cluster version. */
+  raiseClusterVersion(version: number): void;
+  /**
+   * Called regularly. Messages between nodes can get lost without a trace, and an idle partition does not notice that
+   * another node has taken it over.
+   */
+  probe(): void;
+}
+
+/** The kernel of a node, as its cluster uses it. */
 export interface PartitionHost {
   readonly own: PartitionCalls;
-  /**
-   * Takes over a partition. Resolves when the partition accepts messages. `wasClean` says that the previous owner has
-   * closed it. Otherwise, the messages that it was handling are suspected of having crashed it.
-   */
-  open(partition: number, wasClean: boolean): Promise<void>;
-  /**
-   * Writes changes of agents to an open partition that they have not reached, because the node that made them has
-   * failed. Those changes were not confirmed to any client.
-   */
-  reconcile(partition: number): Promise<void>;
-  /**
-   * Reads what the partition's owner, another node, has written since the last call. `open` is quick then. Resolves to
-   * false if this node must read the partition from scratch, which the next call does.
-   */
-  follow(partition: number): Promise<boolean>;
-  /** Gives up a partition, or stops following it. Resolves when this node writes nothing more to its log. */
-  close(partition: number): Promise<void>;
-  /** Returns the number of the newest durable frame of a partition. Undefined if the partition is not open here. */
-  newestFrame(partition: number): number | undefined;
+  readonly partitions: HostedPartitions;
+  /** Says why the partitions of this node accept no messages. Undefined if they do. */
+  trouble(): string | undefined;
   /** Calls the watcher for the frames of this node, until the returned function is called. */
   watchMessages(watcher: FrameWatcher): () => void;
   /** Returns operations that report on this node alone. The node that an operator asks merges the answers of all nodes. */
   kernel(): { readonly node: NodeOperations; readonly agentLogs: AgentLogParts };
   /** Deletes blobs that nothing references. The leader calls it about once an hour. */
   sweepBlobs(): Promise<void>;
-  /**
-   * Called regularly. Messages between nodes can get lost without a trace, and an idle partition does not notice that
-   * another node has taken it over.
-   */
-  probe(): void;
   /** Called when the node may not be part of the cluster any more. From then on it accepts nothing and is not ready. */
   failed(error: CaxtonError): void;
 }
@@ -77,6 +100,7 @@ export interface AgentLogParts {
   part(request: AgentLogRequest): AgentLogPart | undefined;
 }
 
+/** The cluster, as the kernel uses it. A node that runs alone has a SingleNode. */
 export interface Cluster {
   readonly calls: PartitionCalls;
   /** Calls the watcher for the frames of all other nodes, until the returned function is called. */
@@ -88,6 +112,20 @@ export interface Cluster {
   durable(count: number): number[] | undefined;
   /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
   clocksAheadMs(): readonly number[];
-  /** Called when another node has taken over a partition that was open here. The partition is closed already. */
-  takenOver(partition: number): void;
+  /** Returns the partitions to which calls through this node fail. */
+  unreachable(): number[];
+  /**
+   * Lets the previous owner close the partition, before this node recovers it. Resolves to whether that owner has stopped
+   * cleanly. Otherwise, the messages that it was handling are suspected of having crashed it.
+   */
+  release(partition: number): Promise<boolean>;
+  /** Called when this node has recovered a partition. The partition is opened if its log agrees with the result. */
+  evidence(partition: number): Promise<LogEndEvidence>;
+  /** Called when a partition was opened or closed, or when a standby has caught up. */
+  changed(): void;
+  /**
+   * Called when a partition can't be opened, or when another node has taken it over. Returns whether this node tries again
+   * later.
+   */
+  lost(partition: number, error: Error): boolean;
 }

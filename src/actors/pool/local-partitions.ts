@@ -74,10 +74,8 @@ export interface LocalPartitionsPorts {
   readonly health: NodeHealth;
   /** Undefined without a cluster. */
   readonly ownership: OwnershipCheck | undefined;
-  /** Reads the records of the agents again. In a cluster, another node may have changed them. */
-  refreshAgents(): Promise<void>;
-  /** Throws AGENT_CONFLICT if the agent has been changed again since this change. Called after `refreshAgents`. */
-  checkChange(agent: string, control: Control): void;
+  /** Reads the records of the agents again. Rejects with AGENT_CONFLICT if the agent has been changed since this change. */
+  checkChange(agent: string, control: Control): Promise<void>;
   /** Called when a change of an agent or of a schedule is durable. */
   agentChanged(partition: number): void;
 }
@@ -155,10 +153,7 @@ export class LocalPartitions implements PartitionCalls {
     const refusal = this.ports.health.changeRefusal();
     if (refusal !== undefined) throw refusal;
     const changesAgent = "agent" in control && control.kind !== "schedule-run";
-    if (changesAgent) {
-      await this.ports.refreshAgents();
-      this.ports.checkChange(control.agent, control);
-    }
+    if (changesAgent) await this.ports.checkChange(control.agent, control);
     await this.ports.pool.request(partition, (requestId) => ({
       kind: "control",
       requestId,

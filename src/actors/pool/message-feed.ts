@@ -19,8 +19,7 @@ export interface FrameWatcher {
 export class MessageFeed {
   private readonly watchers = new Set<FrameWatcher>();
   private readonly frames = new Map<number, number>();
-  /** Partitions that have left this node. Their new owners have newer frames, so a number from here would be outdated. */
-  private readonly gone = new Set<number>();
+  private readonly isOwned: (partition: number) => boolean;
   private readonly observe: (observation: number) => void;
   /**
    * The number with which workers mark the frames that they post now; 0 while they post none. Frames with another
@@ -32,7 +31,8 @@ export class MessageFeed {
   /**
    * `observe` tells the workers to post their frames, marked with the given number. 0 tells the workers to stop posting.
    */
-  constructor(observe: (observation: number) => void) {
+  constructor(observe: (observation: number) => void, isOwned: (partition: number) => boolean) {
+    this.isOwned = isOwned;
     this.observe = observe;
   }
 
@@ -52,21 +52,15 @@ export class MessageFeed {
     this.observe(observation);
   }
 
-  /** Called before this node of a cluster opens a partition. */
-  opening(partition: number): void {
-    this.gone.delete(partition);
-  }
-
-  /** Called when this node of a cluster begins to close a partition. */
-  closing(partition: number): void {
-    this.gone.add(partition);
-    this.frames.delete(partition);
+  /** Called when partitions were closed. Their next owners have newer frames, so a number from here would be outdated. */
+  forget(partitions: readonly number[]): void {
+    for (const partition of partitions) this.frames.delete(partition);
   }
 
   /** Called when a worker begins to post its frames. */
   started({ observation, frames: all }: ObservationStarted): void {
     if (observation !== this.observation) return;
-    const frames = all.filter(([partition]) => !this.gone.has(partition));
+    const frames = all.filter(([partition]) => this.isOwned(partition));
     for (const [partition, frame] of frames) {
       if (!this.frames.has(partition)) this.frames.set(partition, frame);
     }
@@ -75,7 +69,7 @@ export class MessageFeed {
 
   publish(frame: CommittedMessages): void {
     if (frame.observation !== this.observation) return;
-    if (!this.gone.has(frame.partition)) this.frames.set(frame.partition, frame.frame);
+    if (this.isOwned(frame.partition)) this.frames.set(frame.partition, frame.frame);
     for (const watcher of this.watchers) watcher.published(frame);
   }
 }

@@ -77,6 +77,13 @@ export class NodeHealth {
     return `${appender.whyFull} ${trimming}`;
   }
 
+  /** Says why no partition of this node can store messages; undefined if they can. */
+  get trouble(): string | undefined {
+    if (this.failure !== undefined) return `it has failed with ${this.failure.code}`;
+    if (this.outage !== undefined) return "it can't reach the storage";
+    return this.isStorageFull ? "its storage is full" : undefined;
+  }
+
   /** Says how long the storage servers have been unreachable; undefined if they are reachable. */
   get outage(): string | undefined {
     return this.ports.availability.reason;

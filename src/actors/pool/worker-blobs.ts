@@ -32,7 +32,7 @@ export class WorkerBlobs {
   private readonly log: Logger;
   private readonly ports: BlobStorePorts;
   private readonly retention: LogRetention;
-  /** For each partition that this node has taken over from another one, the position of the blobs at that time. */
+  /** For each partition that this node has taken over, the position of the blobs at that time. */
   private readonly positions = new Map<number, number>();
   private stopped = false;
   /**
@@ -84,7 +84,7 @@ export class WorkerBlobs {
     }
   }
 
-  /** Called before a partition is taken over from another node, whose blobs this node may delete from then on. */
+  /** Called before a partition is taken over. This node may delete the blobs of its earlier owners from then on. */
   async takeOver(partition: number): Promise<void> {
     this.positions.set(partition, await this.storage.blobs.position());
   }
@@ -122,12 +122,6 @@ export class WorkerBlobs {
   stop(): void {
     this.stopped = true;
     this.retention.stop();
-  }
-
-  /** Returns the SHA-256 hashes of all stored blobs that are not in `named`. */
-  async orphans(named: readonly string[]): Promise<string[]> {
-    const keep = new Set(named);
-    return (await this.storage.blobs.list()).filter((sha256) => !keep.has(sha256));
   }
 
   async remove(orphans: readonly string[]): Promise<void> {

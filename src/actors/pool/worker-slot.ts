@@ -1,25 +1,33 @@
-/** Data of a worker that is kept when the worker's thread is replaced. */
+/** A worker's place in the pool, which outlives its threads, and the thread that fills it. */
+import { HANG_WORDS } from "../worker/step-report.ts";
+import type { ToWorker } from "../worker/worker-protocol.ts";
 import type { WatchedSlot } from "./hang-watchdog.ts";
 import type { WorkerThread } from "./worker-thread.ts";
-import { HANG_WORDS } from "../worker/step-report.ts";
 
 export interface WorkerSlot extends WatchedSlot {
   thread: WorkerThread | undefined;
-  /** Partitions that this node owns and that the worker runs. */
-  readonly partitions: Set<number>;
-  /** Rejects when the thread has to be replaced. */
-  broken: PromiseWithResolvers<never>;
-  /** Blob requests in flight. */
-  readonly blobRequests: Set<Promise<void>>;
-  /** Partitions that are being recovered. */
-  readonly notReady: Set<number>;
-  /** Appends of the worker's groups of frames in flight. */
-  readonly groups: Set<Promise<void>>;
+  /** Undefined while a crashed thread is replaced. */
+  worker: Worker | undefined;
+  /** Resolves with the running thread. Pending while a crashed thread is replaced. */
+  running: PromiseWithResolvers<Worker>;
   /** Time at which the current thread was started, in ms of the monotonic clock. */
   bornMs: number;
   restarts: number;
   /** Number of consecutive crashes that each happened within STABLE_MS after the start of the thread. */
   crashesInRow: number;
+}
+
+/** One thread of a slot. Work that began for this thread never reaches the thread that replaces it. */
+export interface Worker {
+  readonly slot: WorkerSlot;
+  /** Does nothing after the thread has ended. */
+  post(message: ToWorker, transfer?: readonly ArrayBuffer[]): void;
+  /** Appends of the thread's groups of frames in flight. */
+  readonly appends: Set<Promise<void>>;
+  /** Blob requests in flight. */
+  readonly blobRequests: Set<Promise<void>>;
+  /** Resolves when the thread may begin its next recovery from scratch. */
+  nextRecovery: Promise<unknown>;
 }
 
 const RESPAWN_MS = 50;
@@ -30,13 +38,10 @@ const STABLE_MS = 60_000;
 export function createSlot(index: number): WorkerSlot {
   return {
     index,
-    partitions: new Set(),
     shared: new SharedArrayBuffer(HANG_WORDS * 4),
     thread: undefined,
-    broken: unbroken(),
-    blobRequests: new Set(),
-    notReady: new Set(),
-    groups: new Set(),
+    worker: undefined,
+    running: Promise.withResolvers(),
     bornMs: 0,
     restarts: 0,
     crashesInRow: 0,
@@ -48,11 +53,4 @@ export function noteCrash(slot: WorkerSlot, nowMs: number): number {
   slot.restarts++;
   slot.crashesInRow = nowMs - slot.bornMs < STABLE_MS ? slot.crashesInRow + 1 : 1;
   return Math.min(RESPAWN_MS_MAX, RESPAWN_MS * 2 ** slot.crashesInRow);
-}
-
-/** Returns a promise whose rejection does not end the process, even if no code awaits the promise. */
-export function unbroken(): PromiseWithResolvers<never> {
-  const broken = Promise.withResolvers<never>();
-  broken.promise.catch(() => undefined);
-  return broken;
 }

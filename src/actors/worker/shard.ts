@@ -41,6 +41,7 @@ import type { LoadedModule } from "../wasm/loaded-module.ts";
 import {
   failureOf,
   type LoadFrames,
+  type OpenPartition,
   type RecoveryStep,
   type StreamMessages,
   type SubmitMessages,
@@ -211,7 +212,7 @@ export class Shard {
     this.moment = undefined;
     switch (message.kind) {
       case "open":
-        this.open(this.partition(message.partition), message.wasClean, message.isLogFull);
+        this.open(this.partition(message.partition), message);
         return;
       case "cluster-version":
         this.clusterVersion = message.version;
@@ -372,10 +373,15 @@ export class Shard {
   }
 
   /** Starts this owner's epoch. The partition starts to work when its epoch frame is durable. */
-  private open(partition: HostedPartition, wasClean: boolean, isLogFull: boolean): void {
+  private open(partition: HostedPartition, { wasClean, isLogFull, skip }: OpenPartition): void {
     invariant(partition.phase === "recovered", "a partition is opened once");
     partition.phase = "opening";
     partition.wasClean = wasClean;
+    if (skip !== undefined) {
+      // The storage was rebuilt by a release that knows this entry, so no older node reads it.
+      partition.processor.control({ kind: "cluster-version", version: 2 });
+      partition.processor.control(skip);
+    }
     partition.processor.frames.startEpoch(() => {
       // First, because the main thread then handles what the partition requests when it takes up work.
       this.ports.post({ kind: "opened", partition: partition.processor.id }, []);

@@ -20,7 +20,7 @@ import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
 import type { Span } from "../../base/tracing/trace.ts";
-import type { Control } from "../partition/control.ts";
+import type { Control, SkipLost } from "../partition/control.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { ClientSubmission } from "../partition/intake/client-intake.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
@@ -162,13 +162,15 @@ interface LogEndReached {
 }
 
 /** Starts a new epoch of the partition. The worker answers with `opened` when the epoch frame is durable. */
-interface OpenPartition {
+export interface OpenPartition {
   readonly kind: "open";
   readonly partition: number;
   /** Whether the previous process stopped cleanly. */
   readonly wasClean: boolean;
   /** Whether the log is full. If it is, the partition writes only checkpoints until it gets `resume`. */
   readonly isLogFull: boolean;
+  /** Entry for the epoch frame, if the operator has accepted the loss of frames. */
+  readonly skip?: SkipLost | undefined;
 }
 
 /**

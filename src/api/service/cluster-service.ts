@@ -1,4 +1,5 @@
 import { VERSION } from "../../base/version.ts";
+import { CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { ClusterOperations, ClusterStatus } from "../../cluster/index.ts";
@@ -40,9 +41,8 @@ export function clusterService(api: ApiContext): Methods<ClusterServiceService> 
       return {};
     },
     removeNode: async ({ node }: NodeName) => {
-      const member = clusterFor(node, api)
-        .status()
-        .nodes.find(({ id }) => id === node);
+      const cluster = clusterFor(node, api);
+      const member = cluster.status().nodes.find(({ id }) => id === node);
       if (member?.isAlive === true) {
         throw new CaxtonError("NODE_NOT_REMOVABLE", `Node ${node} still runs. Stop it first.`);
       }
@@ -50,6 +50,7 @@ export function clusterService(api: ApiContext): Methods<ClusterServiceService> 
       if (!hadServer && member === undefined) {
         throw new CaxtonError("NODE_NOT_FOUND", `The cluster has no node ${node}.`);
       }
+      cluster.forget(node);
       return {};
     },
     transferLeadership: async ({ node }: NodeName) => {
@@ -82,7 +83,19 @@ async function statusOfSingleNode({ kernel, config }: ApiContext): Promise<Clust
     leader: id,
     term: 0,
     voters: [id],
-    nodes: [{ id, isAlive: true, isDraining: false, zone: "", version: VERSION }],
+    nodes: [
+      {
+        id,
+        isAlive: true,
+        isDraining: false,
+        zone: "",
+        version: VERSION,
+        clusterVersionMax: CLUSTER_VERSION,
+        trouble: undefined,
+        cutFrom: [],
+      },
+    ],
+    clusterVersion: CLUSTER_VERSION,
     partitions: partitions.map(({ ready }) => {
       return { owner: id, isOpen: ready, nextOwner: undefined, standbys: [] };
     }),
@@ -97,7 +110,8 @@ function encodeStatus(
     answeredBy,
     leader,
     term,
-    nodes: nodes.map(({ id, isAlive, isDraining, zone, version }) => ({
+    clusterVersion: status.clusterVersion,
+    nodes: nodes.map(({ id, isAlive, isDraining, zone, version, ...node }) => ({
       id,
       reachable: isAlive,
       leader: id === leader,
@@ -106,6 +120,9 @@ function encodeStatus(
       partitions: partitions.filter(({ owner }) => owner === id).length,
       zone,
       version,
+      clusterVersionMax: node.clusterVersionMax,
+      trouble: node.trouble ?? "",
+      cutFrom: [...node.cutFrom],
     })),
     partitions: partitions.map(({ owner, isOpen, nextOwner, standbys }, partition) => ({
       partition,

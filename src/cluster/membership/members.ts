@@ -7,7 +7,9 @@
  * still more time.
  */
 import type { PartitionFrames } from "../../actors/index.ts";
+import { CLUSTER_VERSION, FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import type { PlacementMember } from "../placement/plan.ts";
+import { WITNESS } from "../raft/voting.ts";
 import type { Electorate } from "./next-voters.ts";
 
 export const REPORT_MS = 150;
@@ -16,6 +18,10 @@ const DEAD_MS = 900;
 const SLOW_DEAD_MS_MAX = 4 * DEAD_MS;
 /** Time after which a node that was slow counts as quick again. */
 const SLOW_MS = 60_000;
+/** Time after which a voter that does not report is replaced. */
+const VOTER_ABSENCE_MS_MAX = 30_000;
+/** Time for which a dead node keeps the cluster version from being raised, because it may return with its old release. */
+const UPGRADE_MS_MAX = 600_000;
 /** Time after which a dead node is forgotten. */
 const FORGOTTEN_MS = 24 * 3_600_000;
 
@@ -29,6 +35,16 @@ export interface NodeReport {
    */
   readonly number?: number;
   readonly version: string;
+  /** The newest cluster version that the node supports. Releases without one report none of the next five fields. */
+  readonly clusterVersionMax?: number;
+  /** Why the node's partitions accept no messages. */
+  readonly trouble?: string | undefined;
+  /** The longest time for which the node has stood still recently. */
+  readonly stallMs?: number;
+  /** The other nodes whose reports arrive directly. */
+  readonly hears?: readonly string[];
+  /** Name of the NATS server that the node is connected to. */
+  readonly server?: string | undefined;
   /** Time of the node's wall clock. Earlier versions do not report it. */
   readonly wallMs?: number;
   readonly zone: string;
@@ -71,6 +87,14 @@ export class Members {
   /** By partition: the newest frame that an owner has reported. It stays while the partition moves. */
   private readonly newestFrames = new Map<number, number>();
 
+  private stall = { durationMs: 0, atMs: -Infinity };
+
+  /** Whether the report is a copy of a known one, or older. Reports take two ways while a link fails or returns. */
+  isKnown({ id, processId, number }: NodeReport): boolean {
+    const known = this.members.get(id)?.report;
+    return known?.processId === processId && number !== undefined && number <= (known.number ?? 0);
+  }
+
   /** Takes a report. Returns the previous one of the same node. `wallMs` is the time of this node's wall clock. */
   heard(report: NodeReport, nowMs: number, wallMs: number): NodeReport | undefined {
     for (const [partition, frame] of report.open) {
@@ -83,9 +107,38 @@ export class Members {
     return before?.report;
   }
 
+  forget(id: string): void {
+    this.members.delete(id);
+  }
+
   /** Called when this node has stood still, and so could not hear the others. */
-  stoodStill(durationMs: number): void {
+  stoodStill(durationMs: number, nowMs: number): void {
     for (const member of this.members.values()) member.heardMs += durationMs;
+    if (2 * durationMs < this.ownStallMs(nowMs)) return;
+    this.stall = { durationMs: Math.max(durationMs, this.ownStallMs(nowMs)), atMs: nowMs };
+  }
+
+  ownStallMs(nowMs: number): number {
+    return nowMs - this.stall.atMs > SLOW_MS ? 0 : Math.round(this.stall.durationMs);
+  }
+
+  /** Returns how much longer than usual the slowest node may be silent. All nodes get about the same result. */
+  slownessMs(nowMs: number): number {
+    let slownessMs = stallAllowanceMs(this.ownStallMs(nowMs));
+    for (const { report, heardMs } of this.members.values()) {
+      if (nowMs - heardMs > SLOW_DEAD_MS_MAX) continue;
+      slownessMs = Math.max(slownessMs, stallAllowanceMs(report.stallMs));
+    }
+    return slownessMs;
+  }
+
+  /** Returns the newest cluster version that all nodes support: those that have reported recently, and the expected ones. */
+  clusterVersionOf(expected: readonly string[], nowMs: number): number {
+    const isUnknown = expected.some((id) => id !== WITNESS && !this.members.has(id));
+    const versions = [...this.members.values()]
+      .filter(({ heardMs }) => nowMs - heardMs <= UPGRADE_MS_MAX)
+      .map(({ report }) => report.clusterVersionMax ?? FIRST_CLUSTER_VERSION);
+    return isUnknown ? FIRST_CLUSTER_VERSION : Math.min(CLUSTER_VERSION, ...versions);
   }
 
   /** Returns the newest reports of all nodes, sorted by id. */
@@ -93,7 +146,10 @@ export class Members {
     const found: MemberStatus[] = [];
     for (const [id, { report, heardMs, deadMs }] of this.members) {
       if (nowMs - heardMs > FORGOTTEN_MS) this.members.delete(id);
-      else found.push({ ...report, isAlive: nowMs - heardMs <= deadMs });
+      else {
+        const silenceMsMax = Math.max(deadMs, DEAD_MS + stallAllowanceMs(report.stallMs));
+        found.push({ ...report, isAlive: nowMs - heardMs <= silenceMsMax });
+      }
     }
     return found.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
@@ -102,10 +158,9 @@ export class Members {
     return this.all(nowMs).filter(({ isAlive }) => isAlive);
   }
 
-  /** Returns the nodes that have reported within this time. */
-  electorate(durationMs: number, nowMs: number): Electorate {
+  electorate(nowMs: number): Electorate {
     const heard = this.all(nowMs).filter(
-      ({ id }) => nowMs - this.members.get(id)!.heardMs <= durationMs,
+      ({ id }) => nowMs - this.members.get(id)!.heardMs <= VOTER_ABSENCE_MS_MAX,
     );
     const stays = ({ isAlive, isDraining }: MemberStatus): boolean => isAlive && !isDraining;
     const idsOf = (nodes: readonly MemberStatus[]): string[] => nodes.map(({ id }) => id);
@@ -126,6 +181,11 @@ export class Members {
     return frames.every((frame) => frame !== undefined) ? frames : undefined;
   }
 
+  /** Returns the number of the newest durable frame that an owner of the partition has reported. */
+  newestFrame(partition: number): number | undefined {
+    return this.newestFrames.get(partition);
+  }
+
   /** Returns how far the wall clock of each node, dead or alive, is ahead of the clock of this node. */
   clocksAheadMs(): number[] {
     return [...this.members.values()].map(({ clockAheadMs }) => clockAheadMs);
@@ -140,6 +200,11 @@ export class Members {
       caughtUp: new Set(caughtUp),
     }));
   }
+}
+
+/** Returns the additional time for a node that has stood still. Its next stall may well be longer. */
+function stallAllowanceMs(stallMs = 0): number {
+  return Math.min(2 * stallMs, SLOW_DEAD_MS_MAX - DEAD_MS);
 }
 
 /** Returns how long the node may be silent from now on. */

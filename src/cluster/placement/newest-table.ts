@@ -2,6 +2,7 @@
  * The newest placement table that this node knows. It comes from the leader, or from the storage if this node has missed
  * one.
  */
+import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { ensureError } from "../../base/errors.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
 import { type HeldTable, readTable, type StampedTable } from "./table-record.ts";
@@ -33,6 +34,10 @@ export class NewestTable {
 
   get version(): number {
     return this.table?.version ?? 0;
+  }
+
+  get clusterVersion(): number {
+    return this.table?.clusterVersion ?? FIRST_CLUSTER_VERSION;
   }
 
   /** Ignores a table that is older than the known one. */

@@ -1,6 +1,7 @@
 /** Work of the leader: changes which node owns which partition when nodes come, go or are drained. */
 import { ensureError } from "../../base/errors.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
+import type { Leadership } from "../leadership.ts";
 import type { Members } from "../membership/members.ts";
 import type { NewestTable } from "./newest-table.ts";
 import { plan } from "./plan.ts";
@@ -54,8 +55,11 @@ export class Placer {
     return !this.#isPlanning && nowMs >= this.#planAtMs;
   }
 
-  /** Writes a new table if the present one no longer fits. `term` is that of this node's leadership. */
-  async place(nowMs: number, term: number): Promise<void> {
+  /** Writes a new table if the present one no longer fits, or if the cluster version can be raised. */
+  async place(
+    nowMs: number,
+    { term, votingIds }: Pick<Leadership, "term" | "votingIds">,
+  ): Promise<void> {
     this.#isPlanning = true;
     this.#planAtMs = nowMs + PLAN_MS;
     const { storage, config, log } = this.#options;
@@ -72,13 +76,18 @@ export class Placer {
         leader: self,
       });
       const isStamped = before.table?.term === term && before.table.leader === self;
-      if (planned === before.table && isStamped) return;
+      const owners = before.table?.partitions.flatMap(({ owner }) => owner ?? []) ?? [];
+      const supported = this.#members.clusterVersionOf([...votingIds, ...owners], nowMs);
+      const isRaised = supported > this.#newest.clusterVersion;
+      if (planned === before.table && isStamped && !isRaised) return;
+      const clusterVersion = Math.max(supported, this.#newest.clusterVersion);
       const version = (before.table?.version ?? 0) + 1;
-      const table: StampedTable = { ...planned, version, term, leader: self };
+      const table: StampedTable = { ...planned, version, term, leader: self, clusterVersion };
       const held = await writeTable(storage, before, table);
       if (held === undefined) await this.#newest.read();
       else {
         log.info({ version, term }, "placed the partitions");
+        if (isRaised) log.info({ clusterVersion }, "raised the cluster version");
         this.#placedAtMs = nowMs;
         // The other nodes get the table before the requests that this node makes because of it.
         this.#ports.post(table);

@@ -4,6 +4,7 @@
  * The record has the term of the leader that wrote it. A leader of an older term is refused, and so is a second writer
  * of the same term. So all nodes see the same sequence of tables.
  */
+import type { Role } from "../../actors/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { PlacementTable } from "./plan.ts";
 
@@ -12,6 +13,17 @@ const KEY = "cluster/placement";
 export interface StampedTable extends PlacementTable {
   readonly term: number;
   readonly leader: string;
+  /** See src/base/cluster-version.ts. Leaders of releases without a cluster version write none. */
+  readonly clusterVersion?: number;
+}
+
+/** Returns what the table wants a node to do with each partition. */
+export function rolesOf({ partitions }: PlacementTable, node: string): Role[] {
+  return partitions.map(({ owner, nextOwner, standbys }) => {
+    if (owner === node) return "owner";
+    if (!standbys.includes(node)) return "none";
+    return nextOwner === node ? "next-owner" : "standby";
+  });
 }
 
 export interface HeldTable {

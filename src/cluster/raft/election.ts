@@ -50,7 +50,8 @@ export interface ElectionOptions {
   /** Interval of a leader's heartbeats, in milliseconds. */
   readonly heartbeatMs: number;
   /**
-   * Time without heartbeats after which a leader counts as dead, in milliseconds. Must be the same on all nodes.
+   * Time without heartbeats after which a leader counts as dead, in milliseconds. `isLeader` is only right if it is the same
+   * on all nodes.
    * Followers wait for one to two such times, at random, so that they rarely become candidates together (paper 5.2).
    */
   readonly electionTimeoutMs: number;
@@ -79,7 +80,7 @@ const CLOCK_DIFFERENCE_MAX = 0.05;
  * always the time of this node's monotonic clock in milliseconds.
  */
 export class Election {
-  readonly #options: ElectionOptions;
+  #options: ElectionOptions;
   #ballot: Ballot;
   #persisted: Ballot;
   #voters: Voters;
@@ -114,6 +115,14 @@ export class Election {
     if (state.role !== "leader" || state.transferEndMs !== null) return false;
     const leaseMs = this.#options.electionTimeoutMs * (1 - CLOCK_DIFFERENCE_MAX);
     return this.#isAnswered(state.answeredMs, nowMs - leaseMs);
+  }
+
+  /** Changes the election timeout, also for the wait that has begun. */
+  setTimeout(electionTimeoutMs: number): void {
+    const addedMs = electionTimeoutMs - this.#options.electionTimeoutMs;
+    if (addedMs === 0) return;
+    if (this.#state.role !== "leader") this.#dueMs += Math.max(0, addedMs);
+    this.#options = { ...this.#options, electionTimeoutMs };
   }
 
   /**

@@ -1,17 +1,20 @@
 /**
  * Sends messages and requests between nodes over NATS. Each node has a subject of its own, and there is one subject for
- * all nodes.
+ * all nodes. Messages go through a third node while a link is cut (links.ts).
  *
  * Owns the requests in flight. Each ends exactly once: with its answer, after its timeout, or when the other node is
  * dead.
  */
-import { deserialize, serialize } from "node:v8";
-import type { NatsConnection, Subscription } from "@nats-io/transport-node";
-import { asCaxtonError, CaxtonError, type ErrorCode, type Finding } from "../../base/errors.ts";
-import type { NodeSubjects } from "../../base/nats/subjects.ts";
+import type { Subscription } from "@nats-io/transport-node";
+import { checkClusterVersion } from "../../base/cluster-version.ts";
+import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
-import type { Scheduler } from "../../base/scheduler.ts";
+import { RateLimiter } from "../../base/rate-limiter.ts";
+import type { ClusterOptions } from "../cluster-options.ts";
 import { EVERYONE } from "../raft/messages.ts";
+import { type Content, decodeEnvelope, encodeEnvelope, type Envelope } from "./envelope.ts";
+import { Links } from "./links.ts";
 import type {
   NodeMessage,
   NodeRequestKind,
@@ -24,26 +27,7 @@ import { PartJoiner, split } from "./parts.ts";
 const PAYLOAD_BYTES_DEFAULT = 1024 * 1024;
 const RETRY_AFTER_MS = 100;
 const IDS_PER_PROCESS = 2 ** 20;
-
-interface SentError {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly findings: readonly Finding[];
-  readonly retryAfterMs: number | undefined;
-}
-
-/** A message between nodes. It is serialised in V8's format, which needs no encoding for bytes. */
-type Envelope = { readonly from: string } & (
-  | { readonly type: "message"; readonly message: NodeMessage }
-  | {
-      readonly type: "request";
-      readonly id: number;
-      readonly kind: NodeRequestKind;
-      readonly request: unknown;
-    }
-  | { readonly type: "answer"; readonly id: number; readonly answer: unknown }
-  | { readonly type: "error"; readonly id: number; readonly error: SentError }
-);
+const WARNING_MS = 10_000;
 
 interface Pending {
   readonly to: string;
@@ -52,30 +36,35 @@ interface Pending {
   readonly cancelTimeout: () => void;
 }
 
-export interface NatsTransportOptions {
-  readonly connection: NatsConnection;
-  readonly subjects: NodeSubjects;
-  /** Id of this node. */
-  readonly self: string;
-  readonly scheduler: Scheduler;
-  readonly random: SeededRandom;
-}
+type TransportOptions = Pick<
+  ClusterOptions,
+  "config" | "connection" | "clock" | "scheduler" | "log"
+>;
 
 export class NatsTransport implements Transport {
-  private readonly options: NatsTransportOptions;
+  readonly links: Links;
+  private readonly options: TransportOptions;
+  private readonly self: string;
+  private readonly subjects: NodeSubjects;
+  private readonly random: SeededRandom;
   private readonly handler: TransportHandler;
   private readonly subscriptions: readonly Subscription[];
   private readonly joiner = new PartJoiner();
   private readonly pending = new Map<number, Pending>();
+  private readonly warnings = new RateLimiter(WARNING_MS);
   /** Begins at random. An answer to a request of an earlier process of this node must not answer another request. */
   private lastId: number;
 
-  constructor(options: NatsTransportOptions, handler: TransportHandler) {
+  constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
+    const { connection, config } = options;
     this.options = options;
+    this.self = config.node.id;
+    this.subjects = nodeSubjectsOf(config.storage.nats.cluster);
+    this.random = random;
     this.handler = handler;
-    const { connection, subjects, self, random } = options;
+    this.links = new Links(this.self);
     this.lastId = random.nextUint32() * IDS_PER_PROCESS;
-    this.subscriptions = [subjects.node(self), subjects.allNodes].map((subject) =>
+    this.subscriptions = [this.subjects.node(this.self), this.subjects.allNodes].map((subject) =>
       connection.subscribe(subject, {
         callback: (error, { data }) => {
           if (error === null) this.arrived(data);
@@ -99,7 +88,7 @@ export class NatsTransport implements Transport {
   }
 
   post(to: string, message: NodeMessage): void {
-    this.publish(to, { from: this.options.self, type: "message", message });
+    this.send(to, { type: "message", message });
   }
 
   request<K extends NodeRequestKind>(
@@ -115,7 +104,7 @@ export class NatsTransport implements Transport {
       reject(unanswered(to));
     });
     this.pending.set(id, { to, resolve: resolve, reject, cancelTimeout });
-    this.publish(to, { from: this.options.self, type: "request", id, kind, request });
+    this.send(to, { type: "request", id, kind, request });
     return promise;
   }
 
@@ -123,6 +112,11 @@ export class NatsTransport implements Transport {
     for (const [id, pending] of this.pending) {
       if (pending.to === to) this.take(id)?.reject(unanswered(to));
     }
+  }
+
+  /** Called several times a second. Fails the requests that may have been sent over a cut link. */
+  chooseBridges(nowMs: number): void {
+    for (const node of this.links.update(nowMs)) this.failRequests(node);
   }
 
   close(): void {
@@ -137,52 +131,90 @@ export class NatsTransport implements Transport {
     return pending;
   }
 
-  private publish(to: string, envelope: Envelope): void {
-    const { connection, subjects, random } = this.options;
+  private send(to: string, content: Content): void {
+    const envelope = { ...content, from: this.self, version: this.handler.clusterVersion() };
+    const relay = (relayTo: string, bridge: string): void => {
+      this.publish(bridge, encodeEnvelope({ ...envelope, relayTo }));
+    };
+    const { bridges } = this.links;
+    if (bridges.has(to)) relay(to, bridges.get(to)!);
+    else this.publish(to, encodeEnvelope(envelope));
+    if (to === EVERYONE) for (const [node, bridge] of bridges) relay(node, bridge);
+  }
+
+  private publish(to: string, bytes: Uint8Array): void {
+    const { connection } = this.options;
     if (connection.isClosed()) return;
-    const subject = to === EVERYONE ? subjects.allNodes : subjects.node(to);
+    const subject = to === EVERYONE ? this.subjects.allNodes : this.subjects.node(to);
     const bytesMax = connection.info?.max_payload ?? PAYLOAD_BYTES_DEFAULT;
-    for (const part of split(serialize(envelope), random.nextUint32(), bytesMax)) {
+    for (const part of split(bytes, this.random.nextUint32(), bytesMax)) {
       connection.publish(subject, part);
     }
   }
 
+  /** An exception would end the NATS client's loop, so a message that can't be handled is logged. */
   private arrived(data: Uint8Array): void {
-    const bytes = this.joiner.add(data);
-    if (bytes === undefined) return;
-    const envelope = deserialize(bytes) as Envelope;
-    switch (envelope.type) {
-      case "message":
-        this.handler.received(envelope.from, envelope.message);
-        return;
-      case "request":
-        void this.answer(envelope);
-        return;
-      case "answer":
-        this.take(envelope.id)?.resolve(envelope.answer);
-        return;
-      case "error": {
-        const { code, message, findings, retryAfterMs } = envelope.error;
-        const options = { findings, ...(retryAfterMs !== undefined && { retryAfterMs }) };
-        this.take(envelope.id)?.reject(new CaxtonError(code, message, options));
+    try {
+      const bytes = this.joiner.add(data);
+      if (bytes === undefined) return;
+      const envelope = decodeEnvelope(bytes, this.options.config.partitions.count);
+      const { relayTo = this.self, version, from } = envelope;
+      checkClusterVersion(version, `A message of node ${from}`);
+      if (relayTo === this.self) this.handle(envelope);
+      else this.publish(relayTo, bytes);
+    } catch (error) {
+      const { clock, log } = this.options;
+      if (hasCode(error, "STORAGE_FORMAT_NEWER")) this.handler.outdated(error);
+      else if (this.warnings.isDue(clock.monotonicMs())) {
+        log.error({ err: ensureError(error) }, "refused a message of another node");
       }
     }
   }
 
-  private async answer({
-    from: to,
-    id,
-    kind,
-    request,
-  }: Envelope & { type: "request" }): Promise<void> {
-    const from = this.options.self;
+  private handle(envelope: Envelope): void {
+    if (envelope.type === "request") return void this.answer(envelope);
+    this.checkSender(envelope);
+    switch (envelope.type) {
+      case "message": {
+        const { from, message, relayTo } = envelope;
+        if (message.kind === "report" && from !== this.self) {
+          const nowMs = this.options.clock.monotonicMs();
+          this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
+        }
+        return this.handler.received(from, message);
+      }
+      case "answer":
+        return this.take(envelope.id)?.resolve(envelope.answer);
+      case "error": {
+        const { code, message, findings, retryAfterMs } = envelope.error;
+        const options = { findings, ...(retryAfterMs !== undefined && { retryAfterMs }) };
+        return this.take(envelope.id)?.reject(new CaxtonError(code, message, options));
+      }
+      default:
+        throw new Error(`this node does not know the type "${(envelope as Envelope).type}"`);
+    }
+  }
+
+  /** Throws if the sender can't read what the cluster writes. Such a node gets no partitions, and its votes don't count. */
+  private checkSender({ from, versionMax }: Envelope): void {
+    const version = this.handler.clusterVersion();
+    if (versionMax >= version) return;
+    const text = `Node ${from} supports cluster version ${versionMax}, but the cluster has version ${version}. Upgrade Caxton on ${from}.`;
+    throw new CaxtonError("STORAGE_FORMAT_OLDER", text);
+  }
+
+  private async answer(envelope: Envelope & { type: "request" }): Promise<void> {
+    const { from: to, id, kind, request } = envelope;
     try {
-      const answer = await this.handler.answer(kind, request as never);
-      this.publish(to, { from, type: "answer", id, answer });
+      this.checkSender(envelope);
+      this.send(to, {
+        type: "answer",
+        id,
+        answer: await this.handler.answer(kind, request as never),
+      });
     } catch (thrown) {
       const { code, message, findings, retryAfterMs } = asCaxtonError(thrown);
-      const error = { code, message, findings, retryAfterMs };
-      this.publish(to, { from, type: "error", id, error });
+      this.send(to, { type: "error", id, error: { code, message, findings, retryAfterMs } });
     }
   }
 }

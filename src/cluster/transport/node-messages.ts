@@ -7,6 +7,7 @@ import type {
   BetweenPartitions,
   CommittedMessages,
   Control,
+  LogEnd,
   NodeStatus,
   PartitionFrames,
   Query,
@@ -14,6 +15,7 @@ import type {
   SendResult,
   SupervisorNode,
 } from "../../actors/index.ts";
+import type { CaxtonError } from "../../base/errors.ts";
 import type { NodeReport } from "../membership/members.ts";
 import type { StampedTable } from "../placement/table-record.ts";
 import type { Message } from "../raft/messages.ts";
@@ -23,6 +25,8 @@ export type NodeMessage =
   | { readonly kind: "election"; readonly message: Message }
   | { readonly kind: "report"; readonly report: NodeReport }
   | { readonly kind: "table"; readonly table: StampedTable }
+  /** Names a node that an operator has removed. Needs cluster version 2. */
+  | { readonly kind: "forget"; readonly node: string }
   | { readonly kind: "partitions"; readonly message: BetweenPartitions }
   /** Requests the messages of the receiver's frames. See message-watch.ts. */
   | { readonly kind: "watch"; readonly request: number }
@@ -36,7 +40,7 @@ export interface NodeRequests {
   query: { readonly request: Query; readonly answer: unknown };
   control: {
     readonly request: { readonly partition: number; readonly control: Control };
-    readonly answer: undefined;
+    readonly answer: void;
   };
   /** This and the next two requests go to all nodes, and the answers are merged. See `askAll` in operations.ts. */
   "node-status": { readonly request: undefined; readonly answer: NodeStatus };
@@ -46,14 +50,16 @@ export interface NodeRequests {
   };
   "agent-log": { readonly request: AgentLogRequest; readonly answer: AgentLogPart | undefined };
   /** Tells a node to give up its partitions, or to accept partitions again. */
-  drain: { readonly request: { readonly isDraining: boolean }; readonly answer: undefined };
+  drain: { readonly request: { readonly isDraining: boolean }; readonly answer: void };
   /** Tells the leader to hand the leadership over. */
-  "transfer-leadership": { readonly request: { readonly to: string }; readonly answer: undefined };
+  "transfer-leadership": { readonly request: { readonly to: string }; readonly answer: void };
   /** Asks the previous owner of a partition to close it. The answer says that it is closed. */
   release: {
     readonly request: { readonly partition: number; readonly version: number };
-    readonly answer: undefined;
+    readonly answer: void;
   };
+  /** Requests the log ends of the receiver's partitions, as soon as they are recovered. */
+  "log-ends": { readonly request: { readonly version: number }; readonly answer: LogEnd[] };
 }
 
 /** A message for an actor in a partition. */
@@ -90,13 +96,19 @@ export interface Transport {
   failRequests(to: string): void;
 }
 
+export type Answer = <K extends NodeRequestKind>(
+  kind: K,
+  request: NodeRequests[K]["request"],
+) => Promise<NodeRequests[K]["answer"]>;
+
 /** Handles what other nodes send. */
 export interface TransportHandler {
   received(from: string, message: NodeMessage): void;
   /** Called when the connection works again. Messages that were sent to this node meanwhile are lost. */
   reconnected(): void;
-  answer<K extends NodeRequestKind>(
-    kind: K,
-    request: NodeRequests[K]["request"],
-  ): Promise<NodeRequests[K]["answer"]>;
+  readonly answer: Answer;
+  /** Returns the cluster version that this node knows. */
+  clusterVersion(): number;
+  /** Called when another node uses a cluster version that this release does not support. */
+  outdated(error: CaxtonError): void;
 }

@@ -21,6 +21,8 @@ import { findNatsServer } from "./nats-server/find-nats-server.ts";
 import { joinCluster } from "./membership/join-cluster.ts";
 import { NODE_USER } from "./nats-server/managed-config.ts";
 import { ManagedNatsServer, type ManagedServerOptions } from "./nats-server/managed-server.ts";
+import { leaderMover, type MoveLeaders } from "./membership/move-leaders.ts";
+import { systemRequests } from "./membership/system-account.ts";
 import { removeServer } from "./membership/shrinking.ts";
 
 export interface ServersOptions {
@@ -47,6 +49,8 @@ export interface ConnectedServers {
   readonly checkData?: () => Promise<void>;
   /** See `removeServer` in shrinking.ts. Only the servers of several nodes have it. */
   readonly removeServer?: (name: string) => Promise<boolean>;
+  /** Undefined if the node has a single server of its own. */
+  readonly moveLeaders?: MoveLeaders | undefined;
 }
 
 export async function connectServers(options: ServersOptions): Promise<ConnectedServers> {
@@ -59,7 +63,8 @@ export async function connectServers(options: ServersOptions): Promise<Connected
   const servers = itemsOf(nats.servers);
   const foreign = { apiPrefix: apiPrefixOf(nats) };
   const connection = await connect(options, { servers, foreign, login: readLogin(nats, env) });
-  return { connection, addresses: servers, whenReady: (open) => open() };
+  const moveLeaders = leaderMover({ connection, cluster: nats.cluster, ...foreign });
+  return { connection, addresses: servers, whenReady: (open) => open(), moveLeaders };
 }
 
 /** Starts a server that only this node uses. */
@@ -101,6 +106,11 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
     space: server,
     whenReady,
     checkData: () => whenReady(() => keepDataId(directory, connection, nats.cluster)),
+    moveLeaders: leaderMover({
+      connection,
+      cluster: nats.cluster,
+      system: systemRequests(address, cluster),
+    }),
     removeServer: (name) =>
       removeServer(name, { connection, address, servers: cluster, cluster: nats.cluster }),
   };

@@ -7,7 +7,6 @@ import type { Worker } from "node:worker_threads";
 import { pino } from "pino";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type RunningKernel, startKernel } from "../../../src/actors/index.ts";
-import type { ToWorker } from "../../../src/actors/worker/worker-protocol.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import {
@@ -154,19 +153,6 @@ test("a worker that dies while it recovers is replaced again, and both at once a
   for (let actor = 0; actor < ACTORS; actor++) expect(await add(actor)).toBe("2 2");
   expect(doomed).toBe(0);
   expect(threads.length - before).toBe(3 + 2);
-});
-
-test("a worker that dies while its partitions are asked what they have taken is replaced, too", async () => {
-  const asked = threads[1]!;
-  const post = asked.postMessage.bind(asked);
-  let questions = 0;
-  asked.postMessage = (message: ToWorker, transfer: ArrayBuffer[]) => {
-    if (message.kind !== "query" || message.query.kind !== "cursors") post(message, transfer);
-    else if (questions++ === 0) void asked.terminate();
-  };
-  await threads[0]!.terminate();
-  for (let actor = 0; actor < ACTORS; actor++) expect(await add(actor)).toBe("2 2");
-  expect(questions).toBeGreaterThan(0);
 });
 
 test("a partition that another node has opened meanwhile is left to it", async () => {

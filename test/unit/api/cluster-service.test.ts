@@ -14,7 +14,7 @@ const CALL = {
 /** Returns the service on a cluster whose leader is `a`, and the changes that the service makes to it. */
 function serviceWith(nodes: Readonly<Record<string, "alive" | "draining" | "dead">>) {
   const changes: string[] = [];
-  const cluster: ClusterOperations = {
+  const cluster: Pick<ClusterOperations, keyof ClusterOperations> = {
     status: () => ({
       answeredBy: "a",
       leader: "a",
@@ -22,11 +22,21 @@ function serviceWith(nodes: Readonly<Record<string, "alive" | "draining" | "dead
       voters: ["a", "c", "witness"],
       nodes: Object.entries(nodes).map(([id, state]) => {
         const [isAlive, isDraining] = [state !== "dead", state === "draining"];
-        return { id, isAlive, isDraining, zone: "", version: "1" };
+        return {
+          id,
+          isAlive,
+          isDraining,
+          zone: "",
+          version: "1",
+          clusterVersionMax: 2,
+          trouble: undefined,
+          cutFrom: [],
+        };
       }),
+      clusterVersion: 2,
       partitions: [],
     }),
-    incompleteCopies: async () => [],
+    forget: (node) => void changes.push(`forget ${node}`),
     askAll: async () => [],
     setDraining: async (node, isDraining) => {
       changes.push(`${isDraining ? "drain" : "undrain"} ${node}`);

@@ -29,14 +29,14 @@ function openOn(...nodes: readonly SmallNode[]): number[] {
 
 test("a node whose disk is full gives partitions and leadership to others until it has space", async () => {
   const nodes = await startAll("a", "b", "c");
-  const { leader } = nodes[0]!.node.status();
+  const { leader } = nodes[0]!.node.operations.status();
   const full = nodes.find((_, i) => "abc"[i] === leader)!;
   const others = nodes.filter((each) => each !== full);
   full.isDiskFull = true;
   await cluster.run(SOON_MS);
   expect(openOn(...others)).toEqual([0, 1, 2, 3]);
   expect(full.open.size).toBe(0);
-  expect(others[0]!.node.status().leader).not.toBe(leader);
+  expect(others[0]!.node.operations.status().leader).not.toBe(leader);
   full.isDiskFull = false;
   await cluster.run(SOON_MS);
   expect(full.open.size).toBe(1);
@@ -89,13 +89,13 @@ test("of two nodes with the same id that start together, one does not start", as
 
 test("a node that was started again refuses operations until it has joined", async () => {
   const nodes = await startAll("a", "b");
-  const { leader = "" } = nodes[0]!.node.status();
+  const { leader = "" } = nodes[0]!.node.operations.status();
   const [killed, asked] = leader === "a" ? nodes : nodes.toReversed();
   killed!.isRunning = false;
   const restarted = cluster.start(leader);
   const refusal = { code: "NOT_READY" };
-  await expect(asked!.node.setDraining(leader, true)).rejects.toMatchObject(refusal);
-  await expect(asked!.node.transferLeadership(leader)).rejects.toMatchObject(refusal);
+  await expect(asked!.node.operations.setDraining(leader, true)).rejects.toMatchObject(refusal);
+  await expect(asked!.node.operations.transferLeadership(leader)).rejects.toMatchObject(refusal);
   await cluster.run(SOON_MS);
   expect(restarted.open.size).toBe(2);
 });
@@ -104,7 +104,7 @@ test("a node that was started again refuses operations until it has joined", asy
 async function startActivePassive(): Promise<SmallNode[]> {
   cluster.mode = "active-passive";
   const nodes = await startAll("a", "b", "c");
-  const { leader } = nodes[0]!.node.status();
+  const { leader } = nodes[0]!.node.operations.status();
   const active = nodes.find((_, i) => "abc"[i] === leader)!;
   expect(openOn(active)).toEqual([0, 1, 2, 3]);
   return [active, ...nodes.filter((each) => each !== active)];
@@ -120,8 +120,8 @@ test("the active node gives its partitions to the next one before it stops", asy
 
 test("a drained node does not become the active one again while another node lives", async () => {
   const [drained, ...others] = await startActivePassive();
-  const { leader } = drained!.node.status();
-  await Promise.all([drained!.node.setDraining(leader!, true), cluster.run(SOON_MS)]);
+  const { leader } = drained!.node.operations.status();
+  await Promise.all([drained!.node.operations.setDraining(leader!, true), cluster.run(SOON_MS)]);
   const next = others.find(({ open }) => open.size === 4)!;
   next.isRunning = false;
   await cluster.run(SOON_MS);
@@ -149,7 +149,7 @@ test.each([
   await cluster.run(5000);
   expect(nodes.filter(({ isRunning }) => isRunning)).toEqual(rest);
   expect(openOn(...rest)).toEqual([0, 1, 2, 3]);
-  expect(rest[0]!.node.status().leader).toBeDefined();
+  expect(rest[0]!.node.operations.status().leader).toBeDefined();
 });
 
 test("a node can be stopped while the storage is unreachable", async () => {

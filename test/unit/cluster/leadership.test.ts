@@ -43,6 +43,7 @@ async function joinAlone(self: string, voters: readonly string[]): Promise<Leade
     clock: { wallMs: () => nowMs, monotonicMs: () => nowMs },
     random: new SeededRandom(1),
     log: pino({ level: "silent" }),
+    slownessMs: () => 0,
     tableTerm: TABLE_TERM,
     post: () => sent++,
   });

@@ -1,4 +1,7 @@
+import { pino } from "pino";
 import { expect, test } from "vitest";
+import { systemClock } from "../../../src/base/clock.ts";
+import { loadConfig } from "../../../src/base/config/config.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
 import { NatsTransport } from "../../../src/cluster/transport/nats-transport.ts";
@@ -10,10 +13,16 @@ const wires = new Wires<string>((_from, _to, arrive) => {
 });
 
 function nodeOf(self: string, seed: number, answer?: () => Promise<unknown>): NatsTransport {
-  const subjects = { node: (to: string) => to, allNodes: "*" };
-  const options = { connection: wires.connect(self), subjects, self, scheduler: systemScheduler };
-  const handler = { received: () => undefined, answer } as unknown as TransportHandler;
-  return new NatsTransport({ ...options, random: new SeededRandom(seed) }, handler);
+  const config = loadConfig({ sets: [`node.id=${self}`] });
+  const time = { clock: systemClock, scheduler: systemScheduler };
+  const options = {
+    config,
+    connection: wires.connect(self),
+    log: pino({ enabled: false }),
+    ...time,
+  };
+  const handler = { clusterVersion: () => 1, answer } as unknown as TransportHandler;
+  return new NatsTransport(options, new SeededRandom(seed), handler);
 }
 
 test("an answer to an earlier process of a node does not answer a request of the present one", async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as settled } from "node:timers/promises";
 import { pino } from "pino";
-import type { PartitionHost } from "../../../src/actors/index.ts";
+import type { PartitionHost, Role } from "../../../src/actors/index.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";
@@ -24,6 +24,10 @@ export interface SmallNode {
   isCut: boolean;
   isDiskFull: boolean;
   hasFailed: boolean;
+  trouble?: string | undefined;
+  opened: number;
+  /** The cluster version that the node has given to its partitions. */
+  clusterVersion?: number;
   /** The newest values that the node has given to its metrics. */
   view?: ClusterView;
 }
@@ -37,8 +41,12 @@ export class SmallCluster {
   private nowMs = 0;
   private seed = 1;
   private readonly directory = mkdtempSync(join(tmpdir(), "caxton-cluster-"));
-  private readonly wires = new Wires<() => boolean>((isSenderUp, isReceiverUp, arrive) => {
-    if (isSenderUp() && isReceiverUp()) arrive();
+  /** Links that lose all messages, each as the ids of the sender and the receiver. */
+  readonly cuts = new Set<string>();
+  /** The calls of `moveLeaders`. */
+  readonly movedLeaders: string[] = [];
+  private readonly wires = new Wires<{ id: string; isUp(): boolean }>((from, to, arrive) => {
+    if (from.isUp() && to.isUp() && !this.cuts.has(`${from.id} ${to.id}`)) arrive();
   });
   private readonly records = recordsInMemory();
   private timers: { atMs: number; run: () => void; of: SmallNode }[] = [];
@@ -56,18 +64,36 @@ export class SmallCluster {
         return () => (this.timers = this.timers.filter((each) => each !== timer));
       },
     };
+    let roles: readonly Role[] = [];
+    const withRole = (...wanted: Role[]) =>
+      roles.flatMap((role, id) => (wanted.includes(role) ? id : []));
     const host: Partial<PartitionHost> = {
-      open: async (partition) => void open.add(partition),
-      close: async (partition) => {
-        open.delete(partition);
-        // The last write to the partition must be settled first.
-        while (flags.isCut) await pause(scheduler, ANSWER_MS);
+      partitions: {
+        started: () => undefined,
+        assign: async (next) => {
+          roles = next;
+          const before = new Set(open);
+          open.clear();
+          for (const partition of withRole("owner")) open.add(partition);
+          started.opened += open.difference(before).size;
+          // The last write to a partition must be settled before it is closed.
+          while (flags.isCut && before.size > open.size) await pause(scheduler, ANSWER_MS);
+        },
+        partition: () => ({ settled: async () => undefined, untilOpen: () => undefined }),
+        follow: () => undefined,
+        summary: () => ({
+          open: [...open].map((partition) => [partition, 1]),
+          caughtUp: withRole("standby", "next-owner"),
+          opened: started.opened,
+          standbyLagMs: 0,
+        }),
+        logEnds: async () => [],
+        raiseClusterVersion: (version) => (started.clusterVersion = version),
+        probe: () => undefined,
       },
-      reconcile: async () => undefined,
-      follow: async () => true,
-      newestFrame: () => 1,
+      own: { query: async () => id } as unknown as PartitionHost["own"],
+      trouble: () => started.trouble,
       sweepBlobs: async () => undefined,
-      probe: () => undefined,
       failed: () => (flags.hasFailed = true),
     };
     const config = {
@@ -86,9 +112,9 @@ export class SmallCluster {
         storage: {
           records: reachable(this.records, isUp, scheduler),
           bytesFree: async () => (flags.isDiskFull ? 0 : Infinity),
-          incompleteCopies: async () => [],
         },
-        connection: this.wires.connect(isUp),
+        connection: Object.assign(this.connect(id, isUp), { info: { server_name: `nats-${id}` } }),
+        moveLeaders: async (from, to) => void this.movedLeaders.push(`${from.join()} to ${to}`),
         clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
         scheduler,
         seed: this.seed++,
@@ -98,8 +124,17 @@ export class SmallCluster {
       },
       host as PartitionHost,
     );
-    const started: SmallNode = Object.assign(flags, { node, open, started: Promise.resolve() });
+    const started: SmallNode = Object.assign(flags, {
+      node,
+      open,
+      opened: 0,
+      started: Promise.resolve(),
+    });
     return Object.assign(started, { started: node.start() });
+  }
+
+  connect(id: string, isUp = () => true) {
+    return this.wires.connect({ id, isUp });
   }
 
   /** Lets time pass. A node that stands still does everything that is due when it runs again. */

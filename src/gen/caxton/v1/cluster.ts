@@ -39,6 +39,8 @@ export interface ClusterStatus {
   incompleteCopies: string[];
   /** The NATS servers have no majority, or don't answer this node. Nothing can be stored then, also in open partitions. */
   storageUnavailable: boolean;
+  /** Version of the formats that the nodes write. The leader raises it when all nodes support a newer one. */
+  clusterVersion: number;
 }
 
 export interface ClusterMember {
@@ -55,6 +57,12 @@ export interface ClusterMember {
   /** Empty if the node has none. */
   zone: string;
   version: string;
+  /** The newest cluster version that the node supports. */
+  clusterVersionMax: number;
+  /** Why the node's partitions accept no messages, such as "its disk is full". Empty if they do. */
+  trouble: string;
+  /** Reachable nodes with which this node can't exchange messages directly. A third node relays them, if one reaches both. */
+  cutFrom: string[];
 }
 
 export interface ClusterPartition {
@@ -119,6 +127,7 @@ function createBaseClusterStatus(): ClusterStatus {
     mode: "",
     incompleteCopies: [],
     storageUnavailable: false,
+    clusterVersion: 0,
   };
 }
 
@@ -149,7 +158,10 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
       writer.uint32(66).string(v!);
     }
     if (message.storageUnavailable !== false) {
-      writer.uint32(160).bool(message.storageUnavailable);
+      writer.uint32(72).bool(message.storageUnavailable);
+    }
+    if (message.clusterVersion !== 0) {
+      writer.uint32(80).uint32(message.clusterVersion);
     }
     return writer;
   },
@@ -231,12 +243,20 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
             message.incompleteCopies.push(reader.string());
             continue;
           }
-          case 20: {
-            if (tag !== 160) {
+          case 9: {
+            if (tag !== 72) {
               break;
             }
 
             message.storageUnavailable = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
             continue;
           }
         }
@@ -265,6 +285,7 @@ export const ClusterStatus: MessageFns<ClusterStatus> = {
     message.mode = object.mode ?? "";
     message.incompleteCopies = object.incompleteCopies?.map((e) => e) || [];
     message.storageUnavailable = object.storageUnavailable ?? false;
+    message.clusterVersion = object.clusterVersion ?? 0;
     return message;
   },
 };
@@ -279,6 +300,9 @@ function createBaseClusterMember(): ClusterMember {
     partitions: 0,
     zone: "",
     version: "",
+    clusterVersionMax: 0,
+    trouble: "",
+    cutFrom: [],
   };
 }
 
@@ -307,6 +331,15 @@ export const ClusterMember: MessageFns<ClusterMember> = {
     }
     if (message.version !== "") {
       writer.uint32(66).string(message.version);
+    }
+    if (message.clusterVersionMax !== 0) {
+      writer.uint32(72).uint32(message.clusterVersionMax);
+    }
+    if (message.trouble !== "") {
+      writer.uint32(82).string(message.trouble);
+    }
+    for (const v of message.cutFrom) {
+      writer.uint32(90).string(v!);
     }
     return writer;
   },
@@ -388,6 +421,30 @@ export const ClusterMember: MessageFns<ClusterMember> = {
             message.version = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.clusterVersionMax = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.trouble = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.cutFrom.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -413,6 +470,9 @@ export const ClusterMember: MessageFns<ClusterMember> = {
     message.partitions = object.partitions ?? 0;
     message.zone = object.zone ?? "";
     message.version = object.version ?? "";
+    message.clusterVersionMax = object.clusterVersionMax ?? 0;
+    message.trouble = object.trouble ?? "";
+    message.cutFrom = object.cutFrom?.map((e) => e) || [];
     return message;
   },
 };

@@ -153,6 +153,11 @@ export class JetStreamApi {
     await this.#call("STREAM.UPDATE", config.name, config);
   }
 
+  /** Asks the stream's leader to hand over to another server that has a copy. */
+  async stepDown(stream: string, preferred: string): Promise<void> {
+    await this.#call("STREAM.LEADER.STEPDOWN", stream, { placement: { preferred } });
+  }
+
   /** Returns the names of the streams that take messages on the subject. */
   async streamsOn(subject: string): Promise<string[]> {
     const names: string[] = [];

@@ -1,36 +1,77 @@
-import { describe, expect, test } from "vitest";
-import { findLostLogEnd } from "../../../../src/actors/log/lost-log-ends.ts";
-import type { RecoveredLogEnd } from "../../../../src/actors/log/lost-log-ends.ts";
+import { pino } from "pino";
+import { expect, test } from "vitest";
+import { checkLogEnd, type LogEnd } from "../../../../src/actors/log/lost-log-ends.ts";
+import { PartitionContended } from "../../../../src/actors/log/restart-recovery.ts";
+
+const LAST_FRAME = 7;
 
 /** Two partitions; 3 sends to 5. */
-function tails(acknowledgedN: number, newestN: number, n: number): RecoveredLogEnd[] {
-  const cursors = n === 0 ? [] : ([[3, n]] as const);
+function pair(acknowledgedN: number, newestN: number, n: number): LogEnd[] {
   return [
     { partition: 3, cursors: [], sent: [{ destination: 5, acknowledgedN, newestN }] },
-    { partition: 5, cursors, sent: [] },
+    { partition: 5, cursors: n === 0 ? [] : [[3, n]], sent: [] },
   ];
 }
 
-describe("what partitions say of each other", () => {
-  test("goes together when what was sent was taken or waits", () => {
-    expect(findLostLogEnd([])).toBeUndefined();
-    expect(findLostLogEnd(tails(0, 0, 0))).toBeUndefined();
-    expect(findLostLogEnd(tails(0, 4, 0))).toBeUndefined();
-    expect(findLostLogEnd(tails(2, 4, 2))).toBeUndefined();
-    expect(findLostLogEnd(tails(2, 4, 4))).toBeUndefined();
-  });
+function check(
+  own: LogEnd,
+  others: LogEnd[],
+  { frameNo = 0, isLossAccepted = false, last = LAST_FRAME } = {},
+) {
+  return checkLogEnd(
+    { ...own, lastFrameNo: LAST_FRAME },
+    { others, frameNo, isLossAccepted },
+    {
+      storage: { log: { lastSequence: async () => last } },
+      clock: { wallMs: () => 2000, monotonicMs: () => 0 },
+      log: pino({ enabled: false }),
+    },
+  );
+}
 
-  test("shows a log that ends before what another has taken of it", () => {
-    const text = "partition 5 has taken message 4 of partition 3, whose log ends with 3";
-    expect(findLostLogEnd(tails(2, 3, 4))).toBe(text);
-    const [, taker] = tails(0, 0, 1);
-    const sender = { partition: 3, cursors: [], sent: [] };
-    expect(findLostLogEnd([sender, taker!])).toContain("ends with 0");
-  });
+const corrupt = (text: string) => ({
+  code: "STORAGE_CORRUPT",
+  message: expect.stringContaining(text),
+});
 
-  test("shows a log that ends before what it had told another", () => {
-    const text = "partition 5 had taken message 2 of partition 3, now its log ends with 1";
-    expect(findLostLogEnd(tails(2, 4, 1))).toBe(text);
-    expect(findLostLogEnd(tails(1, 1, 0))).toContain("ends with 0");
+test.each([
+  [0, 0, 0],
+  [0, 4, 0],
+  [2, 4, 2],
+  [2, 4, 4],
+])("accepts both logs if %i of %i messages are acknowledged and %i taken", async (...numbers) => {
+  const ends = pair(...numbers);
+  for (const own of ends) expect(await check(own, ends, { frameNo: LAST_FRAME })).toBeUndefined();
+});
+
+test("refuses a log that lacks a message which another partition has taken", async () => {
+  const ends = pair(2, 3, 4);
+  await expect(check(ends[0]!, ends)).rejects.toMatchObject(corrupt("5 has taken its message 4"));
+  expect(await check(ends[1]!, ends)).toBeUndefined();
+});
+
+test("refuses a log that lacks a message which it had acknowledged", async () => {
+  const ends = pair(2, 4, 1);
+  await expect(check(ends[1]!, ends)).rejects.toMatchObject(corrupt("had taken message 2"));
+  expect(await check(ends[0]!, ends)).toBeUndefined();
+});
+
+test("refuses a log that ends before a frame which was reported as durable", async () => {
+  const checked = check(pair(0, 0, 0)[0]!, [], { frameNo: LAST_FRAME + 1 });
+  await expect(checked).rejects.toMatchObject(corrupt("frame 8 was durable"));
+});
+
+test("recovers again if another node has written to the log meanwhile", async () => {
+  const ends = pair(2, 3, 4);
+  await expect(check(ends[0]!, ends, { last: 8 })).rejects.toBeInstanceOf(PartitionContended);
+});
+
+test("skips the lost numbers if the operator has accepted the loss", async () => {
+  const [sender, receiver] = [pair(2, 3, 4), pair(2, 4, 1)];
+  const accepted = { isLossAccepted: true };
+  expect(await check(sender[0]!, sender, accepted)).toMatchObject({ sent: [[5, 4]], received: [] });
+  expect(await check(receiver[1]!, receiver, accepted)).toMatchObject({
+    sent: [],
+    received: [[3, 2]],
   });
 });

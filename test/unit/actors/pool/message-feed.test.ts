@@ -2,7 +2,11 @@ import { expect, test } from "vitest";
 import { MessageFeed, type PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
 
 test("a new watcher learns the frames of only those partitions that the node still has", () => {
-  const feed = new MessageFeed(() => undefined);
+  const owned = new Set([0, 1]);
+  const feed = new MessageFeed(
+    () => undefined,
+    (partition) => owned.has(partition),
+  );
   const watch = (): PartitionFrames => {
     let frames: PartitionFrames = [];
     feed.watch({ began: (missed) => (frames = missed), published: () => undefined });
@@ -15,10 +19,11 @@ test("a new watcher learns the frames of only those partitions that the node sti
   watch();
   publish(0, 5);
   publish(1, 7);
-  feed.closing(0);
+  owned.delete(0);
+  feed.forget([0]);
   publish(0, 6);
   expect(watch()).toEqual([[1, 7]]);
-  feed.opening(0);
+  owned.add(0);
   publish(0, 20);
   expect(watch()).toEqual([
     [1, 7],

@@ -28,7 +28,14 @@ test("reports a partition as closed when another node has taken it over", async 
           watchMessages: () => () => undefined,
           durable: () => undefined,
           clocksAheadMs: () => [],
-          takenOver: taken.resolve,
+          unreachable: () => [],
+          release: async () => false,
+          evidence: async () => ({ others: [], frameNo: 0, isLossAccepted: false }),
+          changed: () => undefined,
+          lost: (partition) => {
+            taken.resolve(partition);
+            return false;
+          },
         };
       },
     });
@@ -41,11 +48,11 @@ test("reports a partition as closed when another node has taken it over", async 
   const reports: number[][] = [];
   kernels[0]!.messages.watchPartitions((open) => reports.push([...open]));
 
-  await hosts[0]!.open(0, true);
-  await hosts[1]!.open(0, false);
-  hosts[0]!.probe();
+  await hosts[0]!.partitions.assign(["owner"]);
+  await hosts[1]!.partitions.assign(["owner"]);
+  hosts[0]!.partitions.probe();
   await taken.promise;
-  await hosts[0]!.open(0, false);
+  await hosts[0]!.partitions.assign(["owner"]);
 
   expect(reports).toEqual([[], [0], [], [0]]);
 });

@@ -38,7 +38,7 @@ test("a node that was restarted has not been slow", () => {
 test("nobody dies while this node stands still", () => {
   const members = new Members();
   members.heard(reportOf(1), 0, 0);
-  members.stoodStill(5000);
+  members.stoodStill(5000, 5000);
   expect(patienceOf(members, 5000)).toBe(QUICK);
 });
 

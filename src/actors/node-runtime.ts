@@ -1,0 +1,265 @@
+/**
+ * The parts of the kernel that run partitions: the workers, the ways of messages to and from them, and the cluster that
+ * says which partitions these are. node-kernel.ts adds the operations of the API.
+ */
+import { systemClock } from "../base/clock.ts";
+import { CaxtonError } from "../base/errors.ts";
+import { systemScheduler } from "../base/scheduler.ts";
+import {
+  type NodeIdentity,
+  StorageAvailability,
+  type StorageHold,
+  withRetries,
+} from "../storage/index.ts";
+import { NO_WATCHER } from "./contract/kernel-watcher.ts";
+import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
+import type { AgentRegistry } from "./deploy/agent-registry.ts";
+import { Egress } from "./egress/egress.ts";
+import { EventFeed } from "./history/event-feed.ts";
+import type { KernelOptions } from "./kernel-options.ts";
+import { LogAppender } from "./log/log-appender.ts";
+import { LogRetention } from "./log/log-retention.ts";
+import { sendNoMinOf } from "./log/node-identity.ts";
+import { ClockWatch } from "./pool/clock-watch.ts";
+import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";
+import { HttpRequests } from "./pool/http-requests.ts";
+import { IngressRouter } from "./pool/ingress-router.ts";
+import { LocalPartitions } from "./pool/local-partitions.ts";
+import { MemoryWatch } from "./pool/memory-watch.ts";
+import { MessageFeed } from "./pool/message-feed.ts";
+import { NodeHealth } from "./pool/node-health.ts";
+import { OwnershipCheck } from "./pool/ownership-check.ts";
+import { residentBytes } from "./pool/resident-bytes.ts";
+import { ScheduleRunner } from "./pool/schedule-runner.ts";
+import { SingleNode } from "./pool/single-node.ts";
+import { WorkerBlobs } from "./pool/worker-blobs.ts";
+import { WorkerPool, type WorkerPoolOptions } from "./pool/worker-pool.ts";
+import { startWorkerThread } from "./pool/worker-thread.ts";
+import type { FromWorker } from "./worker/worker-protocol.ts";
+
+const TIME = { clock: systemClock, scheduler: systemScheduler };
+
+/** The stored data that a kernel starts from. */
+export interface KernelData {
+  readonly registry: AgentRegistry;
+  readonly identity: NodeIdentity;
+  readonly hold: StorageHold;
+}
+
+/** The calls of the runtime to the rest of the kernel. */
+export interface RuntimePorts extends Pick<PartitionHost, "kernel" | "sweepBlobs"> {
+  /** Called with the messages of workers that only concern operators. */
+  reported(message: FromWorker): void;
+  /** Called when the process is short of memory. */
+  relieve(): void;
+}
+
+export class NodeRuntime {
+  readonly appender: LogAppender;
+  readonly events: EventFeed;
+  readonly pool: WorkerPool;
+  readonly health: NodeHealth;
+  readonly announcer: AgentAnnouncer;
+  readonly egress: Egress;
+  readonly local: LocalPartitions;
+  readonly feed: MessageFeed;
+  readonly cluster: Cluster;
+  readonly streams: IngressRouter;
+  readonly #options: KernelOptions;
+  readonly #ports: RuntimePorts;
+  readonly #httpRequests: HttpRequests;
+  readonly #schedules: ScheduleRunner;
+  readonly #memory: MemoryWatch;
+  readonly #clock: ClockWatch;
+  readonly #failing = Promise.withResolvers<never>();
+
+  constructor(options: KernelOptions, data: KernelData, ports: RuntimePorts) {
+    const { config, log, storage, expectedConsumer, join } = options;
+    const { registry, identity, hold } = data;
+    const partitions = config.partitions.count;
+    [this.#options, this.#ports] = [options, ports];
+    this.#failing.promise.catch(() => undefined);
+    const availability = options.availability ?? new StorageAvailability();
+    const appender = (this.appender = new LogAppender(hold.log, log, availability));
+    const events = (this.events = new EventFeed({
+      storage,
+      logger: log,
+      ...TIME,
+      ...identity,
+      expectedConsumer,
+    }));
+    const memory = (this.#memory = this.#watchMemory());
+    this.#clock = this.#watchClock();
+    const forPool = this.#poolOptions(data);
+    const pool = (this.pool = new WorkerPool(forPool));
+    const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
+    this.announcer = new AgentAnnouncer(registry, pool.threads, join !== undefined);
+    this.egress = new Egress(options);
+    this.#httpRequests = new HttpRequests({
+      call: (call) => this.egress.call(call),
+      revision: (id) => registry.revision(id),
+      pool,
+    });
+    const own = (this.local = new LocalPartitions({
+      pool,
+      partitions,
+      limits: config.limits,
+      health,
+      ownership: join && new OwnershipCheck(appender, storage.log, partitions),
+      checkChange: async (agent, control) => {
+        await this.announcer.refresh();
+        registry.checkChange(agent, control);
+      },
+      agentChanged: (partition) => this.#schedules.check(partition),
+    }));
+    this.#schedules = new ScheduleRunner({ own, log, ...TIME });
+    this.feed = new MessageFeed(
+      (observation) => pool.threads.set({ kind: "observe", observation }),
+      (partition) => pool.partition(partition).isOwned,
+    );
+    const host: PartitionHost = {
+      ...ports,
+      own,
+      partitions: pool,
+      watchMessages: (watcher) => this.feed.watch(watcher),
+      trouble: () => health.trouble,
+      failed: this.#failed,
+    };
+    const agentBlobs = (): string[] => registry.blobs();
+    this.cluster =
+      join?.(host) ?? new SingleNode({ ...forPool, partitions, own, pool, agentBlobs });
+    this.streams = new IngressRouter({ own, partitions: this.cluster.calls, workers: pool });
+    availability.onLongOutage((error) => own.failAll(error));
+  }
+
+  /** A node that runs alone opens all partitions here. A node of a cluster gets its partitions when it joins. */
+  async start(): Promise<void> {
+    this.#memory.start();
+    this.#clock.start();
+    await this.egress.start();
+    this.pool.threads.start();
+    if (this.cluster instanceof SingleNode) {
+      await Promise.race([this.cluster.start(), this.#failing.promise]);
+    }
+  }
+
+  /** Called when the partitions have all deployed agents, whose schedules can then run. */
+  runSchedules(): void {
+    this.pool.watch((open) => this.#schedules.follow(open));
+  }
+
+  async stop(): Promise<void> {
+    this.health.isStopping = true;
+    this.#schedules.stop();
+    this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
+    this.#memory.stop();
+    this.#clock.stop();
+    await Promise.all([this.pool.stop(), this.egress.stop()]);
+  }
+
+  #watchMemory(): MemoryWatch {
+    return new MemoryWatch({
+      bytesMax: this.#options.config.limits.memoryBytesMax,
+      log: this.#options.log,
+      usedBytes: residentBytes,
+      relieve: () => {
+        this.pool.threads.broadcast({ kind: "relieve" });
+        this.#ports.relieve();
+      },
+      collectGarbage: () => void globalThis.gc?.(),
+    });
+  }
+
+  #watchClock(): ClockWatch {
+    const jumped = (): void => {
+      this.#options.watcher?.clockJumped();
+      this.#schedules.checkAll();
+      // Ignores partitions that can't write now. The log of such a partition records the new time with its next frame.
+      for (const partition of this.pool.open) {
+        this.local.control(partition, { kind: "clock-set" }).catch(() => undefined);
+      }
+    };
+    return new ClockWatch({ clock: systemClock, log: this.#options.log, jumped });
+  }
+
+  #poolOptions({ registry, identity }: KernelData): WorkerPoolOptions {
+    const {
+      config,
+      log,
+      spans,
+      watcher = NO_WATCHER,
+      faultPoint = () => undefined,
+    } = this.#options;
+    const { events, appender } = this;
+    const retrying = withRetries(this.#options.storage, () => this.health.isStopping);
+    const usage = () => retrying.log.usage(this.pool.owned);
+    const storage = { ...retrying, log: { ...retrying.log, usage } };
+    const retention = new LogRetention({
+      ...TIME,
+      log: storage.log,
+      config: this.#options.retention ?? (() => config.retention),
+      keptFrom: (partition) => events.floor(partition),
+    });
+    const dropped = (bytes: number): void => this.#memory.dropped(bytes);
+    return {
+      ...TIME,
+      workers: Math.min(config.workers.count, config.partitions.count),
+      start: {
+        partitions: config.partitions.count,
+        incarnation: identity.incarnation,
+        eventKey: identity.eventKey,
+        sendNoMin: sendNoMinOf(identity),
+        limits: config.limits,
+        snapshots: config.snapshots,
+        slowTurnMs: config.log.slowTurnMs,
+        tracing: spans !== undefined,
+      },
+      startThread: startWorkerThread,
+      blobs: new WorkerBlobs(storage, log, retention, { watcher, faultPoint, dropped }),
+      watcher,
+      storage,
+      registry,
+      appender,
+      log,
+      cluster: () => this.cluster,
+      refreshAgents: () => this.announcer.refresh(),
+      committed: (frames) => events.committed(frames),
+      opened: (partition) => events.opened(partition),
+      closing: (partition) => events.closed(partition),
+      received: (message) => this.#received(message),
+      lost: (lost, error) => {
+        this.local.failAll(error, new Set(lost));
+        this.streams.lost(lost);
+        this.#httpRequests.lost(lost);
+        this.feed.forget(lost);
+      },
+      failed: this.#failed,
+    };
+  }
+
+  #received(message: FromWorker): void {
+    switch (message.kind) {
+      case "results":
+        return this.local.results(message);
+      case "streamed":
+        return this.streams.streamed(message);
+      case "http-request":
+      case "http-ended":
+        return this.#httpRequests.received(message);
+      case "observing":
+        return this.feed.started(message);
+      case "messages":
+        return this.feed.publish(message);
+      default:
+        return this.#ports.reported(message);
+    }
+  }
+
+  readonly #failed = (error: CaxtonError): void => {
+    if (this.health.isStopping || this.health.failure !== undefined) return;
+    this.health.failure = error;
+    this.#failing.reject(error);
+    this.#options.log.fatal({ err: error, code: error.code }, "the node can't go on");
+    this.local.failAll(error);
+  };
+}

@@ -1,0 +1,424 @@
+/**
+ * The state of one partition on the main thread. The cluster gives the partition a role, and the phase follows it:
+ *
+ *   closed ──────────────┬─→ claiming ─→ recovering ─→ recovered ─→ opening ─→ open
+ *     ↑  └─→ following ──┘       │            │            │           │        │
+ *     └──────── closing ←────────┴────────────┴────────────┴───────────┴────────┘
+ *
+ * - following: a standby. The worker applies the frames that the owner writes, but runs no actors.
+ * - claiming: the previous owner is asked to close the partition. This only saves time: the new epoch fences it anyway.
+ * - recovering: the worker reads the newest checkpoint and the log, or the rest of the log after `following`.
+ * - recovered: the end of the log is compared with what other partitions and nodes know of it.
+ * - opening: the epoch frame is being written.
+ *
+ * 1. Work that began in one phase has no effect in a later one.
+ * 2. A recovery starts from scratch if another node has written to the partition meanwhile, or if the worker has crashed.
+ *    The worker discards the partition first, so data that was read for one recovery is never used in another.
+ * 3. `closing` ends when the outcome of the partition's last append is known.
+ */
+import { invariant } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { Scheduler } from "../../base/scheduler.ts";
+import type { LogAppender } from "../log/log-appender.ts";
+import { checkLogEnd } from "../log/lost-log-ends.ts";
+import { PartitionReader, type ReaderPorts } from "../log/partition-reader.ts";
+import { PartitionContended, RestartRecovery } from "../log/restart-recovery.ts";
+import type { PartitionRecovered, RecoveryFailed } from "../worker/worker-protocol.ts";
+import type { Cluster, Role } from "./cluster-port.ts";
+import type { WorkerBlobs } from "./worker-blobs.ts";
+import type { Worker, WorkerSlot } from "./worker-slot.ts";
+
+const RETRY_MS = 1000;
+/** Number of recoveries in a row that another node may disturb before the attempt counts as failed. */
+const RESTARTS_MAX = 10;
+/**
+ * Time after which a recovery from scratch no longer delays the next one of its worker. Recoveries take turns because each
+ * holds a checkpoint and many frames in memory, but one that waits for the storage must not block the others.
+ */
+const RECOVERY_TURN_MS = 2000;
+
+/** The data that a worker has of the partition. */
+interface Copy {
+  readonly worker: Worker;
+  readonly reader: PartitionReader;
+}
+
+type Phase =
+  | { readonly kind: "closed"; readonly copy?: undefined }
+  | { readonly kind: "following"; readonly copy: Copy; isReading: boolean; isCaughtUp: boolean }
+  | { readonly kind: "claiming"; readonly copy: Copy | undefined }
+  | { readonly kind: "recovering"; readonly copy: Copy; readonly endTurn: () => void }
+  | { readonly kind: "recovered" | "opening"; readonly copy: Copy; readonly refetch: () => void }
+  | { readonly kind: "open"; readonly copy: Copy }
+  | { readonly kind: "closing"; readonly copy: Copy; readonly discarded: () => void };
+
+const NEXT: Readonly<Record<Phase["kind"], readonly Phase["kind"][]>> = {
+  closed: ["following", "claiming"],
+  following: ["claiming", "closing"],
+  claiming: ["recovering", "closing", "closed"],
+  recovering: ["recovered", "closing"],
+  recovered: ["opening", "closing"],
+  opening: ["open", "closing"],
+  open: ["closing"],
+  closing: ["closed"],
+};
+
+/** This node's ownership of the partition. It outlasts crashes of the worker and repeated recoveries. */
+interface Tenure {
+  readonly slot: WorkerSlot;
+  /** Resolves when the recovery may begin, to whether the previous owner has stopped cleanly. */
+  readonly claimed: Promise<boolean>;
+  /** Resolves when the partition was recovered for the first time, or when the tenure has ended. */
+  readonly firstRecovery: PromiseWithResolvers<void>;
+  recovered?: PartitionRecovered;
+  wasClean: boolean;
+  wasOpen: boolean;
+  restarts: number;
+}
+
+export interface PartitionLifePorts extends Pick<ReaderPorts, "storage" | "refreshAgents"> {
+  readonly appender: Pick<LogAppender, "closed">;
+  readonly blobs: Pick<WorkerBlobs, "takeOver">;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly log: Logger;
+  cluster(): Pick<Cluster, "release" | "evidence" | "lost" | "changed" | "clocksAheadMs">;
+  /** Returns the slot with the fewest partitions. */
+  freeSlot(): WorkerSlot;
+  isLogFull(): boolean;
+  /** Returns a function that requests the messages that other partitions have sent to this one before it was recovered. */
+  missedRelays(recovered: PartitionRecovered): () => void;
+  /** Tells other partitions which of their messages this one has accepted. */
+  acknowledgeRelays(recovered: PartitionRecovered): void;
+  opened(partition: number): void;
+  /** Called when the partition is no longer open. The next owner begins when the promise has resolved. */
+  closing(partition: number): Promise<void>;
+  /** Called when this node no longer owns the partition. Requests in flight get no answers. */
+  left(partition: number): void;
+}
+
+export class PartitionLife {
+  readonly id: number;
+  readonly #ports: PartitionLifePorts;
+  #role: Role = "none";
+  #phase: Phase = { kind: "closed" };
+  #tenure: Tenure | undefined;
+  /** Set while the next attempt to open the partition is delayed. */
+  #cancelRetry: (() => void) | undefined;
+  #settling: PromiseWithResolvers<void> | undefined;
+  #isStopped = false;
+  /** Start of the last read that reached the log end. Before the first such read, the time when this node became a standby. */
+  lagsSinceMs = 0;
+
+  constructor(id: number, ports: PartitionLifePorts) {
+    this.id = id;
+    this.#ports = ports;
+  }
+
+  get role(): Role {
+    return this.#role;
+  }
+
+  get phase(): Phase["kind"] {
+    return this.#phase.kind;
+  }
+
+  /** Whether the partition accepts messages. */
+  get isOpen(): boolean {
+    return this.#phase.kind === "open";
+  }
+
+  /** Whether the partition is open here, or on its way to that. */
+  get isOwned(): boolean {
+    return this.#tenure !== undefined;
+  }
+
+  get isStandby(): boolean {
+    return this.#role === "standby" || this.#role === "next-owner";
+  }
+
+  /** Whether the newest read of this standby has reached the log end. */
+  get isCaughtUp(): boolean {
+    return this.#phase.kind === "following" && this.#phase.isCaughtUp;
+  }
+
+  get isReading(): boolean {
+    return this.#phase.kind === "following" && this.#phase.isReading;
+  }
+
+  /** The thread that has data of the partition. */
+  get worker(): Worker | undefined {
+    return this.#phase.copy?.worker;
+  }
+
+  get slot(): WorkerSlot | undefined {
+    return this.#tenure?.slot ?? this.worker?.slot;
+  }
+
+  assign(role: Role): void {
+    if (!this.isStandby) this.lagsSinceMs = this.#ports.clock.monotonicMs();
+    this.#role = role;
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+    this.#advance();
+  }
+
+  /** Resolves when the phase matches the role, or when the partition can't be opened for now. */
+  settled(): Promise<void> {
+    if (this.#isSettled) return Promise.resolve();
+    return (this.#settling ??= Promise.withResolvers()).promise;
+  }
+
+  /**
+   * Like `settled`, but undefined if there is nothing to wait for. Calls don't wait for the replacement of a crashed worker,
+   * which can take long.
+   */
+  untilOpen(): Promise<void> | undefined {
+    return this.#tenure?.wasOpen === true ? undefined : this.settled();
+  }
+
+  /** Resolves with the state of the newest recovery, or with undefined if this node does not own the partition. */
+  async newestRecovery(): Promise<PartitionRecovered | undefined> {
+    await this.#tenure?.firstRecovery.promise;
+    return this.#tenure?.recovered;
+  }
+
+  /** Posts a message about the partition, if it is open. */
+  post(kind: "pause" | "resume" | "request-checkpoint"): void {
+    if (this.isOpen) this.worker!.post({ kind, partition: this.id });
+  }
+
+  /** Leaves the partition as it is. Called when the node stops. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelRetry?.();
+    this.#phase.copy?.reader.stop(new CaxtonError("NOT_READY", "The node is stopping."));
+  }
+
+  /** Reads what the owner has written since the last call. Called regularly for a standby. */
+  follow(): void {
+    const ports = this.#ports;
+    if (this.#phase.kind === "closed") {
+      const { worker } = ports.freeSlot();
+      if (worker === undefined) return;
+      const copy = this.#copyOn(worker, true);
+      this.#enter({ kind: "following", copy, isReading: false, isCaughtUp: false });
+    }
+    const phase = this.#phase;
+    if (phase.kind !== "following" || phase.isReading) return;
+    const startMs = ports.clock.monotonicMs();
+    phase.isReading = true;
+    this.#after(phase.copy.reader.readOn(), () => {
+      const { isCaughtUp: wasCaughtUp } = phase;
+      Object.assign(phase, { isReading: false, isCaughtUp: true });
+      this.lagsSinceMs = startMs;
+      if (!wasCaughtUp) ports.cluster().changed();
+    });
+  }
+
+  // --- Messages of the worker, and failures -------------------------------------------------------------
+
+  recovered(recovered: PartitionRecovered): void {
+    if (this.#phase.kind !== "recovering") return;
+    const ports = this.#ports;
+    const { copy } = this.#phase;
+    const tenure = this.#tenure!;
+    const refetch = ports.missedRelays(recovered);
+    this.#enter({ kind: "recovered", copy, refetch });
+    tenure.recovered = recovered;
+    tenure.firstRecovery.resolve();
+    const checked = ports.cluster().evidence(this.id);
+    this.#after(
+      checked.then((evidence) => checkLogEnd(recovered, evidence, ports)),
+      (skip) => {
+        ports.acknowledgeRelays(recovered);
+        this.#enter({ kind: "opening", copy, refetch });
+        const [partition, { wasClean }, isLogFull] = [this.id, tenure, ports.isLogFull()];
+        copy.worker.post({ kind: "open", partition, wasClean, isLogFull, skip });
+      },
+    );
+  }
+
+  recoveryFailed({ code, reason }: RecoveryFailed): void {
+    if (this.#phase.kind !== "closing") this.#failed(new CaxtonError(code, reason));
+  }
+
+  opened(): void {
+    if (this.#phase.kind !== "opening") return;
+    const { copy, refetch } = this.#phase;
+    this.#enter({ kind: "open", copy });
+    Object.assign(this.#tenure!, { wasOpen: true, restarts: 0 });
+    // The log may have become full, or got space again, since the partition was told to open.
+    this.post(this.#ports.isLogFull() ? "pause" : "resume");
+    refetch();
+    this.#ports.opened(this.id);
+    this.#advance();
+  }
+
+  /** Called when the worker has no data of the partition any more. */
+  discarded(): void {
+    if (this.#phase.kind === "closing") this.#phase.discarded();
+  }
+
+  /** Called when another node has written to the partition, which runs or ran on this worker. */
+  fenced(worker: Worker, error: CaxtonError): void {
+    const { kind } = this.#phase;
+    if (worker === this.worker && (kind === "opening" || kind === "open")) this.#failed(error);
+  }
+
+  /** Called when the thread that has the partition's data has crashed. The next thread of its slot opens it again. */
+  crashed(): void {
+    if (this.#tenure?.wasOpen === true) this.#tenure.wasClean = false;
+    this.#close({ keepsEpoch: true });
+    this.discarded();
+  }
+
+  #failed(error: Error): void {
+    const { log, scheduler } = this.#ports;
+    const facts = { err: error, partition: this.id };
+    const isRestart = error instanceof RestartRecovery;
+    if (this.#isStopped) return;
+    if (this.#tenure === undefined) {
+      if (!isRestart) log.warn(facts, "could not follow a partition");
+    } else if (isRestart && ++this.#tenure.restarts < RESTARTS_MAX) {
+      log.warn(facts, "restarting recovery");
+    } else {
+      this.#cancelRetry = scheduler.after(RETRY_MS, () => {
+        this.assign(this.#role);
+      });
+      this.#giveUp();
+      if (!this.#ports.cluster().lost(this.id, error)) this.assign("none");
+      return;
+    }
+    this.#close();
+  }
+
+  // --- Changes of the phase -----------------------------------------------------------------------------
+
+  get #wantsOpen(): boolean {
+    return this.#role === "owner" && this.#cancelRetry === undefined;
+  }
+
+  get #isSettled(): boolean {
+    const { kind } = this.#phase;
+    return this.#wantsOpen ? kind === "open" : kind === "closed" || kind === "following";
+  }
+
+  /** Takes the next step towards the role. */
+  #advance(): void {
+    const { kind } = this.#phase;
+    if (this.#isStopped) return;
+    if (this.#wantsOpen && (kind === "closed" || kind === "following")) this.#claim();
+    else if (!this.#wantsOpen && this.isOwned) this.#giveUp();
+    else if (kind === "following" && !this.isStandby) this.#close();
+    if (!this.#isSettled) return;
+    this.#settling?.resolve();
+    this.#settling = undefined;
+  }
+
+  #claim(): void {
+    const { copy } = this.#phase;
+    const { blobs } = this.#ports;
+    const isNew = this.#tenure === undefined;
+    const tenure = (this.#tenure ??= {
+      slot: copy?.worker.slot ?? this.#ports.freeSlot(),
+      claimed: this.#ports
+        .cluster()
+        .release(this.id)
+        .then((wasClean) => blobs.takeOver(this.id).then(() => wasClean)),
+      firstRecovery: Promise.withResolvers(),
+      wasClean: true,
+      wasOpen: false,
+      restarts: 0,
+    });
+    invariant(isNew || copy === undefined, "an owner does not follow its partition");
+    this.#enter({ kind: "claiming", copy });
+    // A standby reads on while the previous owner closes the partition, so that less is left to read afterwards.
+    const ready = Promise.all([tenure.claimed, copy?.reader.readOn()]).then(([wasClean]) => {
+      tenure.wasClean &&= wasClean;
+      return tenure.slot.running.promise;
+    });
+    this.#after(ready, (worker) => {
+      this.#recover(copy ?? this.#copyOn(worker, false), copy === undefined);
+    });
+  }
+
+  #recover(copy: Copy, isFromScratch: boolean): void {
+    const { worker, reader } = copy;
+    const turn = Promise.withResolvers<void>();
+    const mayBegin = isFromScratch ? worker.nextRecovery : Promise.resolve();
+    if (isFromScratch) worker.nextRecovery = mayBegin.then(() => turn.promise);
+    this.#enter({ kind: "recovering", copy, endTurn: turn.resolve });
+    const read = mayBegin.then(async () => {
+      void turn.promise.then(this.#ports.scheduler.after(RECOVERY_TURN_MS, turn.resolve));
+      await reader.readOn();
+      reader.finish();
+    });
+    this.#after(read, () => undefined);
+  }
+
+  #giveUp(): void {
+    this.#tenure?.firstRecovery.resolve();
+    this.#tenure = undefined;
+    this.#close();
+    this.#ports.left(this.id);
+  }
+
+  /**
+   * `keepsEpoch` lets the appender remember this node's epoch. It then notices if another node has owned the partition before
+   * the next recovery.
+   */
+  #close({ keepsEpoch = false } = {}): void {
+    const { kind, copy } = this.#phase;
+    if (kind === "closing" || kind === "closed") return;
+    const closed = (): void => {
+      if (!keepsEpoch || !this.isOwned) this.#ports.appender.closed(this.id);
+      this.#enter({ kind: "closed" });
+      this.#advance();
+    };
+    if (copy === undefined) return closed();
+    const { promise, resolve: discarded } = Promise.withResolvers<void>();
+    this.#enter({ kind: "closing", copy, discarded });
+    copy.reader.stop(new PartitionContended(this.id));
+    copy.worker.post({ kind: "close", partition: this.id });
+    const handedOver = kind === "open" ? this.#ports.closing(this.id) : undefined;
+    this.#after(
+      promise.then(() => Promise.allSettled([handedOver, ...copy.worker.appends])),
+      closed,
+    );
+  }
+
+  #enter(phase: Phase): void {
+    const before = this.#phase;
+    invariant(NEXT[before.kind].includes(phase.kind), `${phase.kind} follows ${before.kind}`);
+    const wasReported = this.isOpen || this.isCaughtUp;
+    this.#phase = phase;
+    if (before.kind === "recovering") before.endTurn();
+    if (wasReported || this.isOpen) this.#ports.cluster().changed();
+  }
+
+  /** Continues with the result of the work, unless the phase has ended meanwhile. */
+  #after<T>(work: Promise<T>, next: (result: T) => void): void {
+    const phase = this.#phase;
+    const isCurrent = (): boolean => this.#phase === phase && !this.#isStopped;
+    void work.then(
+      (result) => isCurrent() && next(result),
+      (error: unknown) => isCurrent() && this.#failed(ensureError(error)),
+    );
+  }
+
+  #copyOn(worker: Worker, isStandby: boolean): Copy {
+    const ports = this.#ports;
+    const reader = new PartitionReader(this.id, isStandby, {
+      storage: ports.storage,
+      refreshAgents: () => ports.refreshAgents(),
+      clocksAheadMs: () => ports.cluster().clocksAheadMs(),
+      give: (message, transfer) => {
+        worker.post(message, transfer);
+      },
+    });
+    return { worker, reader };
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Serves the workers' requests to the storage: appends, reads of the log, and blobs. Pauses the partitions while the log
+ * is full.
+ *
+ * Nothing of a frame leaves the node, and its worker gets no `committed`, before the frame is durable.
+ */
+import type { Clock } from "../../base/clock.ts";
+import type { CaxtonError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { Scheduler } from "../../base/scheduler.ts";
+import type { Storage } from "../../storage/index.ts";
+import type { KernelWatcher } from "../contract/kernel-watcher.ts";
+import type { LogAppender } from "../log/log-appender.ts";
+import { LogSpace } from "../log/log-space.ts";
+import type { AppendGroup, FromWorker, PostedFrame, ReadLog } from "../worker/worker-protocol.ts";
+import { emptyRanges, readRanges } from "./log-ranges.ts";
+import type { PartitionLife } from "./partition-life.ts";
+import type { BlobRequest, WorkerBlobs } from "./worker-blobs.ts";
+import type { Worker } from "./worker-slot.ts";
+
+export interface WorkerStorageOptions {
+  /** Storage that repeats failed operations, so that workers simply wait while the storage servers are unreachable. */
+  readonly storage: Storage;
+  readonly appender: LogAppender;
+  readonly blobs: WorkerBlobs;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly watcher: KernelWatcher;
+  readonly log: Logger;
+  /** Called with durable frames, before their worker is notified. */
+  committed(frames: readonly PostedFrame[]): void;
+  /** Called with each message from a worker that the pool does not handle itself. */
+  received(message: FromWorker): void;
+  failed(error: CaxtonError): void;
+}
+
+export class WorkerStorage {
+  readonly space: LogSpace;
+  readonly #options: WorkerStorageOptions;
+  readonly #lives: readonly PartitionLife[];
+  #isStopping = false;
+  #isProbing = false;
+
+  constructor(options: WorkerStorageOptions, lives: readonly PartitionLife[]) {
+    const { storage, scheduler, log, appender, blobs } = options;
+    this.#options = options;
+    this.#lives = lives;
+    this.space = new LogSpace({
+      log: storage.log,
+      scheduler,
+      logger: log,
+      isWaitedFor: () => appender.isFull,
+      reclaim: () => {
+        blobs.reclaim();
+        for (const life of lives) life.post("request-checkpoint");
+      },
+      changed: () => {
+        for (const life of lives) life.post(this.space.isShort ? "pause" : "resume");
+      },
+    });
+    appender.onFull = () => {
+      this.space.refused();
+    };
+    appender.onSpace = () => {
+      this.space.check();
+    };
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+    this.#options.appender.stop();
+    this.#options.blobs.stop();
+    this.space.stop();
+  }
+
+  append(worker: Worker, { group, frames, results, requests, messages }: AppendGroup): void {
+    const options = this.#options;
+    const startMs = options.clock.monotonicMs();
+    const frameBytes = frames.map(({ frame }) => frame.length);
+    const appended = options.appender.appendGroup(frames).then((lost) => {
+      // A node that is stopping does not close lost partitions. So their workers must not continue, and their clients must
+      // not get answers.
+      if (lost.length > 0 && this.#isStopping) return;
+      // The worker must not get `committed` for a frame that is not in the log, so its partition is closed first.
+      for (const { partition, error } of lost) this.#lives[partition]!.fenced(worker, error);
+      const taken = new Set(lost.map(({ partition }) => partition));
+      options.watcher.committed(options.clock.monotonicMs() - startMs, frameBytes);
+      options.committed(frames.filter(({ partition }) => !taken.has(partition)));
+      for (const each of requests) {
+        // The next owner of a partition that was taken over or closed makes its requests.
+        const isOwn = this.#lives[each.partition]!.isOwned && !taken.has(each.partition);
+        if (isOwn) options.received(each);
+      }
+      for (const each of messages) if (!taken.has(each.partition)) options.received(each);
+      const report = (): void => {
+        worker.post({ kind: "committed", group });
+      };
+      if (results !== undefined) options.received(results);
+      // Notifies the worker only after the results were sent to the clients, and the requests to the servers. A worker
+      // on the same processor core would delay them.
+      if (results === undefined && requests.length === 0) report();
+      else options.scheduler.soon(report);
+    }, this.#failed);
+    track(worker.appends, appended);
+  }
+
+  async read(worker: Worker, message: ReadLog): Promise<void> {
+    try {
+      const answer = await readRanges(this.#options.storage.log, message);
+      worker.post(answer, [answer.bytes.buffer]);
+    } catch (error) {
+      if (this.#isStopping) return;
+      // Another node may have taken over the partition and trimmed its log. The partition is closed then.
+      const isTakenOver = await this.#findTakeover(worker, message.partition).catch(() => false);
+      if (isTakenOver) worker.post(emptyRanges(message));
+      else this.#failed(error);
+    }
+  }
+
+  serveBlobs(worker: Worker, message: BlobRequest): void {
+    const served = this.#options.blobs.serve(message).then((answer) => {
+      if (message.kind === "trim") this.#trimmed();
+      if (answer === undefined) return;
+      const transfer = answer.kind === "fetched" && answer.bytes !== undefined;
+      worker.post(answer, transfer ? [answer.bytes.buffer as ArrayBuffer] : []);
+    }, this.#failed);
+    track(worker.blobRequests, served);
+  }
+
+  /** Closes idle partitions that another node has taken over. They append no frame that would show it. */
+  async findTakeovers(): Promise<void> {
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    try {
+      for (const { id, isOpen, worker } of this.#lives) {
+        if (isOpen) await this.#findTakeover(worker!, id);
+      }
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#isProbing = false;
+  }
+
+  /** Closes a partition if another node has taken it over, and returns true then. */
+  async #findTakeover(worker: Worker, partition: number): Promise<boolean> {
+    const { appender, storage } = this.#options;
+    const error = await appender.findTakeover(storage.log, partition);
+    if (error !== undefined) this.#lives[partition]!.fenced(worker, error);
+    return error !== undefined;
+  }
+
+  #trimmed(): void {
+    this.space.check();
+    // Requests checkpoints from the partitions that keep the log from being trimmed. If partitions share a log, an idle
+    // partition keeps all frames that were written after its newest checkpoint.
+    const { heldBackBy } = this.#options.storage.log.usage();
+    for (const { partition } of heldBackBy) this.#lives[partition]?.post("request-checkpoint");
+  }
+
+  readonly #failed = (error: unknown): void => {
+    if (!this.#isStopping) this.#options.failed(error as CaxtonError);
+  };
+}
+
+function track(inFlight: Set<Promise<void>>, work: Promise<void>): void {
+  inFlight.add(work);
+  void work.finally(() => inFlight.delete(work));
+}

@@ -1,0 +1,184 @@
+/**
+ * Starts the worker threads, and replaces those that crash or hang.
+ *
+ * Owns the slots. A new thread starts when all appends and blob requests of the crashed one have succeeded or failed. It
+ * gets everything that was announced to the other threads.
+ */
+import type { Clock } from "../../base/clock.ts";
+import { replayBytesMax } from "../../base/config/memory-shares.ts";
+import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
+import { pause, type Scheduler } from "../../base/scheduler.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
+import type { KernelWatcher } from "../contract/kernel-watcher.ts";
+import { WorkerCrashed } from "../log/restart-recovery.ts";
+import { mailboxLevelsBytes } from "../partition/state/mailbox-levels.ts";
+import type { LoadedModule } from "../wasm/loaded-module.ts";
+import type { FromWorker, ToWorker, WorkerStart } from "../worker/worker-protocol.ts";
+import { HangWatchdog } from "./hang-watchdog.ts";
+import { createSlot, noteCrash, type Worker, type WorkerSlot } from "./worker-slot.ts";
+import type { StartThread } from "./worker-thread.ts";
+
+/** Number of consecutive crashes of a worker after which the start of the node fails. */
+const CRASHES_AT_START_MAX = 5;
+
+/** The deployed agents. Each new thread gets all of them. */
+interface DeployedAgents {
+  allRevisions(): AgentRevision[];
+  allModules(): ReadonlyMap<string, LoadedModule>;
+  /** Returns the names of the agents whose turns are not logged. */
+  ephemeral(): string[];
+}
+
+export interface WorkerThreadsOptions {
+  readonly workers: number;
+  /** The data that is the same for all workers. */
+  readonly start: Omit<
+    WorkerStart,
+    "worker" | "liveInstances" | "replayBytesMax" | "shared" | "suspects" | "mailboxLevels"
+  >;
+  readonly startThread: StartThread;
+  readonly registry: DeployedAgents;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly watcher: KernelWatcher;
+  readonly log: Logger;
+  failed(error: CaxtonError): void;
+}
+
+interface ThreadEvents {
+  received(worker: Worker, message: FromWorker): void;
+  crashed(worker: Worker): void;
+}
+
+/** Messages whose newest value holds until it is replaced. */
+type Setting = Extract<ToWorker, { kind: "observe" | "cluster-version" }>;
+
+export class WorkerThreads {
+  readonly slots: readonly WorkerSlot[];
+  /** Set by the pool. Until then, a worker that keeps crashing makes the start of the node fail. */
+  hasStarted = false;
+  readonly #options: WorkerThreadsOptions;
+  readonly #events: ThreadEvents;
+  readonly #settings = new Map<Setting["kind"], Setting>();
+  readonly #suspects = new SharedArrayBuffer(4);
+  readonly #mailboxLevels: SharedArrayBuffer;
+  readonly #watchdog: HangWatchdog;
+  #isStopping = false;
+
+  constructor(options: WorkerThreadsOptions, events: ThreadEvents) {
+    this.#options = options;
+    this.#events = events;
+    this.#mailboxLevels = new SharedArrayBuffer(mailboxLevelsBytes(options.start.partitions));
+    this.slots = Array.from({ length: options.workers }, (_, index) => createSlot(index));
+    this.#watchdog = new HangWatchdog(this.slots, options.log);
+  }
+
+  start(): void {
+    for (const slot of this.slots) this.#spawn(slot);
+    this.#watchdog.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    this.#watchdog.stop();
+    for (const { worker } of this.slots) if (worker !== undefined) await untilIdle(worker);
+    await Promise.all(this.slots.map(async ({ thread }) => thread?.terminate()));
+  }
+
+  broadcast(message: ToWorker): void {
+    for (const { worker } of this.slots) worker?.post(message);
+  }
+
+  /** Sends a setting to all threads, also to those that start later. */
+  set(setting: Setting): void {
+    this.#settings.set(setting.kind, setting);
+    this.broadcast(setting);
+  }
+
+  /** Releases the lock for suspected poison messages if this partition held it when its thread crashed. */
+  releaseSuspects(partition: number): void {
+    Atomics.compareExchange(new Int32Array(this.#suspects), 0, partition + 1, 0);
+  }
+
+  #spawn(slot: WorkerSlot): void {
+    const { registry, startThread, clock, log } = this.#options;
+    let failure: Error | undefined;
+    const worker: Worker = {
+      slot,
+      post: (message, transfer = []) => {
+        if (slot.thread === thread) thread.postMessage(message, transfer);
+      },
+      appends: new Set(),
+      blobRequests: new Set(),
+      nextRecovery: Promise.resolve(),
+    };
+    const thread = startThread(this.#startOf(slot), {
+      received: (message) => {
+        this.#events.received(worker, message);
+      },
+      failed: (error) => {
+        failure = ensureError(error);
+        log.error({ err: error, worker: slot.index }, "worker failed");
+      },
+      ended: () => {
+        if (slot.thread !== thread || this.#isStopping) return;
+        this.#replace(worker, failure).catch((error: unknown) => {
+          this.#options.failed(asCaxtonError(error));
+        });
+      },
+    });
+    slot.thread = thread;
+    slot.bornMs = clock.monotonicMs();
+    slot.worker = worker;
+    for (const [sha256, module] of registry.allModules()) {
+      worker.post({ kind: "module", sha256, module });
+    }
+    for (const revision of registry.allRevisions()) worker.post({ kind: "revision", revision });
+    worker.post({ kind: "ephemeral", agents: registry.ephemeral() });
+    for (const setting of this.#settings.values()) worker.post(setting);
+    slot.running.resolve(worker);
+  }
+
+  /** Returns the data with which a thread starts. Each worker gets its share of the node's memory. */
+  #startOf({ index, shared }: WorkerSlot): WorkerStart {
+    const { start, workers } = this.#options;
+    const { liveActorsMax, liveActorBytesMax, memoryBytesMax } = start.limits;
+    return {
+      ...start,
+      worker: index,
+      liveInstances: {
+        actorsMax: Math.max(1, Math.floor(liveActorsMax / workers)),
+        bytesMax: Math.floor(liveActorBytesMax / workers),
+      },
+      replayBytesMax: replayBytesMax(memoryBytesMax, workers),
+      shared,
+      suspects: this.#suspects,
+      mailboxLevels: this.#mailboxLevels,
+    };
+  }
+
+  async #replace(worker: Worker, failure: Error | undefined): Promise<void> {
+    const { clock, scheduler, watcher, log } = this.#options;
+    const { slot } = worker;
+    slot.thread = undefined;
+    slot.worker = undefined;
+    slot.running = Promise.withResolvers();
+    const respawnMs = noteCrash(slot, clock.monotonicMs());
+    this.#events.crashed(worker);
+    if (!this.hasStarted && slot.crashesInRow >= CRASHES_AT_START_MAX) {
+      throw new WorkerCrashed(slot.index, failure);
+    }
+    await untilIdle(worker);
+    await pause(scheduler, respawnMs);
+    if (this.#isStopping) return;
+    new Int32Array(slot.shared).fill(0);
+    this.#spawn(slot);
+    watcher.workerReplaced();
+    log.warn({ worker: slot.index }, "replaced a worker");
+  }
+}
+
+function untilIdle({ appends, blobRequests }: Worker): Promise<unknown> {
+  return Promise.allSettled([...appends, ...blobRequests]);
+}

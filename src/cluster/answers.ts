@@ -1,0 +1,61 @@
+/** Answers the requests of other nodes, and those that the router of this node passes to its own partitions. */
+import type { PartitionHost } from "../actors/index.ts";
+import { CaxtonError } from "../base/errors.ts";
+import type { NewestTable } from "./placement/newest-table.ts";
+import type { Answer, NodeRequestKind, NodeRequests } from "./transport/node-messages.ts";
+
+export interface AnswerPorts {
+  readonly host: PartitionHost;
+  readonly placement: Pick<NewestTable, "version" | "followUpTo">;
+  drain(isDraining: boolean): void;
+  transferLeadership(to: string): void;
+}
+
+type Answers = {
+  readonly [K in NodeRequestKind]: (
+    request: NodeRequests[K]["request"],
+  ) => Promise<NodeRequests[K]["answer"]>;
+};
+
+export function createAnswer(ports: AnswerPorts): Answer {
+  const { host, placement } = ports;
+  const { own, partitions } = host;
+  /**
+   * Waits until the partition is open here, if this node owns it. The caller may know the newest table before this node
+   * does. Refusing its messages meanwhile could change their order.
+   */
+  const asOwner = async <T>(
+    partition: number,
+    version: number,
+    call: () => Promise<T>,
+  ): Promise<T> => {
+    if (placement.version < version) await placement.followUpTo(version);
+    const opening = partitions.partition(partition).untilOpen();
+    if (opening !== undefined) await opening;
+    return call();
+  };
+  const answers: Answers = {
+    send: ({ partition, version, input }) => asOwner(partition, version, () => own.send(input)),
+    ask: ({ partition, version, input }) => asOwner(partition, version, () => own.ask(input)),
+    query: (query) => asOwner(query.partition, 0, () => own.query(query)),
+    control: ({ partition, control }) =>
+      asOwner(partition, 0, () => own.control(partition, control)),
+    "node-status": () => host.kernel().node.status(),
+    "supervisor-tree": (options) => host.kernel().node.supervisorTree(options),
+    "agent-log": async (part) => host.kernel().agentLogs.part(part),
+    drain: async ({ isDraining }) => ports.drain(isDraining),
+    "transfer-leadership": async ({ to }) => ports.transferLeadership(to),
+    release: async ({ partition, version }) => {
+      await placement.followUpTo(version);
+      await partitions.partition(partition).settled();
+    },
+    "log-ends": async ({ version }) => {
+      await placement.followUpTo(version);
+      return partitions.logEnds();
+    },
+  };
+  return (kind, request) => {
+    if (Object.hasOwn(answers, kind)) return answers[kind](request);
+    throw new CaxtonError("INTERNAL", `This node does not know the request "${kind}".`);
+  };
+}
