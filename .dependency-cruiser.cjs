@@ -91,7 +91,7 @@ module.exports = {
       severity: "error",
       from: {
         path: "^src/",
-        pathNot: "^src/storage/(embedded/|jetstream/|(index|open-storage)\\.ts$)",
+        pathNot: "^src/storage/(embedded/|jetstream/|(index|open-storage|keep-copy)\\.ts$)",
       },
       to: { path: "^src/storage/(embedded|jetstream)/" },
     },
