@@ -25,6 +25,7 @@ import {
   type GatewaySubjects,
   EVENT_SUBJECTS,
   SEND_SUBJECTS,
+  STORED_TOPIC_SUBJECTS,
   TOPIC_SUBJECTS,
 } from "../../base/nats/subjects.ts";
 
@@ -128,6 +129,9 @@ function wantedStreams(options: GatewayStreamOptions): Wanted[] {
       ...common,
       name: subjects.topicStream,
       subjects: [TOPIC_SUBJECTS],
+      ...(options.hasOwnServers && {
+        republish: { src: TOPIC_SUBJECTS, dest: STORED_TOPIC_SUBJECTS },
+      }),
       retention: RetentionPolicy.Limits,
       discard: DiscardPolicy.Old,
       max_bytes: options.topicBytesMax,

@@ -14,6 +14,11 @@ export const SEND_SUBJECTS = `${ROOT}.send.*.*.*`;
 export const ASK_SUBJECTS = `${ROOT}.ask.*.*.*`;
 export const EVENT_SUBJECTS = `${ROOT}.events.*.*.*`;
 export const TOPIC_SUBJECTS = `${ROOT}.topic.>`;
+/**
+ * Subjects on which the topic stream of the nodes' own servers repeats each message that it has stored. A server passes
+ * no message from one client's account on to that of another. No cluster has a name with an underscore.
+ */
+export const STORED_TOPIC_SUBJECTS = `${NODES_ROOT}._topic.>`;
 export const DEAD_LETTER_SUBJECT = `${ROOT}.events.dead-letter`;
 export const ALL_SEND_SUBJECTS = `${ROOT}.send.>`;
 export const ALL_ASK_SUBJECTS = `${ROOT}.ask.>`;

@@ -35,6 +35,7 @@ interface Wanted {
   readonly binary?: string;
   readonly durability?: "durable" | "fast";
   readonly clientPassword?: string;
+  readonly clientsMax?: number;
 }
 
 async function start(wanted: Wanted = {}) {
@@ -43,7 +44,11 @@ async function start(wanted: Wanted = {}) {
   const server = await ManagedNatsServer.start({
     directory,
     binary: wanted.binary ?? (await findNatsServer(process.env)),
-    nats: { durability: wanted.durability ?? "durable", port: wanted.port ?? 0 },
+    nats: {
+      durability: wanted.durability ?? "durable",
+      port: wanted.port ?? 0,
+      clientsMax: wanted.clientsMax ?? 4,
+    },
     clientPassword: wanted.clientPassword,
     log,
   });
@@ -122,11 +127,7 @@ test("stopped and started again it has its data, behind another password", async
 
 test("clients reach what is for clients, and nothing else", async () => {
   const { server } = await start();
-  const [owner, client, other] = [
-    await asNode(server),
-    await asClient(server.port),
-    await asClient(server.port),
-  ];
+  const [owner, client] = [await asNode(server), await asClient(server.port)];
   const complaints: string[] = [];
   void (async () => {
     for await (const status of client.status()) {
@@ -138,13 +139,6 @@ test("clients reach what is for clients, and nothing else", async () => {
   });
   await owner.flush();
   expect((await client.request("caxton.v1.ask.a.b.c", "")).string()).toBe("answer");
-  const topics: string[] = [];
-  other.subscribe("caxton.v1.topic.>", {
-    callback: (_, message) => void topics.push(message.string()),
-  });
-  await other.flush();
-  client.publish("caxton.v1.topic.news", "new");
-  await expect.poll(() => topics, SOON).toEqual(["new"]);
 
   const publishes = [
     "_caxton.default.log.0",
@@ -176,6 +170,42 @@ test("a client never sees what the node is answered", async () => {
   expect(seen).toEqual(["_INBOX.of.a.client"]);
 });
 
+test("delivers a reply only to the client that asked", async () => {
+  const { server } = await start();
+  const [owner, client, other] = [
+    await asNode(server),
+    await asClient(server.port),
+    await asClient(server.port),
+  ];
+  owner.subscribe("caxton.v1.ask.>", { callback: (_, message) => void message.respond("answer") });
+  const seen: string[] = [];
+  for (const subject of [
+    "_INBOX.>",
+    "_INBOX.*",
+    "_INBOX.*.*",
+    "_INBOX.*.>",
+    "caxton.v1.errors.end",
+  ]) {
+    other.subscribe(subject, { callback: (_, message) => void seen.push(message.subject) });
+  }
+  await Promise.all([owner.flush(), other.flush()]);
+  for (const noMux of [false, true]) {
+    const reply = await client.request("caxton.v1.ask.a.b.c", "", { noMux, timeout: 20_000 });
+    expect(reply.string()).toBe("answer");
+  }
+  owner.publish("caxton.v1.errors.end");
+  await expect.poll(() => seen, SOON).toEqual(["caxton.v1.errors.end"]);
+});
+
+test("refuses clients beyond clientsMax until one has left", async () => {
+  const { server, lines } = await start({ clientsMax: 20 });
+  const clients = await Promise.all(Array.from({ length: 20 }, () => asClient(server.port)));
+  await expect(asClient(server.port)).rejects.toThrow(/authorization/i);
+  expect(lines()).toContainEqual(expect.objectContaining({ clientsMax: 20 }));
+  await clients[7]!.close();
+  await expect.poll(() => asClient(server.port).then(Boolean, String), SOON).toBe(true);
+});
+
 test("a password for clients is asked of them", async () => {
   const { server } = await start({ clientPassword: "open sesame" });
   await expect(asClient(server.port)).rejects.toThrow(/authorization/i);
@@ -196,6 +226,7 @@ test("killed it comes back by itself, on its port, with its data", async () => {
     .poll(() => lines().map(({ msg }) => msg), SOON)
     .toContain("restarted the node's nats-server");
   expect(server.pid).not.toBe(before);
+  await asClient(server.port);
   const again = await asNode(server);
   expect((await (await jetstreamManager(again)).streams.info("KEPT")).state.messages).toBe(1);
   expect(lines()).toContainEqual(expect.objectContaining({ why: "SIGKILL" }));

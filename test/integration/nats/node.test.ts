@@ -133,6 +133,22 @@ test("clients of its nats-server reach agents, and see nothing of what the node 
   await expect.poll(answer, SOON).toMatch(/^5 /);
   const info = await connection.request("$SRV.INFO", "");
   expect(info.json()).toMatchObject({ name: expect.stringContaining("caxton") as unknown });
+
+  // The publisher and another client each get a topic message once.
+  await using other = await connectPlain({ servers: `127.0.0.1:${port}` });
+  const heard = [connection, other].map((each) => {
+    const texts: string[] = [];
+    each.subscribe("caxton.v1.topic.>", {
+      callback: (_, message) => void texts.push(`${message.subject} ${message.string()}`),
+    });
+    return texts;
+  });
+  await other.flush();
+  connection.publish("caxton.v1.topic.a", "1");
+  const ack = await connection.request("caxton.v1.topic.a.b", "2", { timeout: 5000 });
+  expect(ack.json()).toMatchObject({ stream: "CAXTON_default_TOPICS", seq: 2 });
+  const both = ["caxton.v1.topic.a 1", "caxton.v1.topic.a.b 2"];
+  await expect.poll(() => heard, SOON).toEqual([both, both]);
 });
 
 test("given servers that are away for long: said, refused with a hint, and over when they are back", async () => {

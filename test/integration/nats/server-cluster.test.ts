@@ -7,11 +7,11 @@ import { once } from "node:events";
 import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { NatsConnection } from "@nats-io/transport-node";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { EXIT } from "../../../src/base/exit-codes.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
-import { connectNats } from "../../../src/storage/jetstream/client/connect.ts";
+import { connectionOptions, connectNats } from "../../../src/storage/jetstream/client/connect.ts";
 import { passwordLogin } from "../../../src/storage/jetstream/client/nats-login.ts";
 import { joinCluster } from "../../../src/storage/jetstream/membership/join-cluster.ts";
 import { openClusterCertificate } from "../../../src/storage/jetstream/nats-server/cluster-certificate.ts";
@@ -187,6 +187,11 @@ test("three servers replicate a node's data over TLS, and survive the loss of a 
   const pid = natsPid(node, "started");
   await node.kill("SIGKILL");
   expect(commandOf(pid)).not.toEqual([]);
+  // Another node answers the logins at a server whose node is down.
+  const login = passwordLogin("client", "", certificate.certFile);
+  const target = { servers: [own.address], login, name: "test", cluster: "default" };
+  const logIn = async () => (await connect(connectionOptions(target, false))).close();
+  await expect.poll(() => logIn().catch(String), SOON).toBeUndefined();
   const next = await startNode(machines[first]);
   expect(natsPid(next.node, "adopted")).toBe(pid);
   await add(next.wire);

@@ -1,5 +1,5 @@
 /** Creates the configuration of the node's own nats-server, with the permissions of its users. */
-import { createHmac } from "node:crypto";
+import { createHash, createHmac } from "node:crypto";
 import type { NatsConfig } from "../../../base/config/config-nats.ts";
 import {
   ALL_ASK_SUBJECTS,
@@ -9,16 +9,18 @@ import {
   CLIENT_SUBJECTS,
   ERROR_SUBJECTS,
   SEND_SUBJECTS,
+  STORED_TOPIC_SUBJECTS,
   TOPIC_SUBJECTS,
 } from "../../../base/nats/subjects.ts";
 import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
+import { LoginSigner } from "./login-signer.ts";
 import { isOutside, type ServerStage } from "./server-stage.ts";
 
 export const NODE_USER = "caxton";
-const CLIENT_USER = "client";
+export const CLIENT_USER = "client";
 /** User as which a server connects to the others of its cluster. */
 export const SERVER_USER = "server";
-/** User of the system account in a cluster. It has the password of the nodes. */
+/** User of the system account. It has the password of the nodes. */
 export const SYSTEM_USER = "system";
 
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
@@ -30,6 +32,8 @@ const STORE_BYTES_MAX = 1024 ** 5;
 const LOG_FILE_BYTES_MAX = 8 * 1024 * 1024;
 /** Time for a TLS handshake. The default of 2 s is too short for a busy machine. */
 const TLS_TIMEOUT_S = 10;
+/** Time for a login, in which a node has to answer. Clients give up for good after two logins that have failed. */
+const LOGIN_TIMEOUT_S = 5;
 /**
  * Closes a route that has been silent for 3 to 4 s. With the default of 90 s, a server keeps a dead route after the network
  * is repaired, sends into it, and refuses the new one as a duplicate.
@@ -53,12 +57,6 @@ export function pathsIn(store: string): ManagedPaths {
   };
 }
 
-export interface ManagedSecrets {
-  readonly nodePassword: string;
-  /** Password of NATS clients. Undefined if they need none. */
-  readonly clientPassword: string | undefined;
-}
-
 /** The cluster that the server forms with the servers of other nodes. */
 export interface ServerCluster {
   /** Name of the cluster. Servers refuse connections from other clusters. */
@@ -80,67 +78,69 @@ export interface ServerCluster {
   readonly nodePassword: string;
 }
 
-interface Rules {
-  readonly allow: readonly string[];
-  readonly deny?: readonly string[];
-}
-
-interface Permissions {
-  readonly publish: Rules;
-  readonly subscribe: Rules;
-}
+/**
+ * Subjects to which a client's account maps the topic messages that the client publishes. Otherwise the client would get
+ * them twice if it subscribes: from its own account, and from the stream.
+ */
+const PUBLISHED_TOPIC_SUBJECTS = "_topic.>";
 
 /**
- * Returns the permissions of NATS clients. Clients can't use the node's own subjects (_caxton.>) or the JetStream API.
- * They also can't publish events, and can't read or answer the requests that other clients send to agents.
+ * Permissions of NATS clients. Clients can't use the node's own subjects (_caxton.>) or the JetStream API. They also
+ * can't publish events, and can't read or answer the requests that other clients send to agents.
  */
-function clientPermissions(): Permissions {
-  return {
-    publish: {
-      allow: [CLIENT_SUBJECTS, "_INBOX.>", "$SRV.>"],
-      deny: [ALL_EVENT_SUBJECTS],
-    },
-    subscribe: {
-      allow: [CLIENT_SUBJECTS, "_INBOX.>"],
-      deny: [ALL_SEND_SUBJECTS, ALL_ASK_SUBJECTS],
-    },
-  };
+export const CLIENT_PERMISSIONS = {
+  pub: {
+    allow: [CLIENT_SUBJECTS, "_INBOX.>", "$SRV.>", PUBLISHED_TOPIC_SUBJECTS],
+    deny: [ALL_EVENT_SUBJECTS],
+  },
+  sub: { allow: [CLIENT_SUBJECTS, "_INBOX.>"], deny: [ALL_SEND_SUBJECTS, ALL_ASK_SUBJECTS] },
+} as const;
+
+/** Returns the names of a server's accounts for clients. They differ between servers, because accounts span a cluster. */
+export function clientAccountsOf(serverName: string, count = 0): string[] {
+  const server = createHash("sha256").update(serverName).digest("hex").slice(0, 12);
+  return Array.from({ length: count }, (_, i) => `CLIENT_${server}_${i}`);
 }
 
 export const NODE_ACCOUNT = "CAXTON";
 /**
- * Subjects on which clients send requests to the node. The server delivers the responses only to the clients' account,
+ * Subjects on which clients send requests to the node. The server delivers the responses only to the client's account,
  * whatever reply subject a request contains.
  */
 const SERVICES = [SEND_SUBJECTS, ASK_SUBJECTS, "$SRV.>", TOPIC_SUBJECTS];
-const STREAMS = [TOPIC_SUBJECTS, ALL_EVENT_SUBJECTS, ERROR_SUBJECTS];
+const STREAMS = [ALL_EVENT_SUBJECTS, ERROR_SUBJECTS];
 
 /**
- * Returns the two accounts of the server, one for the node and one for clients.
+ * Returns the accounts of the server: one for the node, the system account, and one for each client (client-logins.ts).
  *
  * In a shared account, permissions alone would not protect the node's log. JetStream sends acknowledgements to the
  * reply subject of a message, so a client could make JetStream write to a subject of the log.
  */
-function accountsOf(node: object, client: object): object {
+function accountsOf(password: string, clients: readonly string[]): object {
   const account = NODE_ACCOUNT;
+  const client = {
+    limits: { max_connections: 1 },
+    mappings: { [TOPIC_SUBJECTS]: PUBLISHED_TOPIC_SUBJECTS },
+    imports: [
+      ...SERVICES.map((subject) => ({ service: { account, subject } })),
+      { service: { account, subject: TOPIC_SUBJECTS }, to: PUBLISHED_TOPIC_SUBJECTS },
+      ...STREAMS.map((subject) => ({ stream: { account, subject } })),
+      { stream: { account, subject: STORED_TOPIC_SUBJECTS }, to: TOPIC_SUBJECTS },
+    ],
+  };
   return {
     [NODE_ACCOUNT]: {
       jetstream: "enabled",
-      users: [node],
+      users: [{ user: NODE_USER, password }],
       exports: [
         ...SERVICES.map((service) =>
           service === "$SRV.>" ? { service, response_type: "stream" } : { service },
         ),
-        ...STREAMS.map((stream) => ({ stream })),
+        ...[...STREAMS, STORED_TOPIC_SUBJECTS].map((stream) => ({ stream })),
       ],
     },
-    CLIENTS: {
-      users: [client],
-      imports: [
-        ...SERVICES.map((subject) => ({ service: { account, subject } })),
-        ...STREAMS.map((subject) => ({ stream: { account, subject } })),
-      ],
-    },
+    $SYS: { users: [{ user: SYSTEM_USER, password }] },
+    ...Object.fromEntries(clients.map((name) => [name, client])),
   };
 }
 
@@ -205,15 +205,10 @@ export interface ListeningServer {
 /** Returns the server's configuration as JSON, which nats-server accepts. */
 export function managedConfiguration(
   paths: ManagedPaths,
-  { durability }: Pick<NatsConfig, "durability">,
+  { durability, clientsMax }: Pick<NatsConfig, "durability"> & { readonly clientsMax?: number },
   { name, host, port, cluster }: ListeningServer,
-  { nodePassword, clientPassword }: ManagedSecrets,
+  nodePassword: string,
 ): string {
-  const client = {
-    user: CLIENT_USER,
-    password: clientPassword ?? "",
-    permissions: clientPermissions(),
-  };
   const configuration = {
     server_name: name,
     host,
@@ -230,13 +225,15 @@ export function managedConfiguration(
       sync_interval: durability === "durable" ? "always" : "2m",
     },
     ...(cluster !== undefined && { ...tlsOf(cluster), cluster: clusterOf(cluster) }),
-    accounts: {
-      ...accountsOf({ user: NODE_USER, password: nodePassword }, client),
-      ...(cluster !== undefined && {
-        $SYS: { users: [{ user: SYSTEM_USER, password: nodePassword }] },
-      }),
+    authorization: {
+      timeout: LOGIN_TIMEOUT_S,
+      auth_callout: {
+        issuer: new LoginSigner(nodePassword).issuer,
+        account: "$SYS",
+        auth_users: [NODE_USER, SYSTEM_USER],
+      },
     },
-    ...(clientPassword === undefined && { no_auth_user: CLIENT_USER }),
+    accounts: accountsOf(nodePassword, clientAccountsOf(name, clientsMax)),
   };
   return `${JSON.stringify(configuration, null, 2)}\n`;
 }

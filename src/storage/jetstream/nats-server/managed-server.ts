@@ -16,6 +16,7 @@ import { mkdir, realpath, rename, rm, writeFile } from "node:fs/promises";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hostPort } from "../../../base/host-port.ts";
 import type { Logger } from "../../../base/log/log.ts";
+import { ClientLogins } from "./client-logins.ts";
 import { EndWithNode } from "./end-with-node.ts";
 import { hangs } from "./hang-watch.ts";
 import { findLeftServer } from "./left-server.ts";
@@ -59,6 +60,7 @@ export class ManagedNatsServer implements DiskSpace {
   readonly #plan: ServerPlan;
   readonly #stopper: EndWithNode;
   readonly #disk: DiskWatch;
+  readonly #logins: ClientLogins;
   #process: NatsProcess;
   #startedAt = performance.now();
   #restartMs = RESTART_MS_MIN;
@@ -75,6 +77,7 @@ export class ManagedNatsServer implements DiskSpace {
     this.port = started.plan.port;
     this.password = started.plan.password;
     this.isAdopted = started.isAdopted;
+    this.#logins = new ClientLogins(started.plan, options);
     this.#supervise();
     void this.#killIfHanging(this.#process);
     space.onRefilled = () => void this.#restartStuck("its disk was full");
@@ -99,17 +102,22 @@ export class ManagedNatsServer implements DiskSpace {
       graceS: STOP_MS_MAX / 1000,
       aloneS: cluster === undefined ? 0 : (options.aloneSMax ?? ALONE_S_MAX),
     });
+    const running = async (started: StartedServer): Promise<ManagedNatsServer> => {
+      const server = new ManagedNatsServer(options, started, space);
+      await server.#logins.started;
+      return server;
+    };
     try {
       if (leftPid !== undefined) {
         const process = await NatsProcess.adopt(plan, leftPid);
         stopper.watch(leftPid);
-        return new ManagedNatsServer(options, { plan, process, stopper, isAdopted: true }, space);
+        return await running({ plan, process, stopper, isAdopted: true });
       }
       if (space.shortage !== undefined) throw storageFull(space.shortage);
       if (cluster !== undefined) await refuseNamesake(cluster);
       if (cluster?.stage === "empty") await forgetAttempts(paths);
       const started = await startOnPort(options, { plan, makePlan, stopper });
-      return new ManagedNatsServer(options, { ...started, stopper, isAdopted: false }, space);
+      return await running({ ...started, stopper, isAdopted: false });
     } catch (error) {
       space.close();
       await stopper.stop();
@@ -143,7 +151,7 @@ export class ManagedNatsServer implements DiskSpace {
       void this.#restartStuck(`it stores nothing in ${stream}`);
   }
 
-  /** Called when the files of the server's certificate have changed. Open connections continue. */
+  /** Called when the files of the server's certificate have changed. Only NATS clients have to reconnect. */
   reloadCertificate(): void {
     this.#process.signal("SIGHUP");
   }
@@ -152,6 +160,7 @@ export class ManagedNatsServer implements DiskSpace {
     this.#isStopping = true;
     this.#disk.close();
     clearTimeout(this.#restart);
+    await this.#logins.stop();
     await this.#restarting;
     await this.#process.stop(STOP_MS_MAX);
     await rm(this.#plan.pidFile, { force: true });

@@ -12,7 +12,8 @@ import type { NatsProcessPlan } from "./nats-process.ts";
 
 export interface PlanOptions {
   readonly binary: string;
-  readonly nats: Pick<NatsConfig, "durability" | "port">;
+  /** Without `clientsMax`, the server takes no NATS clients. */
+  readonly nats: Pick<NatsConfig, "durability" | "port"> & { readonly clientsMax?: number };
   /** Password of NATS clients. Undefined if they need none. */
   readonly clientPassword: string | undefined;
   /** The cluster of the nodes' own servers. Undefined if the server is alone. */
@@ -34,16 +35,13 @@ const LOOPBACK = "127.0.0.1";
  * Otherwise, each plan has another name and password, and another free port if none is configured.
  */
 export async function planServer(options: PlanOptions, paths: ManagedPaths): Promise<ServerPlan> {
-  const { binary, nats, clientPassword, cluster } = options;
+  const { binary, nats, cluster } = options;
   const name = cluster?.serverName ?? `caxton-${randomBytes(6).toString("hex")}`;
   const password = cluster?.nodePassword ?? randomBytes(24).toString("hex");
   const port = nats.port === 0 ? await freePort() : nats.port;
   const listenHost = cluster?.host ?? LOOPBACK;
   const server = { name, host: listenHost, port, cluster };
-  const text = managedConfiguration(paths, nats, server, {
-    nodePassword: password,
-    clientPassword,
-  });
+  const text = managedConfiguration(paths, nats, server, password);
   const host = isWildcard(listenHost) ? LOOPBACK : listenHost;
   return { ...paths, binary, name, host, port, cluster, password, text };
 }
