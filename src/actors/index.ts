@@ -83,3 +83,8 @@ export type { Control } from "./partition/control.ts";
 export type { Query } from "./partition/queries.ts";
 export type { CommittedMessages, RelayMessages } from "./worker/worker-protocol.ts";
 export { Packer } from "./worker/packed-bytes.ts";
+export {
+  FIRST_NUMBERS,
+  NUMBERS_PER_ROUTER,
+  type SendTicket,
+} from "./partition/state/routed-sends.ts";

@@ -93,7 +93,7 @@ export class NodeRuntime {
     const forPool = this.#poolOptions(data);
     const pool = (this.pool = new WorkerPool(forPool));
     const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
-    this.announcer = new AgentAnnouncer(registry, pool.threads, join !== undefined);
+    this.announcer = new AgentAnnouncer(registry, pool.threads);
     this.egress = new Egress(options);
     this.#httpRequests = new HttpRequests({
       call: (call) => this.egress.call(call),

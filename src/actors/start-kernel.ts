@@ -14,7 +14,7 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const { storage } = hold;
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
-  const registry = new AgentRegistry(storage);
+  const registry = new AgentRegistry(storage, options.join !== undefined);
   await registry.refresh();
   // The release that wrote such data had no clusters.
   if (!config.cluster.enabled) {

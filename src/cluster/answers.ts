@@ -35,7 +35,8 @@ export function createAnswer(ports: AnswerPorts): Answer {
     return call();
   };
   const answers: Answers = {
-    send: ({ partition, version, input }) => asOwner(partition, version, () => own.send(input)),
+    send: ({ partition, version, input, ticket }) =>
+      asOwner(partition, version, () => own.send(input, ticket)),
     ask: ({ partition, version, input }) => asOwner(partition, version, () => own.ask(input)),
     query: (query) => asOwner(query.partition, 0, () => own.query(query)),
     control: ({ partition, control }) =>

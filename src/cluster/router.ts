@@ -2,7 +2,7 @@
  * Passes calls to the owner of each partition, on this node or another one.
  *
  * If the owner can't be reached or has lost the partition, the call is repeated until its time is over, because the
- * partition gets a new owner. A message keeps its id, so it takes effect once. Messages keep their order while a partition
+ * partition gets a new owner. A message keeps its id or its ticket, so it takes effect once. Messages keep their order while a partition
  * moves. While connections fail, concurrent calls of one client may overtake each other.
  */
 import { randomUUID } from "node:crypto";
@@ -12,6 +12,8 @@ import {
   type AskResult,
   type BetweenPartitions,
   type Control,
+  FIRST_NUMBERS,
+  NUMBERS_PER_ROUTER,
   Packer,
   type PartitionCalls,
   partitionOfReceiver,
@@ -19,6 +21,7 @@ import {
   type RelayMessages,
   type SendInput,
   type SendResult,
+  type SendTicket,
 } from "../actors/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
@@ -61,21 +64,40 @@ export interface RouterPorts {
 export class Router implements PartitionCalls {
   private readonly ports: RouterPorts;
   private readonly order: CallOrder;
+  private readonly id: number;
+  /** Numbers of the tickets of the sends in flight, by partition and the oldest first. */
+  private readonly tickets: (Set<number> | undefined)[] = [];
+  private lastTicket: number;
   private isClosed = false;
 
   constructor(ports: RouterPorts) {
     this.ports = ports;
+    this.id = ports.random.nextUint32();
+    this.lastTicket = ports.random.below(FIRST_NUMBERS) * NUMBERS_PER_ROUTER;
     this.order = new CallOrder(ports.scheduler);
   }
 
   async send(input: SendInput): Promise<SendResult> {
-    const id = input.id ?? randomUUID();
+    const { placement } = this.ports;
     const partition = this.partitionOf(input);
-    const sent = await this.call("send", partition, CALL_MS_MAX, () => {
-      return { partition, version: this.ports.placement.version, input: { ...input, id } };
-    });
-    // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
-    return input.id === undefined ? { ...sent, duplicate: false } : sent;
+    const withId = { ...input, id: input.id ?? randomUUID() };
+    // Older nodes know no tickets. They remember the id instead, which takes the space of a client's id.
+    const hasTicket = input.id === undefined && placement.clusterVersion >= 2;
+    const ticket = hasTicket ? this.newTicket(partition) : undefined;
+    try {
+      const build = () => ({ partition, version: placement.version, input: withId, ticket });
+      const sent = await this.call("send", partition, CALL_MS_MAX, build);
+      // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
+      return input.id === undefined ? { ...sent, duplicate: false } : sent;
+    } finally {
+      if (ticket !== undefined) this.tickets[partition]!.delete(ticket.n);
+    }
+  }
+
+  private newTicket(partition: number): SendTicket {
+    const n = ++this.lastTicket;
+    const inFlight = (this.tickets[partition] ??= new Set()).add(n);
+    return { router: this.id, n, floor: inFlight.values().next().value! };
   }
 
   async ask(input: AskInput): Promise<AskResult> {

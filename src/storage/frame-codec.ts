@@ -45,6 +45,8 @@ export const SOURCE_EPHEMERAL = 4;
  * all messages that the partition has seen up to this one.
  */
 export const SOURCE_STREAM = 5;
+/** The message came from a client without an id, through the router `source` of a cluster, which gave it the number `n`. */
+export const SOURCE_ROUTER = 6;
 export const SOURCE_MASK = 0x0f;
 /** Flag of ENTRY_ACCEPTED: the partition remembers the id that the client gave to the message, to recognise repeats. */
 export const ACCEPTED_REMEMBERED = 0x40;

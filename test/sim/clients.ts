@@ -221,7 +221,7 @@ export class Clients {
   /** Sends a request through the router of a node, which ends it at its timeout. */
   private route(request: Request, { member }: SimNode): void {
     const timeoutMs = request.asks ? pick(this.ports.random, ASK_TIMEOUTS_MS) : undefined;
-    member!.requests.submit(request.envelope, timeoutMs, (answer, reply) => {
+    member!.requests.submit(request, timeoutMs, (answer, reply) => {
       if (answer.kind === "lost" && this.waitsForNobody(request)) this.finish(request);
       else this.answered(request, answer, reply);
     });

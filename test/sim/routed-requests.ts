@@ -4,7 +4,12 @@
  * The router reads only the receiver, the id and the timeout of a message. So the content of its input is the whole
  * envelope here, and its result is the answer of the partition as it is.
  */
-import { type AskInput, type PartitionCalls, partitionOfReceiver } from "../../src/actors/index.ts";
+import {
+  type AskInput,
+  type PartitionCalls,
+  type SendTicket,
+  partitionOfReceiver,
+} from "../../src/actors/index.ts";
 import { decodeMessage } from "../../src/actors/message/envelope.ts";
 import { unavailable } from "../../src/actors/pool/unavailable.ts";
 import { CaxtonError, ensureError, hasCode } from "../../src/base/errors.ts";
@@ -34,9 +39,13 @@ export class RoutedRequests {
   }
 
   /** Called by a client of this node. A request with a timeout is an ask. */
-  submit(envelope: Buffer, timeoutMs: number | undefined, answered: Answered): void {
+  submit(
+    { envelope, chosenId }: { envelope: Buffer; chosenId: boolean },
+    timeoutMs: number | undefined,
+    answered: Answered,
+  ): void {
     const { id, receiver } = decodeMessage(envelope, 0);
-    const input = { id, receiver, content: envelope };
+    const input = { ...(chosenId && { id }), receiver, content: envelope };
     const router = this.ports.router();
     this.waiting.add(answered);
     this.ports.node.run(() => {
@@ -63,13 +72,18 @@ export class RoutedRequests {
   }
 
   /** Called by the router of any node with a request to a partition of this node. */
-  serve<T>({ receiver, content, timeoutMs }: AskInput): Promise<T> {
+  serve<T>({ receiver, content, timeoutMs }: AskInput, ticket?: SendTicket): Promise<T> {
     const { node, partitions } = this.ports;
     const partition = partitionOfReceiver(receiver, partitions);
     if (!node.isReady(partition)) return Promise.reject(unavailable(partition));
     return new Promise((resolve, reject) => {
-      // The router gives each message an id.
-      const submission = { partition, chosenId: true, wantsReply: timeoutMs !== undefined };
+      // The router gives each message an id or a ticket.
+      const submission = {
+        partition,
+        chosenId: ticket === undefined,
+        ticket,
+        wantsReply: timeoutMs !== undefined,
+      };
       let cancelTimeout = (): void => undefined;
       const requestId = node.requests.submit(submission, Buffer.from(content), (answer, reply) => {
         cancelTimeout();

@@ -122,7 +122,7 @@ export class SimMember {
     };
     return {
       own: {
-        send: (input) => this.requests.serve(input),
+        send: (input, ticket) => this.requests.serve(input, ticket),
         ask: (input) => this.requests.serve(input),
         query: (query) => node.query(query),
         control: (partition, control) => node.control(partition, control),

@@ -10,6 +10,7 @@ import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/queries.ts";
+import type { SendTicket } from "../../src/actors/index.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
@@ -278,6 +279,7 @@ export class ShardDriver {
       client?: string;
       wantsReply?: boolean;
       isLookup?: boolean;
+      ticket?: SendTicket;
       headers?: Record<string, string>;
     } = {},
   ) {
@@ -295,8 +297,8 @@ export class ShardDriver {
     });
     const chosenId = options.id !== undefined;
     const place = { partition: 0, offset: 0, length: bytes.length };
-    const { isLookup = false } = options;
-    const submission = { ...place, requestId, chosenId, wantsReply, isLookup };
+    const { isLookup = false, ticket } = options;
+    const submission = { ...place, requestId, chosenId, wantsReply, isLookup, ticket };
     this.handle({ kind: "submit", submissions: [submission], bytes });
     return requestId;
   }

@@ -7,17 +7,15 @@ import type { AgentRegistry } from "./agent-registry.ts";
 export class AgentAnnouncer {
   private readonly registry: AgentRegistry;
   private readonly workers: WorkerThreads;
-  private readonly isInCluster: boolean;
 
-  constructor(registry: AgentRegistry, workers: WorkerThreads, isInCluster: boolean) {
+  constructor(registry: AgentRegistry, workers: WorkerThreads) {
     this.registry = registry;
     this.workers = workers;
-    this.isInCluster = isInCluster;
   }
 
   /** Reads the agents that other nodes have deployed or changed, and sends them to the workers. */
   readonly refresh = sharingRuns(async () => {
-    if (this.isInCluster) this.announce(await this.registry.refresh());
+    if (this.registry.isShared) this.announce(await this.registry.refresh());
   });
 
   /** Sends new revisions and their modules to every worker. Called before any partition references them. */

@@ -4,6 +4,8 @@
  * 1. A revision never changes, because turns in the log reference it by its id.
  * 2. An agent's record is changed by compare-and-set, and only after everything that the new record references is
  *    durable.
+ * 3. No id of a revision is used twice, also not after the revision was deleted.
+ * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
  */
 import { createHash } from "node:crypto";
 import { invariant } from "../../base/assert.ts";
@@ -30,6 +32,8 @@ export type { AgentRecord };
 
 const AGENT_PREFIX = "agents/";
 const REVISION_PREFIX = "environments/";
+const NEWEST_ID_KEY = "newest-revision";
+const DEPLOYING_PREFIX = "deploying/";
 
 interface StoredAgent {
   readonly value: AgentRecord;
@@ -53,7 +57,11 @@ export class AgentRegistry {
   /** Loaded modules. The key is the result of templateKeyOf. */
   private readonly modules = new Map<string, LoadedModule>();
 
-  constructor(storage: Storage) {
+  readonly isShared: boolean;
+
+  /** `isShared` says that other nodes change the records too. */
+  constructor(storage: Storage, isShared = false) {
+    this.isShared = isShared;
     this.storage = storage;
   }
 
@@ -173,31 +181,55 @@ export class AgentRegistry {
   }
 
   /**
-   * Deletes the revisions that no agent runs and no partition needs, and their modules. `referenced` has the ids of all
+   * Returns the ids of the known revisions that no deployment in flight will give to an agent. The caller reads the agents
+   * again before it passes them to `removeUnused`, because a deployment may have ended just now.
+   */
+  async settledRevisions(): Promise<Set<number>> {
+    const known = this.allRevisions();
+    const marks = new Set(
+      (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
+    );
+    // A deployment can't write the agent's record any more if a later one has.
+    const isSettled = ({ id, agent }: AgentRevision): boolean =>
+      !this.isShared ||
+      !marks.has(DEPLOYING_PREFIX + id) ||
+      id <= (this.agents.get(agent)?.value.revision ?? 0);
+    return new Set(known.filter(isSettled).map(({ id }) => id));
+  }
+
+  /**
+   * Deletes the settled revisions that no agent runs and no partition needs, and their modules. `referenced` has the ids of all
    * revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
    *
    * A needed revision also protects the agent's other revisions with the same code, because the replay of an actor may
    * read them.
    */
-  async removeUnused(referenced: readonly number[]): Promise<boolean> {
+  async removeUnused(
+    settled: ReadonlySet<number>,
+    referenced: readonly number[],
+  ): Promise<boolean> {
     const codeOf = (e: AgentRevision): string => `${e.agent} ${templateKeyOf(e)}`;
     const used = [...referenced, ...this.all().map(({ revision }) => revision)];
     const needed = new Set(used.map((id) => codeOf(this.revision(id))));
-    // Keeps the newest revision. The next id is computed from its id, and no id may be used twice.
+    // Keeps the newest revision, because earlier releases compute the next id from its id.
     const newest = Math.max(0, ...this.revisions.keys());
-    const unused = this.allRevisions().filter((e) => e.id !== newest && !needed.has(codeOf(e)));
+    const unused = this.allRevisions().filter(
+      (e) => settled.has(e.id) && e.id !== newest && !needed.has(codeOf(e)),
+    );
     if (unused.length === 0) return false;
     const blobs = new Set(this.blobs());
     for (const { id } of unused) {
       await this.storage.records.delete(revisionKey(id), null);
       this.revisions.delete(id);
+      await this.endDeployment(id);
     }
     const templates = new Set(this.allRevisions().map(templateKeyOf));
     const modules = new Set(this.allRevisions().map(({ moduleSha256 }) => moduleSha256));
     for (const key of this.modules.keys()) if (!templates.has(key)) this.modules.delete(key);
     for (const key of this.compiled.keys()) if (!modules.has(key)) this.compiled.delete(key);
     for (const sha256 of this.blobs()) blobs.delete(sha256);
-    for (const sha256 of blobs) await this.storage.blobs.delete(sha256);
+    // Another node may have stored the same blob for its next revision. A cluster leaves the blobs to BlobSweep.
+    for (const sha256 of this.isShared ? [] : blobs) await this.storage.blobs.delete(sha256);
     return true;
   }
 
@@ -245,7 +277,7 @@ export class AgentRegistry {
       .map((a) => `${a.namespace}/${a.name}`);
   }
 
-  /** Stores a version of an agent durably as a new revision. The agent does not run this revision yet. */
+  /** Stores a version of an agent durably as a new revision. The agent does not run it yet. `endDeployment` must follow. */
   async addVersion({ version, manifest, original, code }: NewVersion): Promise<AgentRevision> {
     const { module, guestKind, template, sourceMap, exportsState, importsState, importsTimers } =
       code;
@@ -255,9 +287,7 @@ export class AgentRegistry {
     const templateSha256 = template === undefined ? undefined : await blobs.put(template);
     const sourceMapSha256 =
       sourceMap === undefined ? undefined : await blobs.put(Buffer.from(sourceMap));
-    const id = Math.max(0, ...this.revisions.keys()) + 1;
-    const record: RevisionRecord = {
-      id,
+    const fields: Omit<RevisionRecord, "id"> = {
       agent: `${manifest.namespace}/${manifest.name}`,
       version,
       moduleSha256,
@@ -273,11 +303,36 @@ export class AgentRegistry {
       carriesTrace: true,
       globals: module.info.mutableGlobals.map((global) => global.exportName),
     };
-    const written = await this.storage.records.put(revisionKey(id), writeRevision(record), 0);
-    if (written.kind === "conflict") throw conflict(record.agent);
-    this.revisions.set(id, record);
-    await this.loadModule(record);
-    return record;
+    for (;;) {
+      const record = { id: await this.reserveId(), ...fields };
+      const { records } = this.storage;
+      if (this.isShared)
+        await records.put(DEPLOYING_PREFIX + record.id, Buffer.from(record.agent), null);
+      // Nodes of earlier releases take ids without a reservation.
+      const written = await records.put(revisionKey(record.id), writeRevision(record), 0);
+      if (written.kind === "written") {
+        await this.loadModule(record);
+        this.revisions.set(record.id, record);
+        return record;
+      }
+      await this.endDeployment(record.id);
+    }
+  }
+
+  private async reserveId(): Promise<number> {
+    const { records } = this.storage;
+    for (;;) {
+      const held = await records.get(NEWEST_ID_KEY);
+      const newest = Number(Buffer.from(held?.value ?? []).toString());
+      const id = Math.max(newest, ...this.revisions.keys()) + 1;
+      const written = await records.put(NEWEST_ID_KEY, Buffer.from(`${id}`), held?.revision ?? 0);
+      if (written.kind === "written") return id;
+    }
+  }
+
+  /** Called when the agent's record has the revision, or will never get it. The revision can then be deleted when it is unused. */
+  async endDeployment(revision: number): Promise<void> {
+    if (this.isShared) await this.storage.records.delete(DEPLOYING_PREFIX + revision, null);
   }
 
   /** Writes an agent's record. Throws AGENT_CONFLICT if the stored record has changed since this registry read it. */

@@ -83,9 +83,11 @@ export class Deployer {
    */
   removeUnused(): Promise<void> {
     return this.alone(async () => {
-      const { registry, partitions } = this.ports;
+      const { registry, partitions, announcer } = this.ports;
+      const settled = await registry.settledRevisions();
+      await announcer.refresh();
       const referenced = await partitions.queryAll<number[]>("revisions");
-      if (await registry.removeUnused(referenced.flat())) this.ports.announcer.announceRemoval();
+      if (await registry.removeUnused(settled, referenced.flat())) announcer.announceRemoval();
     });
   }
 
@@ -178,6 +180,7 @@ export class Deployer {
     if (before?.isSuspendedByNode === true) {
       await partitions.controlAll({ kind: "resume", agent: revision.agent });
     }
+    await registry.endDeployment(revision.id);
     const shares = await this.sharesOf(revision.agent);
     const outdated = shares.flatMap((share) => share.outdated);
     const count = (reason: OutdatedReason): number =>

@@ -6,6 +6,7 @@ import type { CaxtonError } from "../../base/errors.ts";
 import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
 import type { FrameWatcher, PartitionFrames } from "./message-feed.ts";
 import type { Control } from "../partition/control.ts";
+import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Query } from "../partition/queries.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "../worker/worker-protocol.ts";
 import type {
@@ -25,7 +26,8 @@ export type BetweenPartitions = RelayMessages | RelayAcknowledged | RefetchRelay
  * others. The calls of a cluster reach the owner of each partition.
  */
 export interface PartitionCalls {
-  send(input: SendInput): Promise<SendResult>;
+  /** With a `ticket`, the id is the router's own, and the partition recognises a repeat by the ticket. */
+  send(input: SendInput, ticket?: SendTicket): Promise<SendResult>;
   ask(input: AskInput): Promise<AskResult>;
   query<T>(query: Query): Promise<T>;
   control(partition: number, control: Control): Promise<void>;

@@ -30,6 +30,7 @@ import {
 } from "../contract/kernel.ts";
 import type { Control } from "../partition/control.ts";
 import type { Query } from "../partition/queries.ts";
+import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Message } from "../message/message.ts";
 import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
 import { askOf } from "../message/event-token.ts";
@@ -110,16 +111,24 @@ export class LocalPartitions implements PartitionCalls {
 
   // The next two are async functions, so that a refused message rejects the promise like any other failure.
 
-  async send(input: SendInput): Promise<SendResult> {
+  async send(input: SendInput, ticket?: SendTicket): Promise<SendResult> {
     const { id, partition, envelope } = this.prepare(input);
     return new Promise((resolve, reject) => {
-      this.submit(input, id, partition, envelope, false, undefined, {
-        accepted: (duplicate, frame) => {
-          resolve({ id, duplicate, partition, frame });
+      this.submit(
+        ticket === undefined ? input : { ticket },
+        id,
+        partition,
+        envelope,
+        false,
+        undefined,
+        {
+          accepted: (duplicate, frame) => {
+            resolve({ id, duplicate, partition, frame });
+          },
+          replied: () => undefined,
+          failed: reject,
         },
-        replied: () => undefined,
-        failed: reject,
-      });
+      );
     });
   }
 
@@ -220,7 +229,12 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   private submit(
-    { id: chosen, isLookup = false, isImpatient = false }: Partial<AskInput>,
+    {
+      id: chosen,
+      isLookup = false,
+      isImpatient = false,
+      ticket,
+    }: Partial<AskInput> & { ticket?: SendTicket },
     id: string,
     partition: number,
     envelope: Buffer,
@@ -254,6 +268,7 @@ export class LocalPartitions implements PartitionCalls {
       wantsReply,
       isLookup,
       isImpatient,
+      ticket,
       ...packer.add(envelope, 0, bytes),
     });
   }

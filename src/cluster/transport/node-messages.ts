@@ -13,6 +13,7 @@ import type {
   Query,
   SendInput,
   SendResult,
+  SendTicket,
   SupervisorNode,
 } from "../../actors/index.ts";
 import type { CaxtonError } from "../../base/errors.ts";
@@ -35,7 +36,10 @@ export type NodeMessage =
 
 /** Requests to a node, with the types of their answers. */
 export interface NodeRequests {
-  send: { readonly request: Addressed<SendInput>; readonly answer: SendResult };
+  send: {
+    readonly request: Addressed<SendInput> & { readonly ticket?: SendTicket | undefined };
+    readonly answer: SendResult;
+  };
   ask: { readonly request: Addressed<AskInput>; readonly answer: AskResult };
   query: { readonly request: Query; readonly answer: unknown };
   control: {

@@ -222,6 +222,12 @@ class CheckpointReader {
       const code = reader.latin1() as Undeliverable["code"];
       state.restoreUndelivered(this.message(), code);
     });
+    if (this.version < 8) return;
+    reader.list(() => {
+      const [key, floor, newestMs] = [reader.f64(), reader.f64(), reader.f64()];
+      const accepted = new Set(reader.list(() => reader.f64()));
+      state.clients.routed.routers.set(key, { floor, newestMs, accepted });
+    });
   }
 
   private client(): void {

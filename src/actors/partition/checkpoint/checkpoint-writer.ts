@@ -250,6 +250,11 @@ class CheckpointWriter {
       writer.latin1(code);
       this.message(message);
     });
+    if (state.clusterVersion < 2) return;
+    writer.list(state.clients.routed.routers, ([key, { floor, newestMs, accepted }]) => {
+      for (const number of [key, floor, newestMs]) writer.f64(number);
+      writer.list(accepted, (n) => writer.f64(n));
+    });
   }
 
   private client({ key, digest, wantsReply, keptFromMs, frame, outcome }: ClientEntry): void {

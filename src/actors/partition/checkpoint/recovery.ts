@@ -19,6 +19,7 @@ import {
   FRAME_FLAG_EPOCH,
   SOURCE_MASK,
   SOURCE_PARTITION,
+  SOURCE_ROUTER,
   SOURCE_STREAM,
   TURN_OVERHEAD_BYTES,
   readFrameHeader,
@@ -146,6 +147,9 @@ export class PartitionRecovery implements EntryVisitor {
   ): void {
     const kind = flags & SOURCE_MASK;
     if (kind === SOURCE_PARTITION) this.state.advanceCursor(source, n);
+    if (kind === SOURCE_ROUTER) {
+      this.state.clients.routed.add({ router: source, n, floor: 0 }, this.state.servedMs);
+    }
     if (kind === SOURCE_STREAM) this.state.stream.done(n, source);
     if ((flags & ACCEPTED_DISCARDED) !== 0) return;
     if ((flags & ACCEPTED_REMEMBERED) !== 0) {

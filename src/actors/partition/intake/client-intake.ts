@@ -11,6 +11,7 @@ import {
   ACCEPTED_OVERHEAD_BYTES,
   ACCEPTED_REMEMBERED,
   SOURCE_CLIENT,
+  SOURCE_ROUTER,
 } from "../../../storage/frame-codec.ts";
 import {
   eventRefusalOf,
@@ -23,6 +24,7 @@ import {
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
+import type { SendTicket } from "../state/routed-sends.ts";
 import type { PartitionProcessor } from "../processor.ts";
 
 export interface ClientSubmission {
@@ -30,6 +32,7 @@ export interface ClientSubmission {
   /** Whether the client chose the message's id. A repeat of the message then gets the result of the first one. */
   readonly chosenId: boolean;
   readonly wantsReply: boolean;
+  readonly ticket?: SendTicket | undefined;
   /** Whether the request only asks for the reply to an earlier message with the same id. */
   readonly isLookup?: boolean;
   /** Whether a durable ask without an outcome is answered like a send. */
@@ -52,6 +55,7 @@ interface Request {
   readonly message: ClientMessage | undefined;
   readonly isLookup: boolean;
   readonly isImpatient: boolean;
+  readonly ticket: SendTicket | undefined;
 }
 
 export class ClientIntake {
@@ -87,16 +91,21 @@ export class ClientIntake {
   }
 
   offer(submission: ClientSubmission): void {
-    const { requestId, chosenId, wantsReply, envelope } = submission;
+    const { requestId, chosenId, wantsReply, ticket, envelope } = submission;
     const { isLookup = false, isImpatient = false } = submission;
     const message =
       chosenId || wantsReply ? clientMessageOf(envelope, 0, this.processor.state) : undefined;
-    this.decide({ requestId, envelope, message, isLookup, isImpatient });
+    // The router has seen this cluster version before this node has.
+    if (ticket !== undefined && this.processor.state.clusterVersion < 2) {
+      this.processor.control({ kind: "cluster-version", version: 2 });
+    }
+    this.decide({ requestId, envelope, message, isLookup, isImpatient, ticket });
   }
 
   /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
   private decide(request: Request): void {
     const { message, envelope, requestId } = request;
+    if (this.answerRoutedRepeat(request)) return;
     if (message !== undefined) {
       const waiting = this.waitingRepeats.get(message.key);
       if (waiting !== undefined) {
@@ -133,9 +142,11 @@ export class ClientIntake {
       if (message !== undefined) this.waitingRepeats.delete(message.key);
       // Checks the message again, because other messages may have filled the mailbox while this message waited for
       // space.
-      const refusal = this.refusalAfterAll(request);
-      if (refusal === undefined) this.admit(request);
-      else this.answer({ kind: "refused", requestId, ...refusal });
+      if (!this.answerRoutedRepeat(request)) {
+        const refusal = this.refusalAfterAll(request);
+        if (refusal === undefined) this.admit(request);
+        else this.answer({ kind: "refused", requestId, ...refusal });
+      }
       if (--this.waitingForSpace === 0) this.refusedReceivers.clear();
       for (const repeat of repeats) this.decide(repeat);
     });
@@ -149,7 +160,7 @@ export class ClientIntake {
     return refusal;
   }
 
-  private admit({ message, envelope, requestId, isImpatient }: Request): void {
+  private admit({ message, envelope, requestId, isImpatient, ticket }: Request): void {
     const { processor } = this;
     const waits = message?.wantsReply === true && !isImpatient;
     const frame = processor.frames.frameNo;
@@ -159,8 +170,11 @@ export class ClientIntake {
       processor.state.rememberClient(message, processor.clock.servedMs(), frame);
       if (waits) this.await(message.key, { requestId, duplicate: false });
     }
-    const kind = message === undefined ? SOURCE_CLIENT : SOURCE_CLIENT | ACCEPTED_REMEMBERED;
-    processor.mail.accept(kind, 0, 0, envelope, 0, envelope.length);
+    if (ticket !== undefined)
+      processor.state.clients.routed.add(ticket, processor.clock.servedMs());
+    const source = ticket === undefined ? SOURCE_CLIENT : SOURCE_ROUTER;
+    const kind = message === undefined ? source : source | ACCEPTED_REMEMBERED;
+    processor.mail.accept(kind, ticket?.router ?? 0, ticket?.n ?? 0, envelope, 0, envelope.length);
     if (!waits) this.acceptedAfterCommit(requestId, false, frame);
   }
 
@@ -172,6 +186,14 @@ export class ClientIntake {
     }
     this.processor.mail.acceptUnlogged(envelope, 0, envelope.length);
     if (!wantsReply) this.answer({ kind: "accepted", requestId, duplicate: false, frame: 0 });
+  }
+
+  /** Acknowledges a send again that a router has repeated. Returns false if the send is new. */
+  private answerRoutedRepeat({ ticket, requestId }: Request): boolean {
+    const { state, frames } = this.processor;
+    if (ticket === undefined || !state.clients.routed.has(ticket)) return false;
+    this.acceptedAfterCommit(requestId, true, frames.stateFrameNo);
+    return true;
   }
 
   /**

@@ -11,6 +11,7 @@
  */
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
 import { type ClientMessage, isKeyOfAgent, isUnscoped, unscopedKeyOf } from "./client-message.ts";
+import { RoutedSends } from "./routed-sends.ts";
 
 export type ClientOutcome =
   | { readonly kind: "reply"; readonly envelope: Buffer }
@@ -26,6 +27,7 @@ export interface ClientEntry extends ClientMessage {
 const ENTRY_BYTES = 64;
 
 export class ClientIds {
+  readonly routed = new RoutedSends();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
   private bytes = 0;
