@@ -71,6 +71,7 @@ test("refuses fewer peers than the data has copies", async () => {
   const { stderr } = await runServerToItsEnd(machines.optionsOf("e"));
   expect(stderr).toContain("names 3 nodes, but the cluster keeps its data on 5");
   expect(stderr).toContain("caxton cluster remove");
+  machines.peers = FIVE;
 });
 
 test("two stopped nodes are removed, and then two of the other three are a majority", async () => {
@@ -79,9 +80,13 @@ test("two stopped nodes are removed, and then two of the other three are a major
   await expect(remove("f")).rejects.toMatchObject({ code: "NODE_NOT_FOUND" });
   for (const id of ["d", "e"]) await remove(id);
   await whole();
+  expect((await status("b")).nodes.map(({ id }) => id)).toEqual(IDS);
+  const { stderr } = await runServerToItsEnd(machines.optionsOf("d"));
+  expect(stderr).toContain("the cluster has replaced or removed d since");
   await machines.stop("SIGTERM", "c");
   await add();
   await expect(remove("c")).rejects.toThrow("A cluster needs 3 nodes");
+  machines.peers = IDS;
   await machines.start("c");
   await whole("c");
 });

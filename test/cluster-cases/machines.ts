@@ -79,10 +79,10 @@ export class Machines {
       const { server, wire } = this.node(id);
       const pid = this.natsPid(id);
       this.running.delete(id);
-      wire.close();
       const ended = server.kill(signal);
       if (signal === "SIGKILL") process.kill(pid, signal);
       await ended;
+      wire.close();
       await until(() => commandOf(pid).length === 0);
     };
     await Promise.all(ids.map(stopOne));

@@ -119,10 +119,15 @@ test("refuses a data directory with another secret", async () => {
   await machines.start("c");
 });
 
-test("a node that joins with an empty directory fetches all data", async () => {
+test("a node that joins with an empty directory fetches all data, and its old one is refused", async () => {
   await whole();
   await machines.stop("SIGKILL", "c");
+  const old = machines.optionsOf("c");
   machines.options.set("c", { directory: temporaryFolder() });
+  await machines.start("c");
+  await machines.stop("SIGTERM", "c");
+  const { stderr } = await runServerToItsEnd(old, /started the node's nats-server/);
+  expect(stderr).toContain("holds outdated data: the cluster has replaced or removed c since");
   await machines.start("c");
   await whole();
   // Writes now need the server that was empty.

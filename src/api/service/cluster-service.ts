@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { VERSION } from "../../base/version.ts";
 import { CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -13,6 +14,9 @@ import { checkRequired } from "./validate.ts";
 
 /** Time after which silent NATS servers count as unavailable. */
 const COPIES_MS_MAX = 2500;
+/** Time after which even a slow node that has ended counts as dead. */
+const SILENT_MS_MAX = 4000;
+const POLL_MS = 100;
 
 interface NodeName {
   readonly node: string;
@@ -42,10 +46,7 @@ export function clusterService(api: ApiContext): Methods<ClusterServiceService> 
     },
     removeNode: async ({ node }: NodeName) => {
       const cluster = clusterFor(node, api);
-      const member = cluster.status().nodes.find(({ id }) => id === node);
-      if (member?.isAlive === true) {
-        throw new CaxtonError("NODE_NOT_REMOVABLE", `Node ${node} still runs. Stop it first.`);
-      }
+      const member = await whenStopped(node, cluster);
       const hadServer = (await api.servers.removeServer?.(node)) ?? false;
       if (!hadServer && member === undefined) {
         throw new CaxtonError("NODE_NOT_FOUND", `The cluster has no node ${node}.`);
@@ -66,6 +67,19 @@ function clusterFor(node: string, { cluster }: ApiContext): ClusterOperations {
   checkRequired("node", node);
   if (cluster === undefined) throw new CaxtonError("CLUSTER_DISABLED");
   return cluster;
+}
+
+/** Returns the node if the cluster knows it. Waits a moment, because a node that has just ended still counts as alive. */
+async function whenStopped(node: string, cluster: ClusterOperations): Promise<object | undefined> {
+  const ends = performance.now() + SILENT_MS_MAX;
+  for (;;) {
+    const member = cluster.status().nodes.find(({ id }) => id === node);
+    if (member?.isAlive !== true) return member;
+    if (performance.now() > ends) {
+      throw new CaxtonError("NODE_NOT_REMOVABLE", `Node ${node} still runs. Stop it first.`);
+    }
+    await delay(POLL_MS);
+  }
 }
 
 /** Returns whether another node can take over from `node`. */

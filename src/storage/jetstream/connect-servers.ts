@@ -100,12 +100,13 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   // Records a new secret, which the others have accepted now.
   membership.enter("member");
   const { address } = server;
+  const owner = { directory, serverName: cluster.serverName, cluster: nats.cluster };
   return {
     connection,
     addresses: [address],
     space: server,
     whenReady,
-    checkData: () => whenReady(() => keepDataId(directory, connection, nats.cluster)),
+    checkData: () => whenReady(() => keepDataId(owner, connection)),
     moveLeaders: leaderMover({
       connection,
       cluster: nats.cluster,

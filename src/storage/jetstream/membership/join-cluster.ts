@@ -38,7 +38,8 @@ export async function joinCluster(options: JoinOptions): Promise<ManagedNatsServ
   const wasRecovering = cluster.stage === "recovering";
   if (cluster.stage === "member") {
     refuseFewerPeers(directory, cluster.peers.length);
-    await refuseOtherData(directory, { ...target, servers: membership.clientAddresses }, log);
+    const owner = { directory, serverName: cluster.serverName, cluster: target.cluster };
+    await refuseOtherData(owner, { ...target, servers: membership.clientAddresses }, log);
   }
   while (cluster.stage !== "member") {
     const stage = await (isOutside(cluster.stage) ? waitOutside : fill)(cluster, options);

@@ -14,6 +14,7 @@ import type { JetStreamApi } from "../client/jetstream-api.ts";
 import { PARTITIONS_KEY } from "../layout.ts";
 import { JetStreamRecords } from "../records/record-store.ts";
 import { markRecovering, nameOfMember } from "../nats-server/cluster-mark.ts";
+import { forgetDiskId } from "../nats-server/data-id.ts";
 import { findNatsServer } from "../nats-server/find-nats-server.ts";
 import { freePort } from "../nats-server/free-port.ts";
 import type { ServerCluster } from "../nats-server/managed-config.ts";
@@ -59,7 +60,11 @@ export async function prepareRecovery(
   const unlock = lockStopped(directory);
   try {
     const parts = partsOf(await readStreams(server, options), nats.cluster, directory);
-    if (!options.isDryRun) markRecovering(directory);
+    if (!options.isDryRun) {
+      // The node's own copy of the record stream may lack the id.
+      forgetDiskId(directory);
+      markRecovering(directory);
+    }
     return { server, parts };
   } finally {
     unlock();

@@ -13,6 +13,7 @@ import { JetStreamApi, serversUnavailable } from "../client/jetstream-api.ts";
 import { NatsLink } from "../client/nats-link.ts";
 import { streamsOfCluster } from "../missing-replicas.ts";
 import { CopyProgress } from "./copy-progress.ts";
+import { renewDiskId } from "../nats-server/data-id.ts";
 import { NODE_ACCOUNT, type ServerCluster } from "../nats-server/managed-config.ts";
 import { surveyPeers } from "../nats-server/peer-check.ts";
 import { type SystemRequest, systemRequests } from "./system-account.ts";
@@ -77,6 +78,7 @@ async function remove(name: string, api: JetStreamApi, options: RemovalOptions):
   const remaining = members.filter((member) => member.peer !== peer);
   if (isMember) {
     await checkRemoval(name, remaining, api, options);
+    await renewDiskId(api, cluster, name);
     const { error } = await system<{ error?: { description: string } }>(
       () => "$JS.API.SERVER.REMOVE",
       { peer_id: peer },
