@@ -61,6 +61,8 @@ export function streamRefused(
   if (number === NO_SUITABLE_PEERS) {
     return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
   }
+  // Another node has just created the stream, and some of its servers don't have it yet.
+  if (number === STREAM_NOT_FOUND) return new CaxtonError("STORAGE_UNAVAILABLE", text);
   const fix =
     number === REPLICAS_NEED_CLUSTER
       ? "Check storage.nats.replicas: 3 needs a cluster of three servers."
