@@ -46,7 +46,12 @@ declare module "caxton" {
     readonly headers?: Readonly<Record<string, string>> | undefined;
   }
 
-  export interface AskOptions extends MessageOptions {
+  export interface WaitOptions {
+    /** Ends the wait when it is aborted. The promise then rejects with the reason of the signal. */
+    readonly signal?: AbortSignal | undefined;
+  }
+
+  export interface AskOptions extends MessageOptions, WaitOptions {
     /** Maximum time to wait for the reply. Default: 30,000. With 0 or less, the ask fails at once. */
     readonly timeoutMs?: number | undefined;
   }
@@ -111,12 +116,12 @@ declare module "caxton" {
      * before you await the message. The wait may last years, and continues after a crash. The name only appears in
      * traces.
      */
-    event(name: string, options: { readonly timeoutMs: number }): OutsideEvent;
+    event(name: string, options: WaitOptions & { readonly timeoutMs: number }): OutsideEvent;
     /**
      * Resolves after the delay, even if the server restarts in the meantime. The delay may be years. With `Infinity`,
      * the promise never resolves.
      */
-    sleep(ms: number): Promise<void>;
+    sleep(ms: number, options?: WaitOptions): Promise<void>;
     /**
      * Sends a part of the reply, or a note about the progress. A client that streams the reply gets it as soon as the turn is
      * durable. Other clients and agents get only the whole reply, so it must contain everything.

@@ -224,6 +224,26 @@ test("a locale that the program does not name is refused", async () => {
   expect(result).toBe("throws RangeError");
 });
 
+test("forms are read however their parameters are written", async () => {
+  const spellings = {
+    "name=title": "title",
+    'NAME = "a;b" ; FileName=a.txt': "a;b a.txt",
+    'filename="x; name=y";name=f': "f x; name=y",
+    'name="say \\"hi\\""; filename="C:\\dir\\"': 'say "hi" C:\\dir\\',
+    "name=f;\r\n filename=r.txt; filename*=utf-8''r%C3%A9sum%C3%A9.txt": "f résumé.txt",
+    "name=\"=?utf-8?B?Z3LDtsOfZQ==?=\"; filename*=ISO-8859-1'de'%E4": "größe ä",
+  };
+  const parts = Object.keys(spellings).map(
+    (text) => `--b 1 \r\nContent-Disposition: form-data; ${text}\r\n\r\nvalue\r\n`,
+  );
+  const read = (body: string): string =>
+    `new Response(${JSON.stringify(`${body}--b 1--`)}, { headers: { "content-type": 'Multipart/Form-Data; a=b; Boundary="b 1"' } })
+      .formData().then((form) => [...form].map(([name, value]) => value.name ? name + " " + value.name : name))`;
+  expect(
+    await runInAgent("forms", [read(parts.join("")), read("--b 1\r\nA: b\r\n\r\nc\r\n")]),
+  ).toEqual([`object ${JSON.stringify(Object.values(spellings))}`, "throws TypeError"]);
+});
+
 test.each(Object.entries(EXPRESSIONS))("%s", async (name, expressions) => {
   const inAgent = await runInAgent(name.replace(" ", "-"), expressions);
   const shown = (results: readonly string[]) =>

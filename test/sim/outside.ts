@@ -40,7 +40,7 @@ export class Outside {
 
   /** Makes a request of a node. `pause` lets time pass, and never resolves if the node ends meanwhile. */
   async call(
-    { id, agent, request, mayHaveLeft, leaving, piped }: HttpCall,
+    { id, agent, request, mayHaveLeft, recordDeparture, piped }: HttpCall,
     pause: (delayMs: number) => Promise<void>,
   ): Promise<Uint8Array> {
     const { coverage, random } = this.ports;
@@ -51,7 +51,7 @@ export class Outside {
         coverage.hit("outcome of an HTTP request unknown");
         throw new CaxtonError("OUTCOME_UNKNOWN");
       }
-      await leaving();
+      await recordDeparture(true);
       await pause(random.below(20));
       // An ephemeral actor forgets its requests, and their ids may be used again after a crash.
       const isKnown = agent !== EPHEMERAL && !this.ports.hasLostTail();

@@ -8,21 +8,23 @@ import type {
   MessageOptions,
   OutsideEvent,
   State,
+  WaitOptions,
 } from "caxton";
 import { checkReceiver, plainAddress } from "./address.ts";
 import { bytesOf, draftOf } from "./draft.ts";
 import { INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
-import { ask, numberedAsk, reply, requireAlive, sleep, write } from "./handlers.ts";
+import { ask, delayOf, reply, requireAlive, write } from "./handlers.ts";
 import type { Handler } from "./handlers.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
+import { sleep } from "./waits.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 /** Performative of the parts of a reply, by which clients tell them from the reply itself. */
 const PART = "part";
 
 interface PipedBody {
-  piped(write: (text: string) => void): Promise<string>;
+  piped(client: { readonly handler: Handler; write(text: string): void }): Promise<string>;
 }
 
 class HandlerState implements State {
@@ -116,22 +118,24 @@ export class HandlerContext implements Context {
     // A timeout that is not a number counts as 0, as in setTimeout.
     requireAlive(this.handler);
     checkReceiver(to);
-    return ask(this.handler, to, draftOf(content, REQUEST, options), timeoutMs || 0);
+    const signal = options?.signal;
+    if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
+    return ask(this.handler, to, draftOf(content, REQUEST, options), timeoutMs || 0, signal).reply;
   }
 
-  event(name: string, options: { readonly timeoutMs: number }): OutsideEvent {
+  event(name: string, options: WaitOptions & { readonly timeoutMs: number }): OutsideEvent {
     // A timeout that is not a number counts as 0, as in setTimeout.
     const timeoutMs = options.timeoutMs || 0;
     requireAlive(this.handler);
     const draft = draftOf("", REQUEST);
     const to = `caxton/event/${name}`;
-    const { number, reply } = numberedAsk(this.handler, to, draft, timeoutMs);
+    const { number, reply } = ask(this.handler, to, draft, timeoutMs, options.signal);
     return { path: host.eventPath(number), message: reply };
   }
 
-  sleep(ms: number): Promise<void> {
+  sleep(ms: number, options?: WaitOptions): Promise<void> {
     requireAlive(this.handler);
-    return sleep(this.handler, ms);
+    return sleep(this.handler, delayOf(ms), options?.signal);
   }
 
   write(content: Content): void {
@@ -141,8 +145,9 @@ export class HandlerContext implements Context {
 
   pipe(response: Response): Promise<string> {
     // Responses are defined in web/fetch.ts, which is only in programs that need it.
-    return (response as unknown as PipedBody).piped((text) => {
-      this.write(text);
+    return (response as unknown as PipedBody).piped({
+      handler: this.handler,
+      write: (text) => this.write(text),
     });
   }
 

@@ -5,12 +5,19 @@
  * Owns the promises of handlers, asks and timers. The host decides which handlers are open.
  * 1. `own` is the handler that the running turn belongs to. Other handlers may end in the same turn.
  * 2. Effects of a context belong to the context's handler, even if the turn belongs to another handler.
+ * 3. Effects of global functions belong to the handler whose chain of promises has led to the call, while it is open.
  */
 import type { Message, SetTimer } from "caxton";
 import { AskError } from "./ask-error.ts";
 import { draftOf } from "./draft.ts";
 import type { Draft } from "./draft.ts";
-import { FLAG_FAILURE, INFORM } from "../../../src/actors/message/envelope-codes.ts";
+import {
+  FLAG_FAILURE,
+  INFORM,
+  REQUEST,
+  SLEEP_TIMER_ID_MIN,
+} from "../../../src/actors/message/envelope-codes.ts";
+import { CALL_URL } from "../../../src/actors/message/http-parts.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import type { IncomingMessage } from "./message.ts";
@@ -44,6 +51,7 @@ export interface Handler {
   /** Number that the host has given to the handler; 0 until a turn ends while the handler is open. */
   number: number;
   replied: boolean;
+  atEnd?: Set<() => void> | undefined;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -82,11 +90,16 @@ let acting: Handler;
 /** Handlers other than `own` whose promise was settled in this turn. */
 let settled: Handler[] = [];
 
+/** The handler for which the running code works. owners.ts keeps it up to date, in programs that need it. */
+export const chain: { owner: Handler | undefined } = { owner: undefined };
+/** Functions that run once before the next timer is set, at the latest at the end of the turn. */
+export const beforeTimers = new Set<() => void>();
+
 /** Timers that were set outside a turn, at the top level or during an import of state. The next turn starts them. */
 let waiting: Map<number, Timer> | undefined = new Map<number, Timer>();
 
 function enter(handler: Handler): void {
-  own = acting = handler;
+  own = acting = chain.owner = handler;
   if (waiting === undefined) return;
   const set = waiting;
   waiting = undefined;
@@ -153,11 +166,36 @@ function actFor(handler: Handler): void {
   acting = next;
 }
 
-/** Returns the handler whose turn is running, for global functions that have no context. Throws outside a turn. */
+/** False at the top level of the program, and during an import of state. */
+export function isInTurn(): boolean {
+  return waiting === undefined;
+}
+
+/**
+ * Returns the handler for global functions, which have no context. Throws outside a turn. Code of a handler that has ended or
+ * failed works for the turn's own handler, because it may be a queue that runs the jobs of others.
+ */
 export function running(): Handler {
-  if (waiting !== undefined) throw new Error("this is only possible while a message is handled");
-  requireAlive(own);
-  return own;
+  if (!isInTurn()) throw new Error("this is only possible while a message is handled");
+  const { owner = own } = chain;
+  const handler = owner.outcome.kind === "ended" ? own : owner;
+  requireAlive(handler);
+  return handler;
+}
+
+/** Returns the functions that run when the handler has returned. If it has ended already, they run at the end of the turn. */
+export function atEnd(handler: Handler): Set<() => void> {
+  return handler.outcome.kind === "ended" ? lateCallbacks : (handler.atEnd ??= new Set());
+}
+
+const lateCallbacks = new Set<() => void>();
+
+function runAll(callbacks: Set<() => void> | undefined): void {
+  if (callbacks === undefined || callbacks.size === 0) return;
+  for (const callback of callbacks) {
+    callbacks.delete(callback);
+    callback();
+  }
 }
 
 /** Throws if the handler has failed, because nothing that a failed handler started may take effect. */
@@ -189,28 +227,39 @@ export function write(handler: Handler, { codes, content, extensions }: Draft): 
   host.write("", codes, content, extensions);
 }
 
+/**
+ * Sends an ask. Returns the number that the host has given to it, and its reply. When the signal is aborted, the reply rejects
+ * with its reason, and the node ends the ask.
+ */
 export function ask(
   handler: Handler,
   to: string,
   draft: Draft,
   timeoutMs: number,
-): Promise<Message> {
-  return numberedAsk(handler, to, draft, timeoutMs).reply;
-}
-
-/** Sends an ask. Also returns the number that the host has given to it. */
-export function numberedAsk(
-  handler: Handler,
-  to: string,
-  draft: Draft,
-  timeoutMs: number,
+  signal?: AbortSignal | null,
 ): { readonly number: number; readonly reply: Promise<Message> } {
+  signal?.throwIfAborted();
   actFor(handler);
   const number = host.ask(to, draft.codes, draft.content, draft.extensions, timeoutMs);
   const reply = new Promise<Message>((resolve, reject) => {
     asks.set(number, { handler: acting, resolve, reject });
   });
-  return { number, reply };
+  if (signal === undefined || signal === null) return { number, reply };
+  const abort = (): void => {
+    const open = asks.get(number);
+    if (open === undefined) return;
+    asks.delete(number);
+    open.reject(signal.reason as AskError);
+    tellNode(handler, `DELETE ${CALL_URL}/${number}`);
+  };
+  signal.addEventListener("abort", abort);
+  return { number, reply: reply.finally(() => signal.removeEventListener("abort", abort)) };
+}
+
+/** Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer. */
+export function tellNode(handler: Handler, line: string): void {
+  const draft = draftOf(`${line} HTTP/1.1\r\n\r\n`, REQUEST);
+  ask(handler, "caxton/http/node", draft, Infinity).reply.catch(() => undefined);
 }
 
 export function answered(message: IncomingMessage): void {
@@ -223,26 +272,30 @@ export function answered(message: IncomingMessage): void {
 }
 
 /** Converts a delay to a number, because programs in JavaScript may pass a string. Other values count as 0. */
-function delayOf(delayMs: unknown): number {
+export function delayOf(delayMs: unknown): number {
   return Math.max(0, Number(delayMs) || 0);
 }
 
-export function sleep(handler: Handler, delayMs: number): Promise<void> {
-  actFor(handler);
-  const id = ++lastTimer;
-  host.timerSet(id, delayOf(delayMs), 0, 0);
-  return new Promise((resolve, reject) => {
-    timers.set(id, { handler: acting, repeats: false, fire: resolve, reject });
-  });
-}
-
 /**
- * Returns a promise that settles when the time is over, for functions without a context. Unlike a timer of setTimeout, it
- * does not keep the actor on an old version. If the handler fails, the promise rejects at once.
+ * Sets a timer that belongs to a handler, and returns its id. `over` gets an error if the handler fails. Only the timer of a sleep
+ * keeps the actor on its version.
  */
-export function elapsed(delayMs: number): Promise<void> {
-  if (waiting === undefined) return sleep(own, delayMs);
-  return new Promise((resolve) => void setTimer(delayMs, false, () => resolve(), []));
+export function waitTimer(
+  handler: Handler,
+  delayMs: number,
+  isSleep: boolean,
+  over: (error?: Error) => void,
+): number {
+  const id = ++lastTimer + (isSleep ? SLEEP_TIMER_ID_MIN : 0);
+  try {
+    actFor(handler);
+  } catch (error) {
+    over(error as HandlerEnded);
+    return id;
+  }
+  host.timerSet(id, delayMs, 0, 0);
+  timers.set(id, { handler: acting, repeats: false, fire: over, reject: over });
+  return id;
 }
 
 /** Sets a timer that belongs to the actor. The timer continues after the handler that set it has ended. */
@@ -263,6 +316,8 @@ export function setTimer(
 }
 
 function start(id: number, timer: Timer): void {
+  // Timers with the same delay fire in the order in which the program has asked for them.
+  runAll(beforeTimers);
   const { delayMs, everyMs = 0 } = timer.set!;
   timer.set!.sinceMs = host.now();
   host.timerSet(id, delayMs, everyMs, 1);
@@ -319,6 +374,7 @@ function cancel(handler: Handler): void {
     }
   }
   for (const one of waiting) one.reject?.(new HandlerEnded());
+  runAll(handler.atEnd);
 }
 
 /**
@@ -329,6 +385,10 @@ export function finish(): number {
   if (own.outcome.kind === "failed") host.fail(reasonOf(own.outcome.error));
   const others = settled;
   settled = [];
+  if (own.outcome.kind !== "pending") runAll(own.atEnd);
+  for (const handler of others) runAll(handler.atEnd);
+  runAll(lateCallbacks);
+  runAll(beforeTimers);
   for (const handler of others) finishOther(handler);
   const { outcome } = own;
   if (outcome.kind === "pending") {

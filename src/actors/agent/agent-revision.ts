@@ -10,6 +10,8 @@ export interface AgentRevision {
   /** Name of the agent, in the form `namespace/name`. */
   readonly agent: string;
   readonly version: string;
+  /** Name of the ABI adapter that runs the code (see guest-adapters.ts). */
+  readonly guestKind?: string;
   /** Hash of the blob with the rewritten module. */
   readonly moduleSha256: string;
   /** Hash of the blob with the initial memory of instances (see `LoadedModule`). */

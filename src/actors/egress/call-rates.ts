@@ -7,8 +7,6 @@
  * tokens that a call uses is known only from its response. So a bucket can fall below zero, and the next calls wait longer.
  */
 import { Queue } from "../../base/collections/queue.ts";
-import { type EgressRule, ruleFor } from "./egress-rules.ts";
-import { parseRequest } from "./http-message.ts";
 import { ModelTokens } from "./model-tokens.ts";
 
 const MINUTE_MS = 60_000;
@@ -24,8 +22,9 @@ export interface MinuteLimits {
 export interface LimitedCall {
   /** `namespace/name`. */
   readonly agent: string;
-  readonly rules: readonly EgressRule[];
-  readonly request: Uint8Array;
+  /** The rule that allows the call, and its index in the manifest. */
+  readonly rule: MinuteLimits;
+  readonly ruleIndex: number;
 }
 
 class Bucket {
@@ -88,12 +87,13 @@ export class CallRates {
    * which counts the model tokens. Rejects with the signal's reason if the signal is aborted while the call waits.
    */
   async acquire(call: LimitedCall, signal: AbortSignal): Promise<(part: Uint8Array) => void> {
-    const { agent, rules } = call;
-    const rule = limitedRuleOf(call);
-    const line = `${agent} ${rule === undefined ? "" : rules.indexOf(rule)}`;
+    const { agent, rule, ruleIndex } = call;
+    const line = `${agent} ${ruleIndex}`;
     const [namespace] = agent.split("/") as [string];
-    const limits: [string, MinuteLimits][] = [[namespace, this.#ofNamespace]];
-    if (rule !== undefined) limits.push([line, rule]);
+    const limits: [string, MinuteLimits][] = [
+      [namespace, this.#ofNamespace],
+      [line, rule],
+    ];
     const buckets: Buckets = {
       calls: limits.flatMap(([owner, { callsPerMinuteMax }]) =>
         this.#bucket(`${owner} calls`, callsPerMinuteMax),
@@ -165,20 +165,5 @@ export class CallRates {
       this.#buckets.set(key, bucket);
     }
     return [bucket];
-  }
-}
-
-/** Returns the rule that allows a call, if any of the agent's rules has limits. */
-function limitedRuleOf({ rules, request }: LimitedCall): EgressRule | undefined {
-  const isLimited = rules.some(
-    (rule) => (rule.callsPerMinuteMax ?? rule.modelTokensPerMinuteMax) !== undefined,
-  );
-  if (!isLimited) return undefined;
-  try {
-    const { method, url } = parseRequest(request);
-    return ruleFor(rules, method, url);
-  } catch {
-    // The sender refuses a malformed request.
-    return undefined;
   }
 }

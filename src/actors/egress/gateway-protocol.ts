@@ -1,42 +1,44 @@
 /**
  * Messages between the main thread and the thread that calls HTTP servers.
  *
- *   → attempt     starts an attempt at a call
- *   ← leaving     the request must not be sent twice, so the thread waits for `left` before it sends the request
- *   → left        it is durable that the request may have been sent
- *   → read        requests the next part of a response
- *   ← piece       the next bytes of a response that is piped to a client
- *   ← answer, repeat or failed   the result of `attempt` or `read`
- *   → cancel      the result is no longer needed
- *   → end         the rest of a response is no longer needed
+ *   → attempt             starts an attempt at a call
+ *   → part, piped, whole  requests more of a response
+ *   ← piece               the next bytes of a response that is piped to a client
+ *   ← answer, repeat or failed   the result
+ *   → cancel              the result is no longer needed
+ *   → end                 the rest of a response is no longer needed
  */
-import type { CaxtonError, ErrorCode } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import type { EgressRule } from "./egress-rules.ts";
+import type { HttpRequest } from "./http-message.ts";
+import type { NetworkSettings } from "./network-settings.ts";
 
 /** One attempt at a call. */
 export interface Attempt {
+  readonly kind: "attempt";
   readonly idempotencyKey: string;
-  /** Namespace and name of the agent. */
-  readonly namespace: string;
-  readonly name: string;
+  /** `namespace/name`. */
+  readonly agent: string;
   readonly rules: readonly EgressRule[];
   /** Secrets in the rules that were set with `caxton secret set`, by name. */
   readonly encryptedSecrets: ReadonlyMap<string, string>;
-  readonly request: Uint8Array;
+  readonly request: Omit<HttpRequest, "url"> & { readonly url: string };
   readonly responseBytesMax: number;
-  /** True if an earlier attempt may have sent the request. */
-  readonly mayHaveLeft: boolean;
-  /** False for the last attempt: if it fails, the call fails. */
-  readonly mayRepeat: boolean;
+  /** False if the request must not reach its server twice. */
+  readonly isRepeatable: boolean;
+  /** Attempts that may follow. If there is none and this one fails, the call fails. */
+  readonly attemptsLeft: number;
 }
 
 /** Asks for more of a response. */
 export interface Read {
-  readonly rest: string;
   readonly kind: "part" | "piped" | "whole";
+  readonly rest: string;
   readonly responseBytesMax: number;
 }
+
+export type Work = Attempt | Read;
 
 /** The response of a server, or its next part. */
 export interface Answer {
@@ -48,39 +50,29 @@ export interface Answer {
   readonly rest: string | undefined;
 }
 
-/** An attempt that has failed and should be repeated, after `afterMs` at the earliest. */
+/**
+ * An attempt that has failed and should be repeated, after `afterMs` at the earliest. A request that is not repeatable has not
+ * left the node.
+ */
 export interface Repeat {
   readonly kind: "repeat";
   readonly afterMs: number;
 }
 
-export interface Failed {
-  readonly kind: "failed";
-  readonly code: ErrorCode;
-  readonly message: string;
-}
-
 export type ToGatewayThread =
-  | { readonly kind: "attempt"; readonly no: number; readonly attempt: Attempt }
-  | { readonly kind: "read"; readonly no: number; readonly read: Read }
-  | { readonly kind: "left" | "cancel"; readonly no: number }
+  | (Work & { readonly no: number })
+  | { readonly kind: "cancel"; readonly no: number }
   | { readonly kind: "end"; readonly rest: string };
 
 export type FromGatewayThread = { readonly no: number } & (
   | Answer
   | Repeat
-  | Failed
-  | { readonly kind: "leaving" }
+  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string }
   | { readonly kind: "piece"; readonly bytes: Uint8Array }
 );
 
 /** Data with which the thread starts. */
 export interface GatewayThreadStart {
   readonly config: EgressConfig;
-  /** Content of egress.caFile. */
-  readonly ca: string | undefined;
-}
-
-export function failedResult({ code, message }: CaxtonError): Failed {
-  return { kind: "failed", code, message };
+  readonly network: NetworkSettings;
 }

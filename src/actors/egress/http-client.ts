@@ -1,18 +1,7 @@
-/** Sends single HTTP requests with undici, directly or through the proxy of the configuration. */
+/** Sends single HTTP requests with undici. */
 import { Readable } from "node:stream";
-import { getCACertificates } from "node:tls";
-import { Agent, type Dispatcher, ProxyAgent } from "undici";
-import type { EgressConfig } from "../../base/config/config-egress.ts";
+import type { Dispatcher } from "undici";
 import type { HttpRequest } from "./http-message.ts";
-import type { ReachableAddresses } from "./reachable-addresses.ts";
-
-/** Controls when a request leaves the node. Used for requests that must not be sent twice. */
-export interface Departure {
-  /** Called when there is a connection. The first byte is sent after the returned promise has resolved. */
-  readonly leaving: () => Promise<void>;
-  /** True if the server may have received a part of the request. */
-  hasLeft: boolean;
-}
 
 export type HttpResponse = Dispatcher.ResponseData;
 
@@ -22,44 +11,26 @@ export function headerOf({ headers }: HttpResponse, name: string): string | unde
   return Array.isArray(value) ? value[0] : value;
 }
 
-export class HttpClient {
-  readonly #dispatcher: Dispatcher;
-
-  /** `ca` has the certificate authorities that are trusted besides the usual ones. */
-  constructor(
-    { proxy, connectTimeoutMs }: EgressConfig,
-    ca: string | undefined,
-    { lookup }: ReachableAddresses,
-  ) {
-    const trusted = ca === undefined ? {} : { ca: [...getCACertificates("default"), ca] };
-    const connect = { ...trusted, timeout: connectTimeoutMs, allowH2: false };
-    // The caller limits the time of the whole request.
-    const options = { headersTimeout: 0, bodyTimeout: 0, allowH2: false };
-    this.#dispatcher =
-      proxy === ""
-        ? new Agent({ ...options, connect: { ...connect, lookup } })
-        : new ProxyAgent({ ...options, uri: proxy, requestTls: connect, proxyTls: connect });
-  }
-
-  /** Resolves when the head of the response has arrived. */
-  request(
-    { method, url, headers, body }: HttpRequest,
-    departure: Departure | undefined,
-    signal: AbortSignal,
-  ): Promise<HttpResponse> {
-    const common = { origin: url.origin, path: url.pathname + url.search, method, signal };
-    if (departure === undefined) return this.#dispatcher.request({ ...common, headers, body });
-    // undici writes the head together with the first part of a streamed body, so nothing leaves before that.
-    return this.#dispatcher.request({
-      ...common,
-      headers: { ...headers, "content-length": String(body.byteLength) },
-      body: Readable.from(departing(departure, body), { objectMode: false }),
-    });
-  }
-}
-
-async function* departing(departure: Departure, body: Uint8Array): AsyncGenerator<Uint8Array> {
-  await departure.leaving();
-  departure.hasLeft = true;
-  if (body.byteLength > 0) yield body;
+/**
+ * Resolves when the head of the response has arrived. If there is a `departure`, sets its `hasLeft` as soon as the server may
+ * receive a part of the request.
+ */
+export function sendRequest(
+  dispatcher: Dispatcher,
+  { method, url, headers, body }: HttpRequest,
+  departure: { hasLeft: boolean } | undefined,
+  signal: AbortSignal,
+): Promise<HttpResponse> {
+  const common = { origin: url.origin, path: url.pathname + url.search, method, signal };
+  if (departure === undefined) return dispatcher.request({ ...common, headers, body });
+  // undici reads a streamed body when it has a connection, and writes the head together with the first part.
+  const parts = function* (): Generator<Uint8Array> {
+    departure.hasLeft = true;
+    if (body.byteLength > 0) yield body;
+  };
+  return dispatcher.request({
+    ...common,
+    headers: { ...headers, "content-length": String(body.byteLength) },
+    body: Readable.from(parts(), { objectMode: false }),
+  });
 }

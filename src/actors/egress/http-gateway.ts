@@ -2,23 +2,32 @@
  * Calls HTTP servers for agents. This file runs on the main thread, where it limits and repeats the calls. Another thread
  * sends the requests (http-sender.ts).
  *
- * A call does not count as a concurrent call while it waits for its next attempt or for a limit per minute.
+ * A call does not count as a concurrent call while it waits for its next attempt, for a limit per minute, or for its actor.
  */
+import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { BODY_HEADER, BODY_URL } from "../message/http-parts.ts";
+import { BODY_HEADER, BODY_URL, NO_CONTENT } from "../message/http-parts.ts";
 import { CallRates } from "./call-rates.ts";
-import { type EgressRule, secretsIn } from "./egress-rules.ts";
-import { extraCa } from "./extra-ca.ts";
+import { type EgressRule, type HttpMethod, secretsIn } from "./egress-rules.ts";
 import { FairSlots } from "./fair-slots.ts";
-import type { Answer, Attempt } from "./gateway-protocol.ts";
+import type { Answer, Attempt, Repeat } from "./gateway-protocol.ts";
 import { GatewayThread } from "./gateway-thread.ts";
+import { allowingRule, type HttpRequest, nameOf, parseRequest } from "./http-message.ts";
 import { LongRequests } from "./long-requests.ts";
-import { NO_CONTENT, nodeRequestOf, withBody } from "./node-requests.ts";
-import { type OpenResponse, OpenResponses } from "./open-responses.ts";
+import { readNetworkSettings } from "./network-settings.ts";
+import { type NodeRequest, nodeRequestOf } from "./node-requests.ts";
+import { type CallInProgress, OpenResponses } from "./open-responses.ts";
 import type { SecretStore } from "./secret-store.ts";
+
+export interface CallPermit {
+  /** Rules in the manifest of the agent. */
+  readonly rules: readonly EgressRule[];
+  /** Set while the agent is suspended or the actor is quarantined. Resolves when this ends. */
+  readonly paused?: Promise<void> | undefined;
+}
 
 export interface HttpCall {
   /**
@@ -28,8 +37,8 @@ export interface HttpCall {
   readonly id: string;
   /** Agent that makes the call: `namespace/name`. */
   readonly agent: string;
-  /** Rules in the manifest of the agent. */
-  readonly rules: readonly EgressRule[];
+  /** Read before each attempt, because operators may change the agent while the call waits. Returns the same object until then. */
+  readonly permit: () => CallPermit;
   /**
    * HTTP/1.1 message (RFC 9112) with a whole URL as its target: `POST https://host/path HTTP/1.1`, headers, an empty line
    * and the body. The body ends with the message.
@@ -38,11 +47,10 @@ export interface HttpCall {
   /** True if an earlier call with the same id may have sent the request. */
   readonly mayHaveLeft: boolean;
   /**
-   * Called once before a request is sent that must not be sent twice. Resolves when it is durable that the request may
-   * have been sent, and at once for ephemeral agents. Then the request is sent. If the promise rejects, the request is not
-   * sent, and the call rejects too.
+   * Called with true before each attempt at a request that must not be sent twice, and with false if it has not left after all.
+   * Resolves when this is durable. If the promise rejects, the request is not sent, and the call rejects too.
    */
-  readonly leaving: () => Promise<void>;
+  readonly recordDeparture: (mayHaveLeft: boolean) => Promise<void>;
   /** Called with each piece of a response that is piped to a client (see http-parts.ts). */
   readonly piped: (bytes: Uint8Array) => void;
   /** Called with the number of another ask of the actor, if the actor no longer waits for its response. */
@@ -71,6 +79,9 @@ export interface HttpGatewayOptions {
   readonly onEnd?: (call: EndedHttpCall) => void;
 }
 
+/** Methods whose requests have the same effect when they are sent twice (RFC 9110, section 9.2.2). */
+const REPEATABLE: ReadonlySet<HttpMethod> = new Set(["GET", "HEAD", "PUT", "DELETE", "OPTIONS"]);
+
 const BACKOFF_INITIAL_MS = 250;
 const BACKOFF_MAX_MS = 30_000;
 
@@ -85,7 +96,7 @@ export class HttpGateway {
   readonly #open = new Set<AbortController>();
   #isStopping = false;
 
-  /** Throws INVALID_CONFIG if egress.caFile can't be read. */
+  /** Throws INVALID_CONFIG if a file of the configuration can't be read. */
   constructor(options: HttpGatewayOptions) {
     const { config, log } = options;
     this.#options = options;
@@ -94,15 +105,14 @@ export class HttpGateway {
       modelTokensPerMinuteMax: config.namespaceModelTokensPerMinuteMax,
     });
     this.#slots = new FairSlots(config.callsMax, config.callsPerAgentMax);
-    const ca = extraCa(config);
-    this.#thread = new GatewayThread({ config, ca }, log);
+    this.#thread = new GatewayThread({ config, network: readNetworkSettings(config) }, log);
     this.#requests = new LongRequests({
       bodyBytesMax: config.requestBytesMax,
       pauseMsMax: config.timeoutMs,
     });
     this.#responses = new OpenResponses({
       thread: this.#thread,
-      pausedMax: 2 * config.callsMax,
+      idleMax: config.idleResponsesMax ?? 2 * config.callsMax,
       pauseMsMax: config.timeoutMs,
     });
   }
@@ -122,8 +132,8 @@ export class HttpGateway {
     this.#open.add(ending);
     if (call.signal.aborted) abort();
     if (this.#isStopping) ending.abort(new CaxtonError("NOT_READY"));
-    const request = nodeRequestOf(call.request);
     try {
+      const request = nodeRequestOf(call.request);
       return await (request === undefined
         ? this.#send(call, ending.signal)
         : this.#answer(request, call, ending.signal));
@@ -151,13 +161,14 @@ export class HttpGateway {
   }
 
   async #answer(
-    request: NonNullable<ReturnType<typeof nodeRequestOf>>,
+    request: NodeRequest,
     { piped, cancel }: HttpCall,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    if (request.kind === "cancel") {
-      cancel(request.ask);
-      return NO_CONTENT;
+    if (request.kind === "cancel" || request.kind === "end") {
+      if (request.kind === "end") this.#responses.end(request.id);
+      else cancel(request.ask);
+      return Buffer.from(NO_CONTENT);
     }
     if (request.kind !== "body") {
       return this.#responses.read(request, this.#options.messageBytesMax(), piped, signal);
@@ -178,7 +189,7 @@ export class HttpGateway {
     };
     try {
       const { answer, ...response } = await this.#repeat(call, signal);
-      this.#responses.received(answer, { ...response, ended });
+      this.#responses.add(answer, { ...response, agent, ended });
       return answer.response;
     } catch (error) {
       const { code } = asCaxtonError(signal.aborted ? signal.reason : error);
@@ -187,44 +198,93 @@ export class HttpGateway {
     }
   }
 
-  /** Makes attempts until the call has a response or fails. Each attempt waits until the limits allow it. */
+  /** Makes attempts until the call has a response or fails. Each attempt waits until its actor and the limits allow it. */
   async #repeat(
     call: HttpCall,
     signal: AbortSignal,
-  ): Promise<Omit<OpenResponse, "ended"> & { readonly answer: Answer }> {
-    const { config, messageBytesMax } = this.#options;
-    const [namespace, name] = call.agent.split("/") as [string, string];
-    const request = withBody(call.request, (id) => {
-      if (!call.mayHaveLeft) return this.#requests.take(id);
-      const message = "A long request may have been sent before, and its response is lost.";
-      throw new CaxtonError("OUTCOME_UNKNOWN", message);
-    });
-    let left: Promise<void> | undefined;
-    const leaving = async (): Promise<void> => (left ??= call.leaving());
-    for (let attemptNo = 1; ; attemptNo++) {
-      const received = await this.#rates.acquire(call, signal);
-      const release = await this.#slots.acquire(call.agent, signal);
-      const attempt: Attempt = {
-        idempotencyKey: call.id,
-        namespace,
-        name,
-        rules: call.rules,
-        encryptedSecrets: this.#secretsOf(namespace, call.rules),
-        // A copy, because the whole buffer behind the bytes would be sent to the thread.
-        request: new Uint8Array(request),
-        responseBytesMax: messageBytesMax(),
-        mayHaveLeft: call.mayHaveLeft,
-        mayRepeat: attemptNo < config.attemptsMax,
-      };
-      const result = await this.#thread.run(attempt, leaving, signal).catch((error: unknown) => {
+  ): Promise<Pick<CallInProgress, "received" | "release"> & { readonly answer: Answer }> {
+    const { agent } = call;
+    const request = this.#wholeRequest(call);
+    let { mayHaveLeft } = call;
+    for (let attemptNo = 1; ;) {
+      await unlessAborted(call.permit().paused, signal);
+      const permit = call.permit();
+      const { rules } = permit;
+      const rule = allowingRule(agent, rules, request);
+      const isRepeatable = REPEATABLE.has(request.method) || rule.idempotent;
+      if (mayHaveLeft && !isRepeatable) throw sentBefore(nameOf(request));
+      const ruleIndex = rules.indexOf(rule);
+      const received = await this.#rates.acquire({ agent, rule, ruleIndex }, signal);
+      const release = await this.#slots.acquire(agent, signal);
+      const result = await this.#attempt(
+        call,
+        request,
+        { permit, isRepeatable, attemptNo },
+        signal,
+      ).catch((error: unknown) => {
         release();
         throw error;
       });
-      if (result.kind === "answer") return { answer: result, received, release };
+      if (result?.kind === "answer") return { answer: result, received, release };
       release();
-      await setTimeout(Math.max(result.afterMs, backoffMs(attemptNo)), undefined, { signal });
+      if (result === undefined) continue;
+      // A deployment may make the request unrepeatable before the next attempt.
+      mayHaveLeft ||= isRepeatable;
+      await setTimeout(Math.max(result.afterMs, backoffMs(attemptNo++)), undefined, { signal });
     }
   }
+
+  /** Parses the request of a call, and adds the parts of its body that the agent has sent before. */
+  #wholeRequest(call: HttpCall): HttpRequest {
+    const request = parseRequest(call.request);
+    if (request.bodyId === undefined) return request;
+    if (call.mayHaveLeft) throw sentBefore(nameOf(request));
+    const body = Buffer.concat([...this.#requests.take(request.bodyId), request.body]);
+    return { ...request, body };
+  }
+
+  /** Resolves with undefined, and sends nothing, if `permit` does not allow the attempt or is outdated. */
+  async #attempt(
+    call: HttpCall,
+    request: HttpRequest,
+    {
+      permit,
+      isRepeatable,
+      attemptNo,
+    }: { readonly permit: CallPermit; readonly isRepeatable: boolean; readonly attemptNo: number },
+    signal: AbortSignal,
+  ): Promise<Answer | Repeat | undefined> {
+    const { config, messageBytesMax } = this.#options;
+    const isPermitted = (): boolean => call.permit() === permit && permit.paused === undefined;
+    if (!isPermitted()) return undefined;
+    if (!isRepeatable) await call.recordDeparture(true);
+    const attempt: Attempt = {
+      kind: "attempt",
+      idempotencyKey: call.id,
+      agent: call.agent,
+      rules: permit.rules,
+      encryptedSecrets: this.#secretsOf(call.agent.split("/")[0]!, permit.rules),
+      // A copy of the body, because the thread takes over the whole buffer behind the bytes.
+      request: { ...request, url: request.url.href, body: new Uint8Array(request.body) },
+      responseBytesMax: messageBytesMax(),
+      isRepeatable,
+      attemptsLeft: config.attemptsMax - attemptNo,
+    };
+    const result = isPermitted() ? await this.#thread.run(attempt, signal) : undefined;
+    if (!isRepeatable && result?.kind !== "answer") await call.recordDeparture(false);
+    return result;
+  }
+}
+
+function sentBefore(request: string): CaxtonError {
+  const message = `${request} may have been sent before, and its response is lost.`;
+  return new CaxtonError("OUTCOME_UNKNOWN", message);
+}
+
+async function unlessAborted(wait: Promise<void> | undefined, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  if (wait !== undefined) await Promise.race([wait, once(signal, "abort")]);
+  signal.throwIfAborted();
 }
 
 /** Returns the method and the server of a request for the log. The rest of the URL may contain credentials. */

@@ -1,13 +1,15 @@
 /** HTTP/1.1 messages (RFC 9112) as agents write and read them: the head as text, and the body as it is. */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { PARTS_HEADER, REDIRECT_HEADER, WHOLE } from "../message/http-parts.ts";
+import { BODY_HEADER, PARTS_HEADER, REDIRECT_HEADER, WHOLE } from "../message/http-parts.ts";
 import {
+  type EgressRule,
   GATEWAY_HEADERS,
   HEADER_NAME,
   HEADER_VALUE,
   HTTP_METHODS,
   type HttpMethod,
+  ruleFor,
 } from "./egress-rules.ts";
 
 /** Headers by lower-case name. A repeated header has a list of values. */
@@ -26,28 +28,45 @@ export interface HttpRequest {
   readonly parts: "part" | typeof WHOLE | undefined;
   /** Whether the agent gets a redirect as the response. */
   readonly takesRedirects: boolean;
+  /** Id of the parts of the body that the agent has sent before. */
+  readonly bodyId: string | undefined;
 }
 
+export const HEAD_END = "\r\n\r\n";
 const HEAD_BYTES_MAX = 64 * 1024;
 const HEADERS_MAX = 200;
 
 const REQUEST_LINE = /^([A-Z]+) (\S.*) HTTP\/1\.1$/;
 
-/** Parses a request in time that is linear in its length. Throws HTTP_REQUEST_INVALID if it is malformed. */
-export function parseRequest(message: Uint8Array): HttpRequest {
+interface ParsedMessage extends Pick<HttpRequest, "method" | "body"> {
+  readonly target: string;
+  readonly headers: Map<string, string[]>;
+}
+
+/** Splits a request in time that is linear in its length. Throws HTTP_REQUEST_INVALID if it is malformed. */
+export function parseMessage(message: Uint8Array): ParsedMessage {
   const bytes = asBuffer(message);
-  const headEnd = bytes.subarray(0, HEAD_BYTES_MAX).indexOf("\r\n\r\n");
-  if (headEnd < 0) throw invalid(`has no empty line within the first ${HEAD_BYTES_MAX} bytes`);
+  const headEnd = bytes.subarray(0, HEAD_BYTES_MAX).indexOf(HEAD_END);
+  if (headEnd < 0)
+    throw invalidRequest(`has no empty line within the first ${HEAD_BYTES_MAX} bytes`);
   const [first, ...lines] = bytes.toString("latin1", 0, headEnd).split("\r\n") as [
     string,
     ...string[],
   ];
   const [, method = "", target = ""] = REQUEST_LINE.exec(first) ?? [];
-  if (method === "") throw invalid("must begin with a line such as GET https://host/path HTTP/1.1");
+  if (method === "")
+    throw invalidRequest("must begin with a line such as GET https://host/path HTTP/1.1");
   if (!isMethod(method)) {
-    throw invalid(`has the method ${method}; allowed are ${HTTP_METHODS.join(", ")}`);
+    throw invalidRequest(`has the method ${method}; allowed are ${HTTP_METHODS.join(", ")}`);
   }
-  const headers = headersOf(lines);
+  const body = bytes.subarray(headEnd + HEAD_END.length);
+  return { method, target, headers: headersOf(lines), body };
+}
+
+/** Parses a request to a server. Throws HTTP_REQUEST_INVALID if it is malformed. */
+export function parseRequest(message: Uint8Array): HttpRequest {
+  const { method, target, headers, body } = parseMessage(message);
+  const bodyId = headers.get(BODY_HEADER)?.[0]!.split("/")[1];
   const [parts] = headers.get(PARTS_HEADER) ?? [];
   const takesRedirects = headers.has(REDIRECT_HEADER);
   const ofConnection = headers.get("connection")?.join(",").toLowerCase().split(",") ?? [];
@@ -58,7 +77,8 @@ export function parseRequest(message: Uint8Array): HttpRequest {
     headers: Object.fromEntries(
       [...headers].map(([name, all]) => [name, all.length > 1 ? all : all[0]!]),
     ),
-    body: bytes.subarray(headEnd + 4),
+    body,
+    bodyId,
     parts: parts === undefined || parts === WHOLE ? parts : "part",
     takesRedirects,
   };
@@ -72,28 +92,53 @@ function isMethod(text: string): text is HttpMethod {
 function urlOf(target: string): URL {
   const url = URL.parse(Buffer.from(target, "latin1").toString());
   if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw invalid("must have a whole URL that begins with https:// or http://");
+    throw invalidRequest("must have a whole URL that begins with https:// or http://");
   }
   if (url.username + url.password !== "") {
-    throw invalid("has a user or password in its URL; use the header Authorization");
+    throw invalidRequest("has a user or password in its URL; use the header Authorization");
   }
   return url;
 }
 
 function headersOf(lines: readonly string[]): Map<string, string[]> {
-  if (lines.length > HEADERS_MAX) throw invalid(`has more than ${HEADERS_MAX} headers`);
+  if (lines.length > HEADERS_MAX) throw invalidRequest(`has more than ${HEADERS_MAX} headers`);
   const headers = new Map<string, string[]>();
   for (const line of lines) {
     const colon = line.indexOf(":");
     const name = line.slice(0, Math.max(colon, 0)).toLowerCase();
     const value = line.slice(colon + 1).trim();
-    if (!HEADER_NAME.test(name)) throw invalid("has a line in its head that is no header");
-    if (!HEADER_VALUE.test(value)) throw invalid(`has a control character in the header ${name}`);
+    if (!HEADER_NAME.test(name)) throw invalidRequest("has a line in its head that is no header");
+    if (!HEADER_VALUE.test(value))
+      throw invalidRequest(`has a control character in the header ${name}`);
     headers.set(name, [...(headers.get(name) ?? []), value]);
   }
   return headers;
 }
 
-function invalid(what: string): CaxtonError {
+export function invalidRequest(what: string): CaxtonError {
   return new CaxtonError("HTTP_REQUEST_INVALID", `The HTTP request ${what}.`);
+}
+
+/** Describes a request without its query, which may have keys of the agent. */
+export function nameOf({ method, url }: Pick<HttpRequest, "method" | "url">): string {
+  return `${method} ${url.origin}${url.pathname}`;
+}
+
+/**
+ * Returns the rule of an agent that allows a request. Throws EGRESS_DENIED if there is none. `why` follows the name of the
+ * request in the message.
+ */
+export function allowingRule(
+  agent: string,
+  rules: readonly EgressRule[],
+  request: HttpRequest,
+  why = "",
+): EgressRule {
+  const { method, url } = request;
+  const rule = ruleFor(rules, method, url);
+  if (rule !== undefined) return rule;
+  const host = url.protocol === "https:" ? url.host : url.origin;
+  const wanted = `{ host: "${host}", methods: [${method}], paths: ["${url.pathname}"] }`;
+  const message = `No rule allows ${nameOf(request)}${why}. To allow it, add this to spec.egress in the manifest of ${agent}: ${wanted}`;
+  throw new CaxtonError("EGRESS_DENIED", message);
 }

@@ -1,16 +1,15 @@
 /** Reads the response of a server into HTTP/1.1 messages for an agent: one message, or several parts. */
 import { randomUUID } from "node:crypto";
-import { pipeline } from "node:stream";
 import { setImmediate, setTimeout } from "node:timers/promises";
+import { CaxtonError } from "../../base/errors.ts";
 import {
-  type BrotliDecompress,
-  createBrotliDecompress,
-  createGunzip,
-  type Gunzip,
-} from "node:zlib";
-import { CaxtonError, ensureError } from "../../base/errors.ts";
-import { OWN_HEADERS, REST_HEADER, URL_HEADER } from "../message/http-parts.ts";
-import { restUrlOf } from "./node-requests.ts";
+  OWN_HEADERS,
+  REPEAT_HEADER,
+  RESPONSE_URL,
+  REST_HEADER,
+  URL_HEADER,
+} from "../message/http-parts.ts";
+import { decodedBody } from "./content-encodings.ts";
 import type { Read } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse } from "./http-client.ts";
 import type { HttpRequest } from "./http-message.ts";
@@ -27,14 +26,6 @@ const FIRST_PART_MS = 1;
 const PART_MS_MAX = 100;
 /** Type of responses that models write word by word. They last longer than the time for a part, so the first part need not wait. */
 const EVENT_STREAM = "text/event-stream";
-
-type Decoder = Gunzip | BrotliDecompress;
-
-const DECODERS: Readonly<Record<string, (() => Decoder) | undefined>> = {
-  gzip: createGunzip,
-  "x-gzip": createGunzip,
-  br: createBrotliDecompress,
-};
 
 /** Headers that describe the transfer and not the message. */
 const TRANSFER_HEADERS: ReadonlySet<string> = new Set([
@@ -69,9 +60,9 @@ export class ResponseBody {
     this.#partMs = isEventStream ? 0 : FIRST_PART_MS;
     // The error also comes out of the chunks.
     body.on("error", () => undefined);
-    const decoder = DECODERS[headerOf(response, "content-encoding")?.toLowerCase() ?? ""]?.();
-    this.isDecoded = decoder !== undefined;
-    const chunks = decoder === undefined ? (body as AsyncIterable<Buffer>) : decoded(body, decoder);
+    const decoded = decodedBody(response);
+    this.isDecoded = decoded !== undefined;
+    const chunks = decoded ?? (body as AsyncIterable<Buffer>);
     this.#chunks = chunks[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
   }
 
@@ -147,19 +138,6 @@ function openCharacterBytes(part: Buffer): number {
   return 0;
 }
 
-async function* decoded(body: HttpResponse["body"], decoder: Decoder): AsyncGenerator<Buffer> {
-  // The error also comes out of the decoder.
-  pipeline(body, decoder, () => undefined);
-  try {
-    yield* decoder as AsyncIterable<Buffer>;
-  } catch (error) {
-    const isEmpty = decoder.bytesWritten === 0;
-    // The response to HEAD has no body, whatever its headers say.
-    if (!isEmpty || (ensureError(error) as NodeJS.ErrnoException).code !== "Z_BUF_ERROR")
-      throw error;
-  }
-}
-
 /** The first message of a response. */
 export interface ResponseStart {
   readonly message: Buffer;
@@ -172,6 +150,8 @@ export interface ResponseOptions {
   readonly parts: HttpRequest["parts"];
   /** Where the response came from, if not from the URL of the request. */
   readonly url: URL | undefined;
+  /** Value of REPEAT_HEADER. Undefined if the request must not be sent again. */
+  readonly repeat: string | undefined;
   readonly secrets: SecretValues;
 }
 
@@ -181,7 +161,7 @@ export interface ResponseOptions {
  */
 export async function readStart(
   response: HttpResponse,
-  { bytesMax, parts, url, secrets }: ResponseOptions,
+  { bytesMax, parts, url, repeat, secrets }: ResponseOptions,
 ): Promise<ResponseStart> {
   const body = new ResponseBody(response, secrets);
   const kept = new Map(Object.entries(response.headers));
@@ -199,7 +179,8 @@ export async function readStart(
   if (bytes.byteLength > 0 || rest !== undefined) {
     if (body.isDecoded) for (const name of ENCODING_HEADERS) kept.delete(name);
     if (rest === undefined) kept.set("content-length", String(bytes.byteLength));
-    else kept.set(REST_HEADER, restUrlOf(rest.id));
+    else kept.set(REST_HEADER, `${RESPONSE_URL}/${rest.id}`);
+    if (bytes.byteLength === 0 && repeat !== undefined) kept.set(REPEAT_HEADER, repeat);
   }
   const head = headOf(response, kept);
   maskSecrets(head, secrets);
@@ -229,7 +210,7 @@ export async function readMore(
     isLast = piece.isLast;
     if (kind === "piped" && piece.bytes.byteLength > 0) piped(new Uint8Array(piece.bytes));
   } while (kind === "piped" && !isLast && freeBytes >= FREE_BYTES_MIN);
-  const more = isLast ? "" : `${REST_HEADER}: ${restUrlOf(rest)}\r\n`;
+  const more = isLast ? "" : `${REST_HEADER}: ${RESPONSE_URL}/${rest}\r\n`;
   const head = Buffer.from(`HTTP/1.1 200 OK\r\n${more}\r\n`);
   return { message: Buffer.concat([head, ...pieces]), isLast };
 }

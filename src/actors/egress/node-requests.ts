@@ -1,68 +1,37 @@
-/** Requests that the node answers itself, because they belong to a longer request or response (see http-parts.ts). */
+/** Requests that the node answers itself, because they belong to another call (see http-parts.ts). */
 import { asBuffer } from "../../base/bytes.ts";
-import { BODY_HEADER, BODY_URL, CALL_URL, PIPED } from "../message/http-parts.ts";
+import { BODY_URL, CALL_URL, PARTS_HEADER, PIPED, RESPONSE_URL } from "../message/http-parts.ts";
+import { invalidRequest, parseMessage } from "./http-message.ts";
 
-/** Asks for more of a response, or ends it. */
+/** Asks for more of a response. */
 export interface RestRequest {
-  readonly kind: "part" | "piped" | "whole" | "end";
+  readonly kind: "part" | "piped" | "whole";
   readonly id: string;
 }
 
-/** Adds a part to the body of a request. */
-export interface BodyRequest {
-  readonly kind: "body";
-  /** Undefined for the first part. */
-  readonly id: string | undefined;
-  readonly part: Uint8Array;
-}
+export type NodeRequest =
+  | RestRequest
+  /** Closes a response. */
+  | { readonly kind: "end"; readonly id: string }
+  /** Adds a part to the body of a request. The first part has no id. */
+  | { readonly kind: "body"; readonly id: string | undefined; readonly part: Uint8Array }
+  /** Cancels another ask of the same actor. */
+  | { readonly kind: "cancel"; readonly ask: number };
 
-/** Cancels another call of the same actor. */
-export interface CancelRequest {
-  readonly kind: "cancel";
-  /** Number of the ask that made the call. */
-  readonly ask: number;
-}
+const FOR_NODE = /^[A-Z]+ caxton:/;
+const FOR_NODE_BYTES_MAX = "OPTIONS caxton:".length;
 
-const RESPONSE_URL = "caxton:response";
-const REQUEST =
-  /^(GET|DELETE|POST) (caxton:\w+)(?:\/([\w-]+))? HTTP\/1\.1\r\n(?:caxton-parts: *(\w+)\r\n)?/i;
-/** Length of the start of a message that is enough to recognise such a request. */
-const START_BYTES = 200;
-/** Answer to a request that has ended something. */
-export const NO_CONTENT: Uint8Array = Buffer.from("HTTP/1.1 204 No Content\r\n\r\n");
-const HEAD_END = "\r\n\r\n";
-
-export function restUrlOf(id: string): string {
-  return `${RESPONSE_URL}/${id}`;
-}
-
-/** Parses a request that the node answers itself. Returns undefined if the request goes to a server. */
-export function nodeRequestOf(
-  request: Uint8Array,
-): RestRequest | BodyRequest | CancelRequest | undefined {
-  const bytes = asBuffer(request);
-  const [, method, url, id, parts] = REQUEST.exec(bytes.toString("latin1", 0, START_BYTES)) ?? [];
-  if (method === "POST" && url === BODY_URL) {
-    return { kind: "body", id, part: bytes.subarray(bytes.indexOf(HEAD_END) + HEAD_END.length) };
-  }
+/** Returns undefined if the request goes to a server. Throws HTTP_REQUEST_INVALID if the node knows no such request. */
+export function nodeRequestOf(request: Uint8Array): NodeRequest | undefined {
+  if (!FOR_NODE.test(asBuffer(request).toString("latin1", 0, FOR_NODE_BYTES_MAX))) return undefined;
+  const { method, target, headers, body } = parseMessage(request);
+  const [url, id] = target.split("/");
+  if (method === "POST" && url === BODY_URL) return { kind: "body", id, part: body };
   if (method === "DELETE" && url === CALL_URL) return { kind: "cancel", ask: Number(id) };
-  if (url !== RESPONSE_URL || id === undefined) return undefined;
+  if (url !== RESPONSE_URL || id === undefined)
+    throw invalidRequest(`has the unknown URL ${target}`);
   if (method === "DELETE") return { kind: "end", id };
+  const [parts] = headers.get(PARTS_HEADER) ?? [];
   if (parts === undefined) return { kind: "whole", id };
   return { kind: parts === PIPED ? PIPED : "part", id };
-}
-
-/** Returns a request with the parts of its body that were sent before. `take` returns the parts with an id. */
-export function withBody(
-  request: Uint8Array,
-  take: (id: string) => readonly Uint8Array[],
-): Uint8Array {
-  const bytes = asBuffer(request);
-  const header = Buffer.from(`\r\n${BODY_HEADER}: ${BODY_URL}/`);
-  const at = bytes.indexOf("\r\n");
-  if (!bytes.subarray(at, at + header.byteLength).equals(header)) return request;
-  const idAt = at + header.byteLength;
-  const id = bytes.toString("latin1", idAt, bytes.indexOf("\r\n", idAt));
-  const bodyAt = bytes.indexOf(HEAD_END) + HEAD_END.length;
-  return Buffer.concat([bytes.subarray(0, bodyAt), ...take(id), bytes.subarray(bodyAt)]);
 }

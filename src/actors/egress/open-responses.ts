@@ -1,123 +1,158 @@
 /**
  * Responses that agents read in parts.
  *
- * 1. A response counts as a concurrent call while the agent reads it. If the agent requests no further part for
- *    COUNTED_PAUSE_MS, another call may start. Otherwise, agents that make another call for each part could block each other
- *    forever.
+ * 1. A response counts as a concurrent call until it is idle: its agent requests no part for PAUSE_MS, or its server sends no
+ *    content for SILENCE_MS. Otherwise agents that make another call for each part could block each other forever, and streams
+ *    of notifications would take all slots.
  * 2. The node reads from the server only when the agent requests a part. The connection is closed after a pause of
- *    `pauseMsMax`, or earlier if there are more than `pausedMax` such responses.
+ *    `pauseMsMax`.
+ * 3. At most `idleMax` responses stay open without being counted. The agent that has most of them loses its oldest one.
  */
+import { asBuffer } from "../../base/bytes.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
-import type { Answer, Read } from "./gateway-protocol.ts";
-import { NO_CONTENT, type RestRequest } from "./node-requests.ts";
+import type { Answer } from "./gateway-protocol.ts";
+import type { GatewayThread } from "./gateway-thread.ts";
+import { HEAD_END } from "./http-message.ts";
+import type { RestRequest } from "./node-requests.ts";
 
-const COUNTED_PAUSE_MS = 1000;
+const PAUSE_MS = 1000;
+const SILENCE_MS = 3000;
+/** Longer messages count as content without being searched. */
+const PING_BYTES_MAX = 512;
 
-/** Called with each piece of a response that is piped. */
-type Piped = (bytes: Uint8Array) => void;
-
-export interface OpenResponse {
-  /** Lets another call start. Undefined after it was called. */
-  release: (() => void) | undefined;
+export interface CallInProgress {
+  /** `namespace/name`. */
+  readonly agent: string;
+  /** Lets another call start. */
+  readonly release: () => void;
   /** Called with each message of the response. */
   readonly received: (message: Uint8Array) => void;
   /** Called once, with the class of the status or with the code of an error. */
   readonly ended: (outcome: string) => void;
 }
 
+interface OpenResponse extends CallInProgress {
+  readonly id: string;
+  isIdle: boolean;
+  isRead: boolean;
+  /** Time of the last part that was no ping. */
+  contentAtMs: number;
+  /** Set if the node has closed the response because of `idleMax`. */
+  evicted?: CaxtonError;
+  timer?: NodeJS.Timeout;
+}
+
 export interface OpenResponsesOptions {
-  readonly thread: {
-    read(read: Read, piped: Piped, signal: AbortSignal): Promise<Answer>;
-    end(rest: string): void;
-  };
-  readonly pausedMax: number;
+  readonly thread: GatewayThread;
+  readonly idleMax: number;
   readonly pauseMsMax: number;
 }
 
 export class OpenResponses {
   readonly #options: OpenResponsesOptions;
-  /** Responses whose next part was not requested yet, by the id of their rest. */
-  readonly #paused = new Map<string, { response: OpenResponse; timer: NodeJS.Timeout }>();
+  /** By the id of their rest. */
+  readonly #open = new Map<string, OpenResponse>();
+  /** Idle responses by agent, oldest first. */
+  readonly #idle = new Map<string, Set<OpenResponse>>();
+  #idleCount = 0;
 
   constructor(options: OpenResponsesOptions) {
     this.#options = options;
   }
 
-  /** Called with each answer. Keeps the response if there is more of it. */
-  received({ rest, status, response: message }: Answer, response: OpenResponse): void {
-    response.received(message);
-    if (rest === undefined) finish(response, `${String(status)[0]!}xx`);
-    else this.#pause(rest, response);
+  /** Called with the first answer to a call. Keeps the response if there is more of it. */
+  add(answer: Answer, call: CallInProgress): void {
+    const id = answer.rest ?? "";
+    const response = { ...call, id, isIdle: false, isRead: false, contentAtMs: performance.now() };
+    this.#open.set(id, response);
+    this.#received(response, answer);
+  }
+
+  /** Closes the connection of a response. This also ends a read that has not resolved. */
+  end(id: string): void {
+    this.#options.thread.end(id);
+    const response = this.#open.get(id);
+    if (response !== undefined) this.#finish(response, "cancelled");
   }
 
   /**
-   * Resolves with the next part as an HTTP/1.1 message. Rejects with OUTCOME_UNKNOWN if the rest is lost, and with the
-   * reason of the signal.
+   * Resolves with the next part as an HTTP/1.1 message. Calls `piped` with each piece of a response that is piped. Rejects with
+   * OUTCOME_UNKNOWN if the rest is lost, and with the reason of the signal.
    */
   async read(
     { id, kind }: RestRequest,
     responseBytesMax: number,
-    piped: Piped,
+    piped: (bytes: Uint8Array) => void,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    const response = this.#take(id);
-    if (kind === "end") {
-      // This also ends a read that has not resolved.
-      this.#options.thread.end(id);
-      if (response !== undefined) finish(response, "cancelled");
-      return NO_CONTENT;
-    }
-    if (response === undefined) {
+    const response = this.#open.get(id);
+    if (response === undefined || response.isRead) {
       const message = "The rest of the response is lost: its connection was closed.";
       throw new CaxtonError("OUTCOME_UNKNOWN", message);
     }
+    response.isRead = true;
+    clearTimeout(response.timer);
+    // The other kinds of reads collect many parts, and have to be complete within egress.timeoutMs.
+    if (kind === "part" && !response.isIdle) {
+      const leftMs = response.contentAtMs + SILENCE_MS - performance.now();
+      response.timer = setTimeout(() => this.#setIdle(response), Math.max(0, leftMs)).unref();
+    }
     try {
-      const read = { rest: id, kind, responseBytesMax };
-      const result = await this.#options.thread.read(read, piped, signal);
-      this.received(result, response);
-      return result.response;
+      const read = { kind, rest: id, responseBytesMax };
+      const answer = (await this.#options.thread.run(read, signal, piped)) as Answer;
+      if (this.#open.has(id)) this.#received(response, answer);
+      return answer.response;
     } catch (error) {
-      finish(response, signal.aborted ? "cancelled" : asCaxtonError(error).code);
-      throw error;
+      this.#finish(response, signal.aborted ? "cancelled" : asCaxtonError(error).code);
+      throw response.evicted ?? error;
     }
   }
 
-  #pause(rest: string, response: OpenResponse): void {
-    const isCounted = response.release !== undefined;
+  #received(response: OpenResponse, { rest, status, response: message }: Answer): void {
+    response.received(message);
+    response.isRead = false;
+    if (!isPing(message)) response.contentAtMs = performance.now();
+    if (rest === undefined) this.#finish(response, `${String(status)[0]!}xx`);
+    else this.#pause(response);
+  }
+
+  #pause(response: OpenResponse): void {
     const onTime = (): void => {
-      this.#paused.delete(rest);
-      if (isCounted) {
-        endCount(response);
-        this.#pause(rest, response);
-      } else this.#end(rest, response);
+      if (response.isIdle) this.end(response.id);
+      else this.#setIdle(response);
     };
-    const timer = setTimeout(onTime, isCounted ? COUNTED_PAUSE_MS : this.#options.pauseMsMax);
-    this.#paused.set(rest, { response, timer: timer.unref() });
-    if (this.#paused.size <= this.#options.pausedMax) return;
-    const [longest] = this.#paused.keys();
-    this.#end(longest!, this.#take(longest!)!);
+    clearTimeout(response.timer);
+    response.timer = setTimeout(onTime, response.isIdle ? this.#options.pauseMsMax : PAUSE_MS);
+    response.timer.unref();
   }
 
-  /** Removes a response from the paused ones and returns it. */
-  #take(rest: string): OpenResponse | undefined {
-    const paused = this.#paused.get(rest);
-    clearTimeout(paused?.timer);
-    this.#paused.delete(rest);
-    return paused?.response;
+  #setIdle(response: OpenResponse): void {
+    const { idleMax } = this.#options;
+    response.isIdle = true;
+    response.release();
+    this.#idle.set(response.agent, (this.#idle.get(response.agent) ?? new Set()).add(response));
+    if (!response.isRead) this.#pause(response);
+    if (++this.#idleCount <= idleMax) return;
+    const [oldest] = [...this.#idle.values()].reduce((a, b) => (b.size > a.size ? b : a));
+    const message = `The node has closed the response, because it had more than ${idleMax} idle ones (egress.idleResponsesMax). Close the streams that the agent no longer needs.`;
+    oldest!.evicted = new CaxtonError("OUTCOME_UNKNOWN", message);
+    this.end(oldest!.id);
   }
 
-  #end(rest: string, response: OpenResponse): void {
-    this.#options.thread.end(rest);
-    finish(response, "cancelled");
+  #finish(response: OpenResponse, outcome: string): void {
+    if (!this.#open.delete(response.id)) return;
+    clearTimeout(response.timer);
+    const idle = this.#idle.get(response.agent);
+    if (idle?.delete(response) === true) this.#idleCount--;
+    else response.release();
+    if (idle?.size === 0) this.#idle.delete(response.agent);
+    response.ended(outcome);
   }
 }
 
-function finish(response: OpenResponse, outcome: string): void {
-  endCount(response);
-  response.ended(outcome);
-}
-
-function endCount(response: OpenResponse): void {
-  response.release?.();
-  response.release = undefined;
+/** Whether a part has only empty lines and comments of server-sent events, with which servers keep a connection open. */
+function isPing(message: Uint8Array): boolean {
+  if (message.byteLength > PING_BYTES_MAX) return false;
+  const text = asBuffer(message).toString("latin1");
+  return !/^[^:\s]/m.test(text.slice(text.indexOf(HEAD_END)));
 }

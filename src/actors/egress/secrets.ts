@@ -15,7 +15,7 @@ import { type EgressConfig, SECRET_VARIABLE_PREFIX } from "../../base/config/con
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
-import { extraCa } from "./extra-ca.ts";
+import { readNetworkSettings } from "./network-settings.ts";
 import { VaultSecrets } from "./vault-secrets.ts";
 
 /** Secrets by name. */
@@ -34,7 +34,8 @@ export class Secrets {
     const { vaultUrl: url, vaultTokenFile: tokenFile, vaultNamespace: serverNamespace } = config;
     this.#vaultUrl = url;
     if (url === undefined) return;
-    this.#vault = new VaultSecrets({ url, tokenFile, serverNamespace, ca: extraCa(config), log });
+    const network = readNetworkSettings(config);
+    this.#vault = new VaultSecrets({ url, tokenFile, serverNamespace, network, log });
   }
 
   /**

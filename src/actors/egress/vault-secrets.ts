@@ -4,17 +4,21 @@
  * the gateway's thread another one. That of the main thread renews the token.
  *
  * Owns what it has read. The entries of a namespace are read again after a second, when a call needs them. If the server
- * does not answer or refuses the token, the last ones count: an expired token must not stop the agents.
+ * does not answer within FRESH_WAIT_MS or refuses the token, the last ones count: Vault must not stop or delay the agents.
  */
 import { readFile } from "node:fs/promises";
-import { getCACertificates } from "node:tls";
-import type { Dispatcher, request } from "undici";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Dispatcher } from "undici";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { failureReason } from "./failure-reason.ts";
+import type { NetworkSettings } from "./network-settings.ts";
 
 const USED_MS = 1000;
+const FRESH_WAIT_MS = 500;
 const TIMEOUT_MS = 10_000;
+/** A standby server redirects to the active one. */
+const REDIRECTS_MAX = 3;
 /** Time until the next attempt to renew a token if an attempt fails, or if the token can't be renewed. */
 const RENEW_AGAIN_MS = 10_000;
 const RENEW_MS_MIN = 1000;
@@ -31,13 +35,15 @@ interface Answer {
 }
 
 interface Reading {
-  readonly startedAtMs: number;
-  readonly entries: Promise<Entries>;
+  /** Time at which the entries are read again. Infinity while they are being read. */
+  staleAtMs: number;
+  entries: Promise<Entries>;
 }
 
-interface HttpClient {
-  readonly request: typeof request;
-  readonly dispatcher: Dispatcher;
+interface VaultResponse {
+  readonly status: number;
+  /** Undefined if something else than the server has answered, such as a proxy with a page. */
+  readonly answer?: Answer | undefined;
 }
 
 export interface VaultOptions {
@@ -47,15 +53,14 @@ export interface VaultOptions {
   readonly tokenFile: string | undefined;
   /** Namespace of the server in which the token and the path are. Undefined for the root namespace. */
   readonly serverNamespace?: string | undefined;
-  /** Certificate authorities that are trusted besides the usual ones. */
-  readonly ca: string | undefined;
+  readonly network: NetworkSettings;
   /** Undefined if another instance renews the token. */
   readonly log?: Logger | undefined;
 }
 
 export class VaultSecrets {
   readonly #options: VaultOptions;
-  #client: Promise<HttpClient> | undefined;
+  #routes: Promise<readonly Dispatcher[]> | undefined;
   readonly #readings = new Map<string, Reading>();
   /** Last warning about the token. It is logged once until the token is renewed again. */
   #warning: string | undefined;
@@ -77,20 +82,24 @@ export class VaultSecrets {
 
   #entriesOf(namespace: string): Promise<Entries> {
     const last = this.#readings.get(namespace);
-    const startedAtMs = performance.now();
-    if (last !== undefined && startedAtMs < last.startedAtMs + USED_MS) return last.entries;
-    const entries = this.#read(namespace).catch((error: unknown) => {
+    if (last !== undefined && performance.now() < last.staleAtMs) return last.entries;
+    const read = this.#read(namespace).catch((error: unknown) => {
       if (last !== undefined) return last.entries;
       this.#readings.delete(namespace);
       throw error;
     });
-    this.#readings.set(namespace, { startedAtMs, entries });
-    return entries;
+    const known = last && sleep(FRESH_WAIT_MS, undefined, { ref: false }).then(() => last.entries);
+    const reading = { staleAtMs: Infinity, entries: Promise.race([read, known ?? read]) };
+    const staleAtMs = performance.now() + USED_MS;
+    const done = (): unknown => Object.assign(reading, { staleAtMs, entries: read });
+    read.then(done, done);
+    this.#readings.set(namespace, reading);
+    return reading.entries;
   }
 
   async #read(namespace: string): Promise<Entries> {
     const url = `${this.#options.url}/${namespace}`;
-    const { status, answer } = await this.#call("GET", url).catch((error: unknown) => {
+    const { status, answer = {} } = await this.#call("GET", url).catch((error: unknown) => {
       const why = `The secrets of ${namespace} can't be read from ${url}: ${failureReason(ensureError(error))}`;
       throw new CaxtonError("HTTP_CALL_FAILED", why);
     });
@@ -113,7 +122,7 @@ export class VaultSecrets {
     let reason = "";
     try {
       const url = new URL("/v1/auth/token/renew-self", this.#options.url).href;
-      const { status, answer } = await this.#call("POST", url);
+      const { status, answer = {} } = await this.#call("POST", url);
       reason = `status ${status}${reasonIn(answer)}`;
       if (status === 200) {
         afterMs = Math.min(Math.max(answer.auth!.lease_duration * 500, RENEW_MS_MIN), RENEW_MS_MAX);
@@ -129,7 +138,7 @@ export class VaultSecrets {
     setTimeout(() => void this.#renew(log), afterMs).unref();
   }
 
-  async #call(method: "GET" | "POST", url: string): Promise<{ status: number; answer: Answer }> {
+  async #call(method: "GET" | "POST", url: string): Promise<VaultResponse> {
     const { tokenFile, serverNamespace } = this.#options;
     const token = tokenFile === undefined ? undefined : (await readFile(tokenFile, "utf8")).trim();
     const headers = {
@@ -137,13 +146,34 @@ export class VaultSecrets {
       ...(token !== undefined && { "x-vault-token": token }),
       ...(serverNamespace !== undefined && { "x-vault-namespace": serverNamespace }),
     };
-    const { request, dispatcher } = await (this.#client ??= openClient(this.#options.ca));
-    const response = await request(url, { method, headers, dispatcher });
-    const text = await response.body.text();
-    // Something else than the server may have answered, such as a load balancer with a page.
-    const isJson = response.statusCode === 200 || text.startsWith("{");
-    return { status: response.statusCode, answer: isJson ? (JSON.parse(text) as Answer) : {} };
+    const [first, direct] = await (this.#routes ??= openRoutes(this.#options.network));
+    const request = (route: Dispatcher): Promise<VaultResponse> =>
+      follow(route, method, new URL(url), headers);
+    if (direct === undefined) return request(first!);
+    const response = await request(first!).catch(() => undefined);
+    return response?.answer === undefined ? request(direct) : response;
   }
+}
+
+async function follow(
+  route: Dispatcher,
+  method: "GET" | "POST",
+  url: URL,
+  headers: Record<string, string>,
+  redirectsLeft = REDIRECTS_MAX,
+): Promise<VaultResponse> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const request = { origin: url.origin, path: url.pathname + url.search, method, headers, signal };
+  const { statusCode: status, headers: received, body } = await route.request(request);
+  const text = await body.text();
+  const { location } = received;
+  const target = status === 307 && typeof location === "string" ? URL.parse(location, url) : null;
+  // The token does not follow a redirect from https to http.
+  if (target !== null && redirectsLeft > 0 && ["https:", url.protocol].includes(target.protocol)) {
+    return follow(route, method, target, headers, redirectsLeft - 1);
+  }
+  const isJson = status === 200 || text.startsWith("{");
+  return { status, answer: isJson ? (JSON.parse(text) as Answer) : undefined };
 }
 
 /** Returns what the server says about a failure, after a colon. Empty if it says nothing. */
@@ -152,13 +182,13 @@ function reasonIn({ errors = [], warnings }: Answer): string {
   return texts.length === 0 ? "" : `: ${texts.join("; ")}`;
 }
 
-/** Loads the HTTP client now, because every node loads this file at its start, and few nodes have a Vault. */
-async function openClient(ca: string | undefined): Promise<HttpClient> {
-  // The package is a CommonJS module. In the bundled server, it has no other export than the default one.
-  const { default: undici } = await import("undici");
-  const { Agent, request } = undici;
-  const connect = ca === undefined ? {} : { ca: [...getCACertificates("default"), ca] };
-  const timeouts = { headersTimeout: TIMEOUT_MS, bodyTimeout: TIMEOUT_MS };
-  const dispatcher = new Agent({ ...timeouts, connect: { ...connect, timeout: TIMEOUT_MS } });
-  return { request, dispatcher };
+/**
+ * Returns the ways to the server in the order in which they are tried. A proxy for agents has to refuse private addresses, which
+ * most Vault servers have, so a direct connection follows.
+ */
+async function openRoutes(network: NetworkSettings): Promise<readonly Dispatcher[]> {
+  // Loads undici now, because every node loads this file at its start, and few nodes have a Vault.
+  const { openDispatcher } = await import("./dispatcher.ts");
+  const proxies = new Set([network.proxy, ""]);
+  return [...proxies].map((proxy) => openDispatcher({ ...network, proxy }, TIMEOUT_MS));
 }

@@ -113,3 +113,6 @@ export type TextField = {
 export const TEXT_FIELDS = (Object.keys(ENVELOPE_FIELDS) as FieldName[]).filter(
   (name): name is TextField => ENVELOPE_FIELDS[name].type === "text",
 );
+
+/** The runtime for TypeScript gives the timers of sleeps ids from here on. They keep their actor on its version. */
+export const SLEEP_TIMER_ID_MIN = 2 ** 40;

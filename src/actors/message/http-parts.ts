@@ -9,18 +9,23 @@
  * 4. With the value PIPED of PARTS_HEADER, the node also sends the body to the client that waits for the handler's reply, as
  *    parts of this reply. The agent gets one message when all has been sent.
  * 5. An agent that needs no more asks to DELETE the URL.
+ * 6. The response has the header REPEAT_HEADER if it has no byte of the body yet and the request may be repeated. Its value is
+ *    the number of attempts that are left, a space and the Idempotency-Key. If the first read then fails with OUTCOME_UNKNOWN,
+ *    the agent can send the request again with this key.
  *
  * Requests:
  * 1. The agent asks the node to POST the first part of the body to BODY_URL. The reply has a URL in the header BODY_HEADER.
  * 2. The agent can POST more parts to this URL.
- * 3. The request has the header BODY_HEADER with this URL before all others, and the rest of the body.
+ * 3. The request has the header BODY_HEADER with this URL, and the rest of the body.
  *
- * An agent that no longer waits for a response asks the node to DELETE CALL_URL with the number of its ask.
+ * An agent that no longer waits for a response or another reply asks the node to DELETE CALL_URL with the number of its ask.
  */
 export const PARTS_HEADER = "caxton-parts";
 export const PIPED = "piped";
 export const WHOLE = "whole";
 export const REST_HEADER = "caxton-rest";
+export const RESPONSE_URL = "caxton:response";
+export const REPEAT_HEADER = "caxton-repeat";
 export const BODY_HEADER = "caxton-body";
 export const BODY_URL = "caxton:request";
 export const CALL_URL = "caxton:call";
@@ -30,3 +35,5 @@ export const REDIRECT_HEADER = "caxton-redirect";
 export const URL_HEADER = "caxton-url";
 /** Prefix of the headers that only the gateway may set in a response. */
 export const OWN_HEADERS = "caxton-";
+/** Answer to a request that has ended something. */
+export const NO_CONTENT = "HTTP/1.1 204 No Content\r\n\r\n";

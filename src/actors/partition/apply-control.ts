@@ -94,7 +94,7 @@ export function applyControl(
       state.deadLetters.remove(control.seq);
       break;
     case "http-leaving":
-      state.requestLeaves(control.ask);
+      state.recordDeparture(control.ask, control.isUndone !== true);
       break;
     case "clock-set":
       break;

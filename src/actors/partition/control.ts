@@ -38,9 +38,10 @@ export type Control =
   | { readonly kind: "reset"; readonly actor: string }
   /**
    * Written before an HTTP request leaves that must not be repeated. `ask` is the number of the actor's ask. After a
-   * crash, such a request has an unknown outcome.
+   * crash, such a request has an unknown outcome. `isUndone` says that the attempt has not sent the request after all.
+   * Releases that lack this field go on assuming that it has left, which is safe.
    */
-  | { readonly kind: "http-leaving"; readonly ask: number }
+  | { readonly kind: "http-leaving"; readonly ask: number; readonly isUndone?: true }
   /**
    * Sends the message for the run of a schedule at `atMs`, and records that all earlier runs need no message. Has no effect
    * unless the runs up to `sinceMs` are done. So a run that is requested again is not repeated. `isSkipped` says that

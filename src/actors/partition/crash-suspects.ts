@@ -18,7 +18,7 @@ import { Queue } from "../../base/collections/queue.ts";
 import { plainAddress } from "../message/address.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
-import { SMALL_ENTRY_BYTES } from "./mail/mail.ts";
+import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { dependentsOf, reasonToSuspend } from "./state/supervision.ts";

@@ -22,13 +22,14 @@ import type { TurnPorts } from "./turns/turn-host.ts";
 import { FLAG_TIMER } from "../message/envelope-codes.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import { IDLE, RECOVERING } from "./state/actor.ts";
-import type { Actor } from "./state/actor.ts";
+import type { Actor, PendingAsk } from "./state/actor.ts";
 import { applyControl } from "./apply-control.ts";
 import { BackPressure } from "./turns/back-pressure.ts";
 import type { Control } from "./control.ts";
 import { FramePipeline } from "./frames/frame-pipeline.ts";
 import type { MailboxLevels } from "./state/mailbox-levels.ts";
-import { Mail, SMALL_ENTRY_BYTES } from "./mail/mail.ts";
+import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
+import { Mail } from "./mail/mail.ts";
 import { PartitionClock } from "./state/partition-clock.ts";
 import { ALL_HANDLERS } from "./turns/open-handlers.ts";
 import type { PartitionIdentity, PartitionState } from "./state/partition-state.ts";
@@ -50,8 +51,6 @@ export interface PartitionPorts extends TurnPorts {
   isEventToken(actor: string, token: string): boolean;
   /** Called when an agent has crashed the server too often. The node then suspends the agent in all partitions. */
   escalate(agent: string, reason: string): void;
-  /** Writes an error about an actor to the log of its agent. */
-  logError(actor: string, text: string): void;
 }
 
 /** Maximum time between two frames while an actor waits for a reply. */
@@ -211,7 +210,12 @@ export class PartitionProcessor {
     while (state.askDeadlines.minKey <= servedMs && !frames.hasWaiting) {
       const ask = state.asks.get(state.askDeadlines.pop()!);
       if (ask === undefined) continue;
-      this.mail.failAsk(ask.actor, ask.number, "ASK_TIMEOUT", "no reply came before the deadline");
+      this.mail.failures.failAsk(
+        ask.actor,
+        ask.number,
+        "ASK_TIMEOUT",
+        "no reply came before the deadline",
+      );
     }
   }
 
@@ -273,6 +277,7 @@ export class PartitionProcessor {
       this.frames.writer.control(json);
       if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
+      this.mail.http.changed(this.asksAffectedBy(control));
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);
       for (const actor of follow.cancelled) {
@@ -281,16 +286,25 @@ export class PartitionProcessor {
         if (hasHandlers) this.mail.cancel(actor, ALL_HANDLERS);
       }
       for (const { sender, root, code, reason } of follow.failures) {
-        this.mail.sendFailure(sender, root, code, reason);
+        this.mail.failures.sendFailure(sender, root, code, reason);
       }
       for (const delivery of follow.deliveries) this.mail.delivered(delivery);
       for (const actor of follow.draining) this.upgrades.drain(actor);
       for (const actor of follow.wake) this.turns.wake(actor);
       if (follow.scheduled !== undefined) this.mail.acceptScheduled(follow.scheduled);
-      this.mail.disposeUndelivered();
+      this.mail.failures.disposeUndelivered();
       this.crashSuspects.review();
       if (done !== undefined) this.frames.afterCommit(done);
     });
+  }
+
+  /** Returns the asks of the actors whose rules or availability a control entry may change. */
+  private asksAffectedBy(control: Control): Iterable<PendingAsk> {
+    const { state } = this;
+    if ("actor" in control) return state.actorByAddress(control.actor)?.asks.values() ?? [];
+    if (control.kind !== "deploy" && control.kind !== "suspend" && control.kind !== "resume")
+      return [];
+    return state.asks.values().filter(({ actor }) => actor.agent.name === control.agent);
   }
 
   /**

@@ -6,17 +6,18 @@
  *    is not made again: its partition gets the result of the first one.
  * 2. A result is kept until the partition reports that it is durable.
  * 3. When a partition moves to another node, its requests end here. The new owner announces them again.
- * 4. An actor can cancel its own requests. It gets a failure in place of the response.
+ * 4. An actor can cancel its own asks. It gets a failure in place of the reply.
  * 5. When a worker crashes, the responses that are piped to clients end, because the log may lack a piece.
+ * 6. A partition also announces a request again when its agent has changed. The next attempt then follows the change.
  */
 import { randomUUID } from "node:crypto";
 import { asCaxtonError, CaxtonError, type ErrorCode } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { envelopeParts } from "../message/envelope.ts";
-import type { HttpResult } from "../partition/mail/mail.ts";
+import type { HttpResult } from "../partition/mail/http-mail.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { HttpEnded, HttpRequested, ToWorker } from "../worker/worker-protocol.ts";
-import type { HttpCall } from "../egress/http-gateway.ts";
+import type { CallPermit, HttpCall } from "../egress/http-gateway.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 export interface HttpRequestsOptions {
@@ -36,6 +37,9 @@ interface OpenRequest {
   readonly isEphemeral: boolean;
   /** Whether pieces of the response were sent to a client. */
   isPiped: boolean;
+  permit: CallPermit;
+  /** Resolves `permit.paused`. */
+  resume?: () => void;
   readonly abort: AbortController;
   result: HttpResult | undefined;
 }
@@ -54,14 +58,27 @@ export class HttpRequests {
   }
 
   #requested(message: HttpRequested): void {
-    const { partition, ask, isEphemeral } = message;
+    const { partition, ask, isEphemeral, isPaused } = message;
     const key = keyOf(message);
     const before = this.#open.get(key);
-    if (before?.result !== undefined) this.#respond(partition, ask, before.result);
-    if (before !== undefined) return;
+    const { egress: rules } = this.#options.revision(message.revision).manifest;
+    if (before !== undefined) {
+      if (before.result !== undefined) this.#respond(partition, ask, before.result);
+      permit(before, rules, isPaused);
+      return;
+    }
     const actor = senderOf(asBuffer(message.envelope));
     const abort = new AbortController();
-    const request = { partition, actor, isEphemeral, isPiped: false, abort, result: undefined };
+    const request = {
+      partition,
+      actor,
+      isEphemeral,
+      isPiped: false,
+      abort,
+      permit: { rules },
+      result: undefined,
+    };
+    permit(request, rules, isPaused);
     this.#open.set(key, request);
     void this.#make(message, request);
   }
@@ -90,25 +107,29 @@ export class HttpRequests {
     const envelope = asBuffer(message.envelope);
     const { id, sender, content, end } = envelopeParts(envelope, 0);
     const { manifest } = this.#options.revision(message.revision);
+    let cancelled: number | undefined;
     try {
       const response = await this.#options.call({
         // After a crash, the ids of messages that were not logged are used again.
         id: request.isEphemeral ? randomUUID() : envelope.toString("latin1", id, sender),
         agent: `${manifest.namespace}/${manifest.name}`,
-        rules: manifest.egress,
+        permit: () => request.permit,
         request: envelope.subarray(content, end),
         mayHaveLeft,
-        leaving: async () => {
-          if (!request.isEphemeral) await this.#leaving(partition, ask);
+        recordDeparture: async (hasLeft) => {
+          if (!request.isEphemeral) await this.#recordDeparture(partition, ask, hasLeft);
         },
         piped: (bytes) => {
           request.isPiped = true;
           this.#post(partition, { kind: "http-piped", partition, ask, bytes });
         },
-        cancel: (other) => this.#cancel(request, other),
+        cancel: (other) => {
+          cancelled = other;
+          this.#abort(request, other);
+        },
         signal,
       });
-      request.result = { kind: "done", response };
+      request.result = { kind: "done", response, cancelled };
     } catch (thrown) {
       const { code, message: reason } = asCaxtonError(thrown);
       // The node stops, or the worker has crashed before the request left. The partition announces the request again.
@@ -121,19 +142,23 @@ export class HttpRequests {
     if (this.#open.get(keyOf(message)) === request) this.#respond(partition, ask, request.result);
   }
 
-  /** Cancels another request of the same actor. */
-  #cancel({ partition, actor }: OpenRequest, ask: number): void {
+  /** Ends another request of the same actor at once, so that it does not leave. */
+  #abort({ partition, actor }: OpenRequest, ask: number): void {
     const request = this.#open.get(keyOf({ partition, ask }));
     if (request?.actor !== actor) return;
     request.abort.abort(new CaxtonError("HTTP_CALL_FAILED", "The agent has cancelled the call."));
   }
 
   /**
-   * Records that a request leaves which must not be repeated. Resolves when the record is durable. Rejects with an error in
+   * Records whether a request that must not be repeated may have left. Resolves when the record is durable. Rejects with an error in
    * INTERRUPTED if the partition was lost.
    */
-  #leaving(partition: number, ask: number): Promise<unknown> {
-    const control = { kind: "http-leaving", ask } as const;
+  #recordDeparture(partition: number, ask: number, mayHaveLeft: boolean): Promise<unknown> {
+    const control = {
+      kind: "http-leaving",
+      ask,
+      ...(!mayHaveLeft && { isUndone: true as const }),
+    } as const;
     return this.#options.pool.request(partition, (requestId) => {
       return { kind: "control", requestId, partition, control };
     });
@@ -147,6 +172,15 @@ export class HttpRequests {
     const { pool } = this.#options;
     if (pool.owned.includes(partition)) pool.post(pool.workerOf(partition), message);
   }
+}
+
+/** Sets the rules for the next attempts at a request, and pauses or resumes them. */
+function permit(request: OpenRequest, rules: CallPermit["rules"], isPaused: boolean): void {
+  const { paused } = request.permit;
+  if (rules === request.permit.rules && isPaused === (paused !== undefined)) return;
+  if (!isPaused) request.resume?.();
+  const pause = (): Promise<void> => new Promise((resolve) => (request.resume = resolve));
+  request.permit = { rules, paused: isPaused ? (paused ?? pause()) : undefined };
 }
 
 function senderOf(envelope: Buffer): string {

@@ -60,8 +60,8 @@ export class Relays {
       mail.acceptUnlogged(copyOf(bytes, offset, length), 0, length);
       return;
     }
-    const outcome = mail.acceptRelay(source, n, bytes, offset, length);
-    if (outcome === "behind") this.refetch(source, destination, mail.relayCursor(source) + 1);
+    const outcome = mail.relayed.accept(source, n, bytes, offset, length);
+    if (outcome === "behind") this.refetch(source, destination, mail.relayed.cursor(source) + 1);
     if (outcome === "known") {
       // Acknowledges again everything that was accepted before. The source partition has missed an acknowledgement,
       // because it was being recovered or the acknowledgement got lost between two nodes.

@@ -256,7 +256,7 @@ export class Replayer {
         this.finish(job, result);
         return;
       }
-      if (result.effects !== undefined) job.processor.mail.completeRequests(result.effects);
+      if (result.effects !== undefined) job.processor.mail.http.completeRequests(result.effects);
       job.processor.turnsReplayed++;
       chunk.at += 2;
       if (chunk.at < pieces.length && this.ports.monotonicMs() >= endMs) {

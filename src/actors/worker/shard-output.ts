@@ -11,6 +11,7 @@ import { LogQuota } from "./log-quota.ts";
 import { committedMessages } from "../message/frame-messages.ts";
 import type { BlobPart } from "../partition/checkpoint/actor-images.ts";
 import type { PendingAsk } from "../partition/state/actor.ts";
+import { unavailabilityOf } from "../partition/state/availability.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import { TURN_FAILED } from "../partition/turns/turn-batch.ts";
@@ -45,7 +46,7 @@ interface StoringBlob {
   readonly stored: (sha256: string) => void;
 }
 
-/** Size of the blobs that are being stored, from which on the worker takes no more images of actors. */
+/** No images of actors are taken while this many blob bytes are in flight. */
 const STORING_BYTES_MAX = 16 * 1024 * 1024;
 
 export class ShardOutput {
@@ -283,7 +284,8 @@ export function httpRequested(partition: number, ask: PendingAsk): HttpRequested
   const { isEphemeral } = actor.agent;
   const revision = actor.revision.id;
   const { envelope, mayHaveLeft } = ask.request!;
-  const request = { revision, isEphemeral, envelope, mayHaveLeft };
+  const isPaused = unavailabilityOf(actor.agent, actor) !== undefined;
+  const request = { revision, isEphemeral, isPaused, envelope, mayHaveLeft };
   return { kind: "http-request", partition, ask: number, ...request };
 }
 

@@ -24,7 +24,7 @@ import type { Control, SkipLost } from "../partition/control.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { ClientSubmission } from "../partition/intake/client-intake.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
-import type { HttpResult } from "../partition/mail/mail.ts";
+import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/queries.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";
 import type { SentTo } from "../partition/state/outbox.ts";
@@ -484,7 +484,7 @@ interface TrimLog {
 
 /**
  * Asks the main thread to make an HTTP request for an actor. The main thread answers with `http-responded`. Sent with
- * the frame that makes the request durable, and again after each recovery of the partition until `http-ended`.
+ * the frame that makes the request durable, and again after each recovery and each change of its agent, until `http-ended`.
  */
 export interface HttpRequested {
   readonly kind: "http-request";
@@ -494,6 +494,8 @@ export interface HttpRequested {
   /** Id of the agent revision that the actor runs. */
   readonly revision: number;
   readonly isEphemeral: boolean;
+  /** Whether the request must wait, because the agent is suspended or the actor is quarantined. */
+  readonly isPaused: boolean;
   /** Whether the request, which must not be repeated, may have left before a crash. */
   readonly mayHaveLeft: boolean;
   /** Envelope of the ask. Its content is the request. */

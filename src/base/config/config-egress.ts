@@ -57,12 +57,25 @@ export const egressSchema = z
     proxy: z
       .string()
       .refine((text) => text === "" || isProxyUrl(text), {
-        error: "must be a URL such as http://10.0.0.1:3128, without user, password and path",
+        error:
+          "must be a URL such as http://10.0.0.1:3128, without a path; user and password belong in egress.proxyLoginFile",
       })
       .default("")
       .meta({
         description:
-          "Proxy for all calls. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
+          "Proxy for the calls of agents and for Vault. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
+      }),
+    proxyLoginFile: filePath("File with the login for the proxy, as `user:password`."),
+    noProxy: z
+      .string()
+      .refine((text) => itemsOf(text).every((part) => /^(\*|(\*?\.)?[\w.:[\]-]+)$/.test(part)), {
+        error:
+          "must be hosts such as example.com, *.example.com or 10.1.7.3:8081, separated by commas",
+      })
+      .default("")
+      .meta({
+        description:
+          "Hosts that are called without the proxy, separated by commas. A name also stands for the names below it, and may have a port.",
       }),
     caFile: filePath(
       "File with certificate authorities that are trusted besides the usual ones, PEM.",
@@ -101,6 +114,11 @@ export const egressSchema = z
       "Concurrent calls of all agents. More calls wait, and agents take turns.",
     ),
     callsPerAgentMax: count(1, 100_000, 100, "Concurrent calls of one agent. More calls wait."),
+    idleResponsesMax: z.int().min(1).max(1_000_000).optional().meta({
+      description:
+        "Open responses that no longer count as calls, because their agent has paused or their server is silent. Above it, the agent with most of them loses its oldest one.",
+      defaultText: "twice `egress.callsMax`",
+    }),
     namespaceCallsPerMinuteMax: perMinute(
       "Calls that the node makes in a minute for the agents of one namespace. More calls wait.",
     ),

@@ -9,7 +9,7 @@ type Controller = ReadableStreamDefaultController<Uint8Array>;
 /** Functions that provide the parts of a stream. */
 interface StreamSource {
   readonly start?: (controller: Controller) => void;
-  readonly pull?: (controller: Controller) => Promise<void>;
+  readonly pull?: (controller: Controller) => void | Promise<void>;
   readonly cancel?: () => void;
 }
 

@@ -71,6 +71,10 @@ interface ListenerOptions {
 export class EventTarget {
   readonly #registrations = new Map<string, Registration[]>();
 
+  protected hasListeners(type: string): boolean {
+    return (this.#registrations.get(type)?.length ?? 0) > 0;
+  }
+
   addEventListener(
     type: string,
     listener: Listener | null,

@@ -3,6 +3,7 @@ import { host } from "../host.ts";
 import { Blob, File, FormData, joined } from "./blob.ts";
 
 const CR = 13;
+const DASH = 45;
 export const EMPTY_LINE_BYTES = 4;
 
 /** Returns the offset of the empty line after the headers. */
@@ -51,15 +52,19 @@ export function formOf(body: Uint8Array, boundary: string): FormData {
   const bytes = joined([host.encode("\r\n"), body]);
   const mark = host.encode(`\r\n--${boundary}`);
   let at = indexOf(bytes, mark, 0) + mark.length;
-  // The last mark is followed by two dashes.
-  while (bytes[at] === CR) {
+  // The last mark is followed by two dashes, and the others by spaces or the end of their line.
+  while (bytes[at] !== DASH) {
     const end = indexOf(bytes, mark, at);
-    const headEnd = at + endOfHead(bytes.subarray(at, end));
-    const head = host.decode(bytes.subarray(at, headEnd));
+    // The line break of the next mark also ends the head of a part without content.
+    const headEnd = at + endOfHead(bytes.subarray(at, end + 2));
+    // A line that begins with a space continues the line before it.
+    const head = host.decode(bytes.subarray(at, headEnd)).replace(/\r\n[ \t]+/g, " ");
     const content = bytes.slice(headEnd + EMPTY_LINE_BYTES, end);
-    const name = parameterIn(head, "name") ?? "";
-    const fileName = parameterIn(head, "filename");
-    const type = /^content-type: *(.*)$/im.exec(head)?.[1] ?? "text/plain";
+    const parameters = parametersOf(/^content-disposition *:(.*)$/im.exec(head)?.[1] ?? "");
+    const name = nameIn(parameters, "name");
+    if (name === undefined) throw new TypeError("A part of the form has no name");
+    const fileName = nameIn(parameters, "filename");
+    const type = /^content-type *:(.*)$/im.exec(head)?.[1]!.trim() ?? "text/plain";
     if (fileName === undefined) form.append(name, host.decode(content));
     else form.append(name, new File([content], fileName, { type }));
     at = end + mark.length;
@@ -74,7 +79,35 @@ function indexOf(bytes: Uint8Array, wanted: Uint8Array, from: number): number {
   throw new TypeError("The form has no end");
 }
 
-function parameterIn(head: string, name: string): string | undefined {
-  const value = new RegExp(`; *${name}="([^"]*)"`, "i").exec(head)?.[1];
-  return value?.replace(/%0A|%0D|%22/g, decodeURIComponent);
+/** Browsers write a backslash as it is, also before the last quote. Other clients escape quotes and backslashes with it. */
+const PARAMETER = /;\s*([^\s;=]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"\s*(?=;|$)|"([^"]*)"|([^;]*))/g;
+
+/** Returns the parameters in the value of a header by their lower-case names (RFC 9110, section 5.6.6). */
+export function parametersOf(header: string): Map<string, string> {
+  const parameters = new Map<string, string>();
+  for (const [, name, escaped, plain, token] of header.matchAll(PARAMETER)) {
+    const value = escaped?.replace(/\\(["\\])/g, "$1") ?? plain ?? token!.trim();
+    if (!parameters.has(name!.toLowerCase())) parameters.set(name!.toLowerCase(), value);
+  }
+  return parameters;
+}
+
+/** Returns the name of a field or file. It may be encoded as in RFC 8187 (`filename*`), in RFC 2047 (.NET), or by a browser. */
+function nameIn(parameters: ReadonlyMap<string, string>, name: string): string | undefined {
+  const [, charset, encoded] =
+    /^(utf-8|iso-8859-1)'[^']*'(.*)$/i.exec(parameters.get(`${name}*`) ?? "") ?? [];
+  if (encoded !== undefined) {
+    const latin1 = encoded.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+      String.fromCharCode(parseInt(hex, 16)),
+    );
+    return charset!.length === "utf-8".length ? utf8Of(latin1) : latin1;
+  }
+  const value = parameters.get(name);
+  const base64 = /^=\?utf-8\?b\?([a-z\d+/]*={0,2})\?=$/i.exec(value ?? "")?.[1];
+  if (base64 !== undefined && base64.length % 4 === 0) return utf8Of(atob(base64));
+  return value?.replace(/%0A|%0D|%22/gi, decodeURIComponent);
+}
+
+function utf8Of(latin1: string): string {
+  return host.decode(Uint8Array.from(latin1, (character) => character.charCodeAt(0)));
 }

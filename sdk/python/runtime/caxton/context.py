@@ -107,16 +107,10 @@ class Context:
 
     async def _send_request(self, server: str, request: bytes) -> bytes:
         # The node limits the time. No limit here lets a request wait while no node runs.
-        number, reply = handlers.ask(self._handler, escaped(server), request, None)
-        try:
-            return (await reply).content
-        except asyncio.CancelledError:
-            self._drop(server, f"caxton:call/{number}")
-            raise
+        return (await handlers.ask(self._handler, escaped(server), request, None)[1]).content
 
-    def _drop(self, server: str, url: str) -> None:
-        if not self._handler.failed:
-            handlers.ask(self._handler, escaped(server), f"DELETE {url} HTTP/1.1\r\n\r\n".encode(), None)
+    def _drop(self, url: str) -> None:
+        handlers.tell_node(self._handler, f"DELETE {url}")
 
     async def sleep(self, seconds: float) -> None:
         handlers.require_alive(self._handler)

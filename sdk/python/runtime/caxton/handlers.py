@@ -84,14 +84,30 @@ loop = Loop(_own_timer)
 
 
 def ask(handler: Handler, receiver: bytes, content, timeout: float | None, options=None) -> tuple[int, asyncio.Future]:
-    """Sends an ask. Returns its number and the future reply. Without a timeout, it waits as long as it takes."""
+    """Sends an ask. Returns its number and the future reply. Without a timeout, it waits as long as it takes.
+
+    If the future is cancelled, the node ends the ask.
+    """
     act_for(handler)
     if timeout is None:
         timeout = math.inf
     number = _caxton.ask(draft(receiver, content, codes.REQUEST, options), milliseconds(timeout) or -1)
     future = loop.create_future()
     _asks[number] = (_acting, future)
+
+    def end_if_cancelled(_):
+        if future.cancelled() and _asks.pop(number, None) is not None:
+            tell_node(handler, f"DELETE caxton:call/{number}")
+
+    future.add_done_callback(end_if_cancelled)
     return number, future
+
+
+def tell_node(handler: Handler, line: str) -> None:
+    """Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer."""
+    if not handler.failed:
+        number, _ = ask(handler, b"caxton/http/node", f"{line} HTTP/1.1\r\n\r\n".encode(), None)
+        del _asks[number]
 
 
 def reply(handler: Handler, content, options=None) -> None:

@@ -3,6 +3,8 @@
 import json as json_module
 import re
 
+from .errors import AskError
+
 _SERVER = re.compile(r"https?://([^/?@]{1,256})(?:[/?]|$)")
 _LINE_END = re.compile(r"[\r\n]")
 # What follows longer parts would not fit into a message.
@@ -72,28 +74,56 @@ class Response:
 
 async def fetch(send, drop, url: str, method: str, headers: dict | None, body, json, stream: bool) -> Response:
     """Calls a server. `send` takes an address and a request, and returns something to await: the answer of the node.
-    `drop` takes an address and the URL of a call or response that is not needed any more.
+    `drop` takes the URL of a response that is not needed any more.
 
     Long bodies and long responses are sent in parts: see src/actors/message/http-parts.ts.
     """
     server, lines, content = request(url, method, headers, body, json)
 
+    # Set while the request may be sent again, because no byte of its response's body has arrived.
+    attempts_left = 0
+
     async def exchange(lines: list[str], content: bytes = b"") -> Response:
         message = await send(server, "\r\n".join([*lines, "", ""]).encode() + content)
-        return Response(message, exchange, lambda url: drop(server, url))
+        return Response(message, read, drop)
 
-    body_url = _BODY_URL
-    while len(content) > _PART_BYTES:
-        stored = await exchange([f"POST {body_url} HTTP/1.1"], content[:_PART_BYTES])
-        body_url, content = stored.headers["caxton-body"], content[_PART_BYTES:]
-    if body_url != _BODY_URL:
-        lines.insert(1, f"caxton-body: {body_url}")
+    async def transfer() -> Response:
+        body_url, rest = _BODY_URL, content
+        while len(rest) > _PART_BYTES:
+            stored = await exchange([f"POST {body_url} HTTP/1.1"], rest[:_PART_BYTES])
+            body_url, rest = stored.headers["caxton-body"], rest[_PART_BYTES:]
+        # Nodes of earlier releases find this header only before all others.
+        start = [] if body_url == _BODY_URL else [f"caxton-body: {body_url}"]
+        return await exchange([lines[0], *start, *lines[1:], f"caxton-parts: {'yes' if stream else 'whole'}"], rest)
+
+    async def read(read_lines: list[str]) -> Response:
+        nonlocal attempts_left
+        try:
+            part = await exchange(read_lines)
+        except AskError as error:
+            # The message names the setting if a limit of the node has ended the response.
+            if attempts_left == 0 or error.code != "OUTCOME_UNKNOWN" or "(egress." in str(error):
+                raise
+            part = await transfer()
+            if part.status != status:
+                if "caxton-rest" in part.headers:
+                    drop(part.headers["caxton-rest"])
+                raise
+        attempts_left = attempts_left - 1 if "caxton-repeat" in part.headers else 0
+        return part
+
+    response = part = await transfer()
+    status = response.status
+    if (repeat := response.headers.pop("caxton-repeat", None)) is not None:
+        attempts, key = repeat.split(" ")
+        attempts_left = int(attempts)
+        if not any(line.startswith("idempotency-key:") for line in lines):
+            lines.append(f"idempotency-key: {key}")
     if stream:
-        return await exchange([*lines, "caxton-parts: yes"], content)
-    response = part = await exchange([*lines, "caxton-parts: whole"], content)
+        return response
     parts = [part.content]
     while (rest := part.headers.pop("caxton-rest", None)) is not None:
-        part = await exchange([f"GET {rest} HTTP/1.1"])
+        part = await read([f"GET {rest} HTTP/1.1"])
         parts.append(part.content)
     response.content = b"".join(parts)
     return response

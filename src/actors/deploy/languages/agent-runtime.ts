@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Plugin } from "esbuild";
 import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling/bundling.ts";
+import { wrapAwaits, WRAPPERS } from "./awaits.ts";
 import { localeModule } from "./locale-data.ts";
 import { timeZoneModule } from "./time-zones.ts";
 import { webGlobalsOf } from "./web-globals.ts";
@@ -26,11 +27,13 @@ const RUNTIMES_MAX = 16;
 export async function withRuntime(bundle: string): Promise<LinkedProgram> {
   const [comment = "", map = ""] = SOURCE_MAP.exec(bundle) ?? [];
   const code = bundle.slice(0, bundle.length - comment.length);
-  const runtime = await runtimeFor(code);
+  const globals = webGlobalsOf(code);
+  const hasOwners = globals.some((file) => /\/(fetch|abort)\.ts$/.test(file));
+  const runtime = (await runtimeFor(code, globals, hasOwners)) + (hasOwners ? WRAPPERS : "");
   const { sources, mappings } = readSourceMap(map);
   const shift = ";".repeat(runtime.split("\n").length - 1);
   return {
-    program: Buffer.from(`${runtime}${code}\n`),
+    program: Buffer.from(`${runtime}${hasOwners ? wrapAwaits(code) : code}\n`),
     sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
   };
 }
@@ -48,8 +51,11 @@ function readSourceMap(base64: string): { sources: readonly string[]; mappings: 
   }
 }
 
-function runtimeFor(code: string): Promise<string> {
-  const globals = webGlobalsOf(code).map((file) => `import "${file}";`);
+/** `hasOwners` says that the program has global functions whose work belongs to a handler. */
+function runtimeFor(code: string, files: readonly string[], hasOwners: boolean): Promise<string> {
+  const globals = files.map((file) => `import "${file}";`);
+  // Comes first, because the package for streams keeps the method `then` that it finds.
+  if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
   const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; ${globals.join(" ")}`;
   const locales = localeModule(code);
   const key = entry + locales;

@@ -44,6 +44,8 @@ export function webGlobalsOf(program: string): string[] {
   const words = new Set(program.match(/(?<![\w$])[A-Za-z]\w+(?![\w$])/g));
   // The body of a response is a stream: `response.body`, or `{ body }`.
   if (/\.body\b|[{,]\s*body\s*[,}]/.test(program)) words.add("ReadableStream");
+  // The clone of a response that is still arriving reads from a stream too.
+  if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
   if (/\bRegExp\.\$\d/.test(program)) words.add("lastMatch");
   return Object.entries(MODULES)
     .filter(([, names]) => names.some((name) => words.has(name)))

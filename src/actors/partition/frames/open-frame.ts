@@ -63,3 +63,6 @@ export class OpenFrame {
     this.written = [];
   }
 }
+
+/** Maximum size of a log entry that contains no message. Such entries record failures, dead letters and crash markers. */
+export const SMALL_ENTRY_BYTES = 2048;

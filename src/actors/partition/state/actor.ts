@@ -2,8 +2,8 @@
 import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
-import { FLAG_CANCEL } from "../../message/envelope-codes.ts";
-import { envelopeParts } from "../../message/envelope.ts";
+import { FLAG_CANCEL, FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
+import { AT_CORRELATION, envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import type { PendingMessage } from "./pending-message.ts";
@@ -290,12 +290,33 @@ export class Actor {
     return turns.length > 0 && (newestImage === undefined || turns.newest > newestImage.newestTurn);
   }
 
-  /** Whether the actor has open handlers or timers that the newest version of its agent could not continue. */
+  /**
+   * Whether replies and timers continue promises in the actor's memory. In other languages they are messages that any version
+   * can handle.
+   */
+  get hasPromises(): boolean {
+    const { guestKind = "" } = this.revision;
+    return guestKind === "python" || guestKind.startsWith("quickjs");
+  }
+
+  /** Whether the actor has work that the newest version of its agent could not continue, also if no handler awaits it. */
   get isBusy(): boolean {
     if (this.handlers.size > 0) return true;
-    if (this.agent.revision.importsTimers === true) return false;
-    for (const { rootSeq } of this.timers.values()) if (rootSeq === 0) return true;
+    if (this.hasPromises && this.asks.size > 0) return true;
+    for (const { id, rootSeq } of this.timers.values())
+      if (this.needsTimer(id, rootSeq)) return true;
+    if (!this.hasPromises) return false;
+    for (const { flags, bytes, offset, rootSeq } of this.answers) {
+      if ((flags & FLAG_TIMER) === 0) return true;
+      if (this.needsTimer(bytes.readBigUInt64LE(offset + AT_CORRELATION), rootSeq)) return true;
+    }
     return false;
+  }
+
+  /** Whether only the actor's present version can handle a timer. The timeout of a signal alone is no work. */
+  private needsTimer(id: bigint, rootSeq: number): boolean {
+    if (rootSeq === 0) return this.agent.revision.importsTimers !== true;
+    return this.revision.guestKind === "python" || (this.hasPromises && id >= SLEEP_TIMER_ID_MIN);
   }
 
   /** Whether the actor runs an older version of its agent. */

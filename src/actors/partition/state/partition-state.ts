@@ -412,10 +412,10 @@ export class PartitionState {
     this.requestEnded?.(ask);
   }
 
-  /** Records that an HTTP request leaves the node. Does nothing if the actor no longer waits for the response. */
-  requestLeaves(ask: number): void {
+  /** Records whether an HTTP request may have left. Does nothing if the actor no longer waits for the response. */
+  recordDeparture(ask: number, mayHaveLeft: boolean): void {
     const request = this.asks.get(ask)?.request;
-    if (request !== undefined) request.mayHaveLeft = true;
+    if (request !== undefined) request.mayHaveLeft = mayHaveLeft;
   }
 
   setTimer(timer: PendingTimer): void {
@@ -532,9 +532,11 @@ export class PartitionState {
    */
   resetMemory(actor: Actor): void {
     actor.forgetMemory();
-    // Removes the timers that belong to the actor itself. They are useless without the memory in which they were set.
+    // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
+    const endsAll = actor.hasPromises && this.clusterVersion >= 2;
+    if (endsAll) for (const ask of actor.asks.values()) this.takeAsk(ask);
     for (const { id, rootSeq } of actor.timers.values()) {
-      if (rootSeq === 0) this.takeTimer(actor, id);
+      if (rootSeq === 0 || endsAll) this.takeTimer(actor, id);
     }
     actor.baseState = actor.state.size === 0 ? undefined : new Map(actor.state);
     if (actor.phase.kind === "quarantined") actor.phase = IDLE;

@@ -24,7 +24,7 @@ import { describeFailedTurn } from "./failed-turn.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
-import { SMALL_ENTRY_BYTES } from "../mail/mail.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import {
   abandonMessage,
@@ -161,7 +161,7 @@ export class Turns {
     }
     if (actor.shortRequests > 0) {
       actor.phase = IDLE;
-      this.mail.failShortRequests(actor);
+      this.mail.http.failShortRequests(actor);
       return;
     }
     if (mustUpgrade || next === undefined) {
@@ -327,7 +327,7 @@ export class Turns {
     if (turn.requests.size > 0) writer.hasShortRequests = true;
     for (const [ask, request] of turn.requests) this.state.completeRequest(ask, request);
     if (events > 0) this.frames.openFrame.hasEvents = true;
-    this.mail.disposeUndelivered();
+    this.mail.failures.disposeUndelivered();
     if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
   }
 
@@ -369,7 +369,7 @@ export class Turns {
 
   private notifyAsker(actor: Actor, broken: BrokenPromise | undefined): void {
     if (broken === undefined) return;
-    this.mail.sendFailure(actor.address, broken.handler.root, broken.code, broken.reason);
+    this.mail.failures.sendFailure(actor.address, broken.handler.root, broken.code, broken.reason);
   }
 
   // --- Failures -----------------------------------------------------------------------------------------
@@ -446,12 +446,12 @@ export class Turns {
       this.state.time.entryMs = this.host.clock.elapsedMs();
       const endsHandler = actor.handlers.has(rootSeq);
       const broken = abandonMessage(this.state, actor, message, { code, reason }, nowMs, entry);
-      this.mail.answerFailure(message, code, reason);
+      this.mail.failures.answerFailure(message, code, reason);
       this.notifyAsker(actor, broken);
       if (endsHandler) this.mail.cancel(actor, rootSeq);
       else if ((flags & FLAG_REPLY) !== 0) {
         const ask = Number(correlationOf(message));
-        this.mail.failAsk(actor, ask, code, `the reply could not be handled: ${reason}`);
+        this.mail.failures.failAsk(actor, ask, code, `the reply could not be handled: ${reason}`);
       }
       if (actor.phase.kind === "backoff") actor.phase = IDLE;
       this.endStuck(actor);

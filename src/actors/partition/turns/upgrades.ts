@@ -3,14 +3,14 @@
  * imports this state. The exported state is written to the log, because later replays of the actor start from it.
  *
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
- * 1. An actor is upgraded between two turns, when it has neither open handlers nor timers, or when its deadline has
- *    passed.
+ * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
+ *    deadline has passed. Work that ends then is reported.
  * 2. If the new code can't import the state, the actor is quarantined and keeps its old memory.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { Actor } from "../state/actor.ts";
-import { SMALL_ENTRY_BYTES } from "../mail/mail.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { ALL_HANDLERS, failHandlers } from "./open-handlers.ts";
 import type { HandlerFailure } from "./open-handlers.ts";
 import type { TurnHost } from "./turn-host.ts";
@@ -81,13 +81,19 @@ export class Upgrades {
       const written = frames.writer.upgrade(fields, addressBytes, exported);
       const positions = [frames.position(written.entry), frames.position(written.state)] as const;
       const broken = failHandlers(state, actor, UPGRADE_FAILURE, fields.nowMs);
+      if (actor.isBusy) ports.logError(actor.address, droppedWork(actor));
       state.upgraded(actor, revision, ...positions, exported.length);
       for (const { handler, code, reason } of broken) {
-        mail.sendFailure(actor.address, handler.root, code, reason);
+        mail.failures.sendFailure(actor.address, handler.root, code, reason);
       }
       // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
       if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
       turns.wake(actor);
     });
   }
+}
+
+function droppedWork({ asks, timers, answers }: Actor): string {
+  const counts = `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
+  return `upgraded the actor after upgrade.drainMs, and dropped work that no handler awaited (${counts})`;
 }

@@ -16,12 +16,10 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 function callOf(limits: MinuteLimits, agent = "default/a") {
-  const free = { host: "free.example.com" };
-  const rules = egressRulesSchema.parse([{ host: "api.example.com", ...limits }, free]);
-  return (host = "api.example.com") => {
-    const request = Buffer.from(`GET https://${host}/ HTTP/1.1\r\n\r\n`);
-    return { agent, rules, request };
-  };
+  return (host = "api.example.com") =>
+    host === "api.example.com"
+      ? { agent, rule: limits, ruleIndex: 0 }
+      : { agent, rule: {}, ruleIndex: 1 };
 }
 
 /** Returns how many of the calls have begun, after each of the times. */
@@ -100,13 +98,14 @@ test("the gateway holds a call back while the tokens of earlier ones are above t
     messageBytesMax: () => 1000,
     log: createLogger({ level: "silent", format: "json" }),
   });
+  const permit = { rules: egressRulesSchema.parse([{ host, modelTokensPerMinuteMax: 1 }]) };
   const ending = new AbortController();
   const call = (path: string, agent: string): Promise<Uint8Array> =>
     gateway.call({
       ...{ id: path, agent, mayHaveLeft: false, signal: ending.signal },
-      rules: egressRulesSchema.parse([{ host, modelTokensPerMinuteMax: 1 }]),
+      permit: () => permit,
       request: Buffer.from(`GET ${host}${path} HTTP/1.1\r\n\r\n`),
-      leaving: () => Promise.resolve(),
+      recordDeparture: () => Promise.resolve(),
       piped: () => undefined,
       cancel: () => undefined,
     });

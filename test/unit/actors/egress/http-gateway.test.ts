@@ -1,133 +1,33 @@
 /** Calls of agents to real servers on this machine. */
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import {
-  createServer,
-  type IncomingMessage,
-  type RequestListener,
-  type ServerResponse,
-} from "node:http";
+import { createServer, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import {
-  type AddressInfo,
-  connect,
-  createServer as createTcpServer,
-  type Server,
-  type Socket,
-} from "node:net";
+import { connect, createServer as createTcpServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { brotliCompressSync, gzipSync } from "node:zlib";
-import { afterAll, describe, expect, test } from "vitest";
-import {
-  type EndedHttpCall,
-  type HttpCall,
-  HttpGateway,
-} from "../../../../src/actors/egress/http-gateway.ts";
-import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
-import { loadConfig } from "../../../../src/base/config/config.ts";
-import type { EgressConfig } from "../../../../src/base/config/config-egress.ts";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CaxtonError } from "../../../../src/base/errors.ts";
-import { createLogger } from "../../../../src/base/log/log.ts";
 import { makeCertificate } from "../../../support/certificates.ts";
 import { until } from "../../../support/until.ts";
-
-const MESSAGE_BYTES_MAX = 100_000;
+import {
+  accept,
+  call,
+  ended,
+  listen,
+  MESSAGE_BYTES_MAX,
+  type Seen,
+  serve,
+  startGateway,
+  startUsualGateway,
+} from "./gateway.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-egress-"));
 const certificate = makeCertificate(folder, "server");
-const closing: (() => unknown)[] = [];
-const ended: EndedHttpCall[] = [];
 
-afterAll(async () => {
-  for (const close of closing.reverse()) await close();
-  rmSync(folder, { recursive: true });
-});
-
-function startGateway(settings: Partial<EgressConfig> = {}): HttpGateway {
-  const config = { ...loadConfig({}).egress, attemptsMax: 3, ...settings };
-  const gateway = new HttpGateway({
-    ...{ config, secrets: { find: () => undefined } },
-    messageBytesMax: () => MESSAGE_BYTES_MAX,
-    log: createLogger({ level: "silent", format: "json" }),
-    onEnd: (call) => ended.push(call),
-  });
-  closing.push(() => gateway.stop());
-  return gateway;
-}
-
-const gateway = startGateway({
-  allowedAddresses: "127.0.0.1",
-  secretsDirectory: folder,
-  caFile: certificate.certFile,
-  callsPerAgentMax: 2,
-});
-
-async function listen(server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  closing.push(() => server.close());
-  return (server.address() as AddressInfo).port;
-}
-
-interface Seen {
-  readonly request: IncomingMessage;
-  readonly body: string;
-}
-
-/** Starts a server that answers with `answer`, and returns its origin and all requests that it gets. */
-async function serve(
-  answer: (response: ServerResponse, seen: Seen, count: number) => void,
-): Promise<{ readonly origin: string; readonly seen: Seen[] }> {
-  const seen: Seen[] = [];
-  const listener: RequestListener = (request, response) => {
-    void text(request).then((body) => {
-      seen.push({ request, body });
-      answer(response, { request, body }, seen.length);
-    });
-  };
-  return { origin: `http://127.0.0.1:${await listen(createServer(listener))}`, seen };
-}
-
-/** Starts a server that gets connections, and returns its origin. */
-async function accept(connected: (socket: Socket, count: number) => void): Promise<string> {
-  let count = 0;
-  const server = createTcpServer((socket) => {
-    socket.on("error", () => undefined);
-    connected(socket, ++count);
-  });
-  return `http://127.0.0.1:${await listen(server)}`;
-}
-
-interface Request extends Partial<HttpCall> {
-  readonly rules?: never;
-  /** Rules as in a manifest. Default: one for the server of the request. */
-  readonly egress?: string;
-  readonly through?: HttpGateway;
-}
-
-/** Makes a call and resolves with the head and the body of the response. */
-async function call(
-  line: string,
-  { egress, through = gateway, ...more }: Request = {},
-  rest = "\r\n",
-): Promise<{ readonly head: string; readonly body: string }> {
-  const rules = egress ?? `{host: "${new URL(line.split(" ")[1]!).origin}"}`;
-  const manifest = `{apiVersion: caxton/v1, kind: Agent, metadata: {name: shop}, spec: {egress: [${rules}]}}`;
-  const response = await through.call({
-    id: "call-1",
-    agent: "default/shop",
-    rules: compileManifest(manifest, loadConfig({}).limits).egress,
-    request: Buffer.from(`${line} HTTP/1.1\r\n${rest}`),
-    mayHaveLeft: false,
-    leaving: () => Promise.resolve(),
-    ...{ piped: () => undefined, cancel: () => undefined },
-    signal: new AbortController().signal,
-    ...more,
-  });
-  const message = Buffer.from(response).toString("latin1");
-  const end = message.indexOf("\r\n\r\n");
-  return { head: message.slice(0, end), body: message.slice(end + 4) };
-}
+beforeAll(() => startUsualGateway({ secretsDirectory: folder, caFile: certificate.certFile }));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 describe("requests and responses", () => {
   test("have the headers of the agent and of the rule, and arrive whole", async () => {
@@ -209,54 +109,6 @@ describe("requests and responses", () => {
   });
 });
 
-describe("a response in parts", () => {
-  const takesParts = "caxton-parts: yes\r\n\r\n";
-  const restIn = (head: string): string => /^caxton-rest: (.*)$/m.exec(head)?.[1]?.trim() ?? "";
-  const open: ServerResponse[] = [];
-
-  test("arrives as its agent reads it", async () => {
-    writeFileSync(join(folder, "long-key"), "secret-of-streams");
-    const { origin } = await serve((response) => {
-      response.setHeader("caxton-rest", "from the server").write("one");
-      open.push(response);
-    });
-    const egress = `{host: "${origin}", headers: {x-key: "{{secrets.long-key}}"}}`;
-    const first = await call(`POST ${origin}/`, { egress }, takesParts);
-    const rest = restIn(first.head);
-    expect([first.body, rest]).toEqual(["one", expect.stringContaining("caxton:response/")]);
-    const more = call(`GET ${rest}`, {}, takesParts);
-    open[0]!.write("two, secret-of");
-    expect(await more).toEqual({ head: `HTTP/1.1 200 OK\r\ncaxton-rest: ${rest}`, body: "two, " });
-    open[0]!.write("-streams");
-    const masked = await call(`GET ${rest}`, {}, takesParts);
-    expect(masked.body).toBe("*".repeat("secret-of-streams".length));
-    open[0]!.end("three");
-    expect(await call(`GET ${rest}`)).toEqual({ head: "HTTP/1.1 200 OK", body: "three" });
-    expect(ended.at(-1)).toMatchObject({ outcome: "2xx" });
-    await expect(call(`GET ${rest}`)).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
-  });
-
-  test("is lost with its connection, and lets other calls begin while nobody reads", async () => {
-    const closed: string[] = [];
-    const { origin } = await serve((response, { request }) => {
-      open.push(response.on("close", () => closed.push(request.url!)));
-      response.flushHeaders();
-      if (request.url === "/other") response.end("done");
-    });
-    const begin = async (path: string): Promise<string> =>
-      restIn((await call(`GET ${origin}/${path}`, {}, takesParts)).head);
-    const [broken, unread] = [await begin("broken"), await begin("unread")];
-    expect(await call(`GET ${origin}/other`)).toMatchObject({ body: "done" });
-    const lost = expect(call(`GET ${broken}`, {}, takesParts)).rejects.toThrow(
-      `The rest of the response to GET ${origin}/broken is lost: `,
-    );
-    open.at(-3)!.destroy();
-    await lost;
-    expect(await call(`DELETE ${unread}`)).toMatchObject({ head: "HTTP/1.1 204 No Content" });
-    await until(() => closed.includes("/unread"));
-  });
-});
-
 describe("a request that must not be sent twice", () => {
   test("leaves when this is known to survive a crash", async () => {
     const events: string[] = [];
@@ -266,16 +118,16 @@ describe("a request that must not be sent twice", () => {
         socket.end("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok");
       });
     });
-    const leaving = async (): Promise<void> => {
+    const recordDeparture = async (): Promise<void> => {
       events.push("leaving");
       // Bytes that had left would arrive before those of a later connection.
       await fetch(`${origin}/`, { method: "OPTIONS" });
       events.push("durable");
     };
-    expect(await call(`POST ${origin}/`, { leaving })).toMatchObject({ body: "ok" });
+    expect(await call(`POST ${origin}/`, { recordDeparture })).toMatchObject({ body: "ok" });
     expect(events).toEqual(["leaving", "OPTIONS", "durable", "POST"]);
     const failing = () => Promise.reject(new Error("the log is closed"));
-    await expect(call(`POST ${origin}/`, { leaving: failing })).rejects.toThrow();
+    await expect(call(`POST ${origin}/`, { recordDeparture: failing })).rejects.toThrow();
     expect(events.filter((event) => event === "POST")).toHaveLength(1);
   });
 
@@ -294,21 +146,17 @@ describe("a request that must not be sent twice", () => {
     expect(requests).toBe(1);
   });
 
-  test("is sent when a connection breaks before the first byte", async () => {
-    let leavings = 0;
-    const sockets: Socket[] = [];
-    const origin = await accept((socket, count) => {
-      sockets.push(socket);
-      socket.on("data", () => socket.end(`HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n${count}`));
-    });
-    const leaving = async (): Promise<void> => {
-      leavings++;
-      await until(() => sockets.length === 1);
-      sockets[0]!.destroy();
-      await until(() => sockets.length === 2);
+  test("counts as not sent while it waits for another attempt to connect", async () => {
+    const server = createServer((_, response) => response.end("sent"));
+    const port = await listen(server);
+    await new Promise((resolve) => server.close(resolve));
+    const recorded: boolean[] = [];
+    const recordDeparture = async (mayHaveLeft: boolean): Promise<void> => {
+      recorded.push(mayHaveLeft);
+      if (!mayHaveLeft) await once(server.listen(port, "127.0.0.1"), "listening");
     };
-    expect(await call(`POST ${origin}/`, { leaving })).toMatchObject({ body: "2" });
-    expect(leavings).toBe(1);
+    const answer = await call(`POST http://127.0.0.1:${port}/`, { recordDeparture });
+    expect([answer.body, recorded]).toEqual(["sent", [true, false, true]]);
   });
 
   test("is not repeated after an answer", async () => {
@@ -401,7 +249,22 @@ describe("redirects", () => {
       code: "EGRESS_DENIED",
       message: expect.stringContaining("127.0.0.2 is not public") as string,
     });
-    expect((await call(`GET ${origin}/loop`, { egress })).head).toContain("301");
+    await expect(call(`GET ${origin}/loop`, { egress })).rejects.toMatchObject({
+      code: "HTTP_CALL_FAILED",
+      message: expect.stringContaining("redirected more than 20 times") as string,
+    });
+    expect(seen.filter(({ request }) => request.url === "/loop")).toHaveLength(21);
+  });
+
+  test("get the headers of their own rule, whose secrets the agent does not see", async () => {
+    writeFileSync(join(folder, "other-key"), "secret-of-the-other");
+    const other = await serve((response, { request }) => response.end(request.headers["x-key"]));
+    const { origin } = await serve((response) =>
+      response.writeHead(307, { location: other.origin }).end(),
+    );
+    const egress = `{host: "${origin}", headers: {x-key: first}}, {host: "${other.origin}", headers: {x-key: "{{secrets.other-key}}"}}`;
+    expect((await call(`GET ${origin}/`, { egress })).body).toMatch(/^\*+$/);
+    expect(other.seen[0]!.request.headers["x-key"]).toBe("secret-of-the-other");
   });
 });
 
@@ -501,6 +364,24 @@ test("calls can go through a proxy", async () => {
   expect(plain).toMatchObject({ body: "from the proxy" });
   expect(asked).toEqual([`CONNECT localhost:${port}`, "GET http://example.com/x"]);
   await expect(call("GET http://127.0.0.1/", { through })).rejects.toMatchObject({
+    code: "EGRESS_DENIED",
+  });
+});
+
+test("the proxy gets its login, and exceptions are called directly if their address is allowed", async () => {
+  const answer = (response: ServerResponse, { request }: Seen): unknown =>
+    response.end(request.headers["proxy-authorization"] ?? "no login");
+  const [proxy, server] = [await serve(answer), await serve(answer)];
+  const proxyLoginFile = join(folder, "proxy-login");
+  writeFileSync(proxyLoginFile, "ann:open sesame\n");
+  const settings = { proxy: proxy.origin, proxyLoginFile, noProxy: "example.org, localhost" };
+  const through = startGateway({ ...settings, allowedAddresses: "127.0.0.1" });
+  const line = `GET http://localhost:${new URL(server.origin).port}/`;
+  expect((await call(`GET ${server.origin}/`, { through })).body).toBe(
+    `Basic ${btoa("ann:open sesame")}`,
+  );
+  expect((await call(line, { through })).body).toBe("no login");
+  await expect(call(line, { through: startGateway(settings) })).rejects.toMatchObject({
     code: "EGRESS_DENIED",
   });
 });

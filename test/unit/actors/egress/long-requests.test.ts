@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { parseRequest } from "../../../../src/actors/egress/http-message.ts";
 import { LongRequests } from "../../../../src/actors/egress/long-requests.ts";
-import { nodeRequestOf, withBody } from "../../../../src/actors/egress/node-requests.ts";
+import { nodeRequestOf } from "../../../../src/actors/egress/node-requests.ts";
 
 test("puts a request together from its parts, once", () => {
   const requests = new LongRequests({ bodyBytesMax: 10, pauseMsMax: 60_000 });
@@ -10,13 +11,13 @@ test("puts a request together from its parts, once", () => {
     return `caxton:request/${requests.add(request.id, request.part)}`;
   };
   const url = add(add("caxton:request", "one "), "two ");
-  const message = `POST https://a.org/ HTTP/1.1\r\ncaxton-body: ${url}\r\na: b\r\n\r\nend`;
-  const whole = (text: string): string =>
-    Buffer.from(withBody(Buffer.from(text), (id) => requests.take(id))).toString();
-  expect(whole(message)).toBe(`${message.slice(0, -3)}one two end`);
-  expect(() => whole(message)).toThrow(expect.objectContaining({ code: "HTTP_CALL_FAILED" }));
-  const other = message.replace("caxton-body", "x-body");
-  expect(whole(other)).toBe(other);
+  const message = `POST https://a.org/ HTTP/1.1\r\na: b\r\nCaxton-Body: ${url}\r\n\r\nend`;
+  const { bodyId, headers } = parseRequest(Buffer.from(message));
+  expect(headers).toEqual({ a: "b" });
+  expect(Buffer.concat(requests.take(bodyId!)).toString()).toBe("one two ");
+  expect(() => requests.take(bodyId!)).toThrow(
+    expect.objectContaining({ code: "HTTP_CALL_FAILED" }),
+  );
 });
 
 test("limits the length of a body and of all bodies", () => {

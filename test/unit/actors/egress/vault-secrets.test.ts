@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,6 +14,7 @@ import { VaultSecrets } from "../../../../src/actors/egress/vault-secrets.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { freePort } from "../../../../src/storage/jetstream/nats-server/free-port.ts";
 
+const DIRECT = { ca: undefined, proxy: "", noProxy: "", proxyLogin: undefined };
 const ROOT = "root-token";
 const folder = mkdtempSync(join(tmpdir(), "caxton-vault-"));
 const closing: (() => unknown)[] = [];
@@ -119,7 +120,7 @@ describe.each(servers)("%s", (name, start) => {
     const url = `${server.url}/v1/secret/data/caxton`;
     const warnings: string[] = [];
     const log = pino({ level: "warn" }, { write: (line) => warnings.push(line) });
-    const vault = new VaultSecrets({ url, tokenFile, ca: undefined, log });
+    const vault = new VaultSecrets({ url, tokenFile, network: DIRECT, log });
     expect(await vault.find("shop", "bank")).toBe("first");
     const config = { ...loadConfig({}).egress, vaultUrl: url, vaultTokenFile: tokenFile };
     const secrets = await new Secrets(config).read("shop", ["bank"], new Map());
@@ -138,7 +139,11 @@ describe.each(servers)("%s", (name, start) => {
       ["secret", "is not a path of the KV engine, version 2"],
       ["other/data", "status 404: no handler for route"],
     ]) {
-      const wrong = new VaultSecrets({ url: `${server.url}/v1/${path}`, tokenFile, ca: undefined });
+      const wrong = new VaultSecrets({
+        url: `${server.url}/v1/${path}`,
+        tokenFile,
+        network: DIRECT,
+      });
       await expect(wrong.find("config", "bank")).rejects.toThrow(reason);
     }
 
@@ -155,4 +160,53 @@ describe.each(servers)("%s", (name, start) => {
     await expect(other).rejects.toMatchObject({ code: "HTTP_CALL_FAILED" });
     expect(await vault.find("shop", "bank")).toBe("second");
   });
+});
+
+async function serve(listener: RequestListener): Promise<string> {
+  const server = createServer(listener);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  closing.push(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const entries = (bank: string): string => JSON.stringify({ data: { data: { bank } } });
+const vaultAt = (origin: string, proxy = ""): VaultSecrets =>
+  new VaultSecrets({
+    url: `${origin}/v1/secret/data/c`,
+    tokenFile: undefined,
+    network: { ...DIRECT, proxy },
+  });
+
+test("a silent server delays no call, and gets one request at a time", async () => {
+  const answers: (() => void)[] = [];
+  const vault = vaultAt(
+    await serve((_, response) => {
+      if (answers.push(() => response.end(entries("new"))) === 1) response.end(entries("old"));
+    }),
+  );
+  await expect
+    .poll(async () => [await vault.find("shop", "bank"), answers.length])
+    .toEqual(["old", 2]);
+  expect([await vault.find("shop", "bank"), answers.length]).toEqual(["old", 2]);
+  answers[1]!();
+  await expect.poll(() => vault.find("shop", "bank")).toBe("new");
+});
+
+test("a standby server redirects to the active one, but not forever", async () => {
+  const active = await serve((_, response) => response.end(entries("active")));
+  const standby = await serve(({ url }, response) => {
+    response.writeHead(307, { location: url!.endsWith("/loop") ? url : active + url! }).end();
+  });
+  expect(await vaultAt(standby).find("shop", "bank")).toBe("active");
+  await expect(vaultAt(standby).find("loop", "bank")).rejects.toThrow("status 307");
+});
+
+test("the server is called through the proxy, and directly if the proxy refuses", async () => {
+  const origin = await serve((_, response) => response.end(entries("direct")));
+  const proxy = await serve(({ url }, response) => {
+    if (url!.endsWith("/shop")) response.end(entries("proxied"));
+    else response.writeHead(403).end("private address");
+  });
+  expect(await vaultAt(origin, proxy).find("shop", "bank")).toBe("proxied");
+  expect(await vaultAt(origin, proxy).find("home", "bank")).toBe("direct");
 });

@@ -1,0 +1,53 @@
+/**
+ * Lets code keep its handler while it waits for promises, for global functions that have no context. Otherwise code that
+ * continues in the turn of another handler, such as behind a lock, would work for this other handler.
+ *
+ * `await` of the engine does not call `then`, so the node wraps its operands (src/actors/deploy/languages/awaits.ts).
+ */
+import { chain } from "./handlers.ts";
+
+type Callback = (value: unknown) => unknown;
+type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
+
+const NativePromise = Promise;
+const attach = Reflect.get(Promise.prototype, "then") as Then;
+const RESOLVED = Promise.resolve();
+
+function owned(callback: unknown): unknown {
+  if (typeof callback !== "function") return callback;
+  const { owner } = chain;
+  return (value: unknown): unknown => {
+    chain.owner = owner;
+    return (callback as Callback)(value);
+  };
+}
+
+const then: Then = function (done, failed) {
+  return attach.call(this, owned(done), owned(failed));
+};
+Reflect.defineProperty(Promise.prototype, "then", { value: then });
+
+/** Returns the promise that `await` would make of a value. Its first callback restores the owner, and the code continues next. */
+export function awaited(value: unknown): Promise<unknown> {
+  const { owner } = chain;
+  const restore = (): void => void (chain.owner = owner);
+  // The engine calls `then` of other kinds of promises in a job of its own. Some of them begin their work only there.
+  const isNative = value instanceof NativePromise && value.constructor === NativePromise;
+  if (!isNative && typeof value === "object") attach.call(RESOLVED, restore);
+  const promise = NativePromise.resolve(value);
+  attach.call(promise, restore, restore);
+  return promise;
+}
+
+/** Does the same for the steps of `for await`. */
+export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): object {
+  const all = async function* (): AsyncGenerator {
+    yield* source;
+  };
+  const iterator = (source as Partial<AsyncIterable<unknown>>)[Symbol.asyncIterator]?.() ?? all();
+  const steps = {
+    next: () => awaited(iterator.next()),
+    return: () => awaited(iterator.return?.(undefined) ?? {}),
+  };
+  return { [Symbol.asyncIterator]: () => steps };
+}

@@ -1,0 +1,274 @@
+/** The messages with which `fetch` sends a request to the node and reads its response (see src/actors/message/http-parts.ts). */
+import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
+import {
+  BODY_HEADER,
+  BODY_URL,
+  OWN_HEADERS,
+  PARTS_HEADER,
+  PIPED,
+  REPEAT_HEADER,
+  REST_HEADER,
+} from "../../../../src/actors/message/http-parts.ts";
+import { AskError } from "../ask-error.ts";
+import { draftOf } from "../draft.ts";
+import { ask, atEnd, type Handler, HandlerEnded, requireAlive, tellNode } from "../handlers.ts";
+import { host } from "../host.ts";
+import { joined, newStream } from "./blob.ts";
+import type { HeaderValues } from "./headers.ts";
+import { EMPTY_LINE_BYTES, endOfHead } from "./multipart.ts";
+
+export type Bytes = Uint8Array<ArrayBuffer>;
+
+/** The client of a handler, which gets a response as parts of the handler's reply. */
+export interface Client {
+  readonly handler: Handler;
+  write(text: string): void;
+}
+
+interface OutgoingRequest {
+  /** Method and URL. */
+  readonly line: string;
+  /** Headers, each with its line end. */
+  readonly lines: string;
+  readonly body: readonly Bytes[] | AsyncIterable<Bytes>;
+}
+
+const STATUS_AT = "HTTP/1.1 ".length;
+const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
+/** Bytes of a body that are sent in one message. The rest of limits.messageBytesMax is for the head. */
+const BODY_BYTES_MAX = 160 * 1024;
+
+export interface HttpMessage {
+  readonly status: number;
+  readonly statusText: string;
+  readonly headers: HeaderValues;
+  /** Headers that the node has added (see src/actors/message/http-parts.ts). */
+  readonly own: Readonly<Partial<Record<string, string>>>;
+  /** View of the message's bytes. */
+  readonly body: Bytes;
+}
+
+/**
+ * Parses an HTTP/1.1 message without checking it. The node has written it, each header as `name: value` with a lower-case
+ * name.
+ */
+function parse(message: Uint8Array): HttpMessage {
+  const headEnd = endOfHead(message);
+  const lines = host.decode(message.subarray(0, headEnd)).split("\r\n");
+  const headers: HeaderValues = new Map();
+  const own: Record<string, string> = {};
+  for (let i = 1; i < lines.length; i++) {
+    const line = lines[i]!;
+    const colon = line.indexOf(":");
+    const name = line.slice(0, colon);
+    const value = line.slice(colon + 2);
+    if (name.startsWith(OWN_HEADERS)) own[name] = value;
+    else headers.set(name, headers.get(name)?.concat(value) ?? [value]);
+  }
+  return {
+    status: Number(lines[0]!.slice(STATUS_AT, STATUS_TEXT_AT)),
+    statusText: lines[0]!.slice(STATUS_TEXT_AT),
+    headers,
+    own,
+    body: message.subarray(headEnd + EMPTY_LINE_BYTES) as Bytes,
+  };
+}
+
+export class Call {
+  readonly handler: Handler;
+  readonly signal: AbortSignal | null;
+  readonly #address: string;
+  /** Set while the request may be sent again, because no byte of its response's body has arrived. */
+  again:
+    | { readonly request: OutgoingRequest; readonly status: number; attemptsLeft: number }
+    | undefined;
+
+  constructor(handler: Handler, server: string, signal: AbortSignal | null) {
+    this.handler = handler;
+    this.signal = signal;
+    this.#address = `caxton/http/${server}`;
+  }
+
+  /** Resolves with the first message of the response. */
+  async request(request: OutgoingRequest): Promise<HttpMessage> {
+    const answer = await this.#transfer(request);
+    const [attempts, key] = answer.own[REPEAT_HEADER]?.split(" ") ?? [];
+    // A stream can be read only once.
+    if (key === undefined || !Array.isArray(request.body)) return answer;
+    const hasKey = /^idempotency-key:/m.test(request.lines);
+    const lines = hasKey ? request.lines : `${request.lines}idempotency-key: ${key}\r\n`;
+    this.again = {
+      request: { ...request, lines },
+      status: answer.status,
+      attemptsLeft: Number(attempts),
+    };
+    return answer;
+  }
+
+  /** Sends the request again after its response was lost. Rejects with `error` if this is not allowed or does not help. */
+  async repeat(error: unknown): Promise<HttpMessage> {
+    const { again } = this;
+    const { code, message } = error as { readonly code?: unknown; readonly message: string };
+    // The message names the setting if a limit of the node has ended the response.
+    if (again === undefined || code !== "OUTCOME_UNKNOWN" || message.includes("(egress."))
+      throw error;
+    if (--again.attemptsLeft === 0) this.again = undefined;
+    const answer = await this.#transfer(again.request);
+    if (answer.status === again.status) return answer;
+    // The program has the head of the first response.
+    if (REST_HEADER in answer.own) tellNode(this.handler, `DELETE ${answer.own[REST_HEADER]}`);
+    throw error;
+  }
+
+  /** Sends a message to the node, as an ask of `handler`. Resolves with the answer. */
+  async send(content: string | Uint8Array, handler = this.handler): Promise<HttpMessage> {
+    try {
+      // The node limits the time. A longer limit here lets a request wait while no node runs.
+      const { reply } = ask(
+        handler,
+        this.#address,
+        draftOf(content, REQUEST),
+        Infinity,
+        this.signal,
+      );
+      return parse((await reply).content);
+    } catch (error) {
+      if (!(error instanceof AskError) || error instanceof HandlerEnded) throw error;
+      throw Object.assign(new TypeError(error.message, { cause: error }), { code: error.code });
+    }
+  }
+
+  async #transfer({ line, lines, body }: OutgoingRequest): Promise<HttpMessage> {
+    const isShort = Array.isArray(body) && body.every(({ length }) => length <= BODY_BYTES_MAX);
+    // Also waits if there is nothing to send yet, so that a program can abort the request right after the call.
+    const { parts, bodyUrl } = await (isShort
+      ? { parts: body as readonly Bytes[], bodyUrl: BODY_URL }
+      : this.#sendStart(body));
+    const start = bodyUrl === BODY_URL ? "" : `${BODY_HEADER}: ${bodyUrl}\r\n`;
+    // Nodes of earlier releases find BODY_HEADER only before all other headers.
+    const head = host.encode(`${line} HTTP/1.1\r\n${start}${lines}\r\n`);
+    return this.send(parts.length === 0 ? head : joined([head, ...parts]));
+  }
+
+  /** Sends a long body to the node, except for the end, which the request itself has. */
+  async #sendStart(
+    body: Iterable<Bytes> | AsyncIterable<Bytes>,
+  ): Promise<{ readonly parts: readonly Bytes[]; readonly bodyUrl: string }> {
+    let bodyUrl = BODY_URL;
+    let parts: Bytes[] = [];
+    let length = 0;
+    for await (const part of body) {
+      parts.push(part);
+      length += part.length;
+      if (length <= BODY_BYTES_MAX) continue;
+      let rest = whole(parts);
+      for (; rest.length > BODY_BYTES_MAX; rest = rest.subarray(BODY_BYTES_MAX)) {
+        const head = host.encode(`POST ${bodyUrl} HTTP/1.1\r\n\r\n`);
+        const stored = await this.send(joined([head, rest.subarray(0, BODY_BYTES_MAX)]));
+        bodyUrl = stored.own[BODY_HEADER]!;
+      }
+      parts = [rest];
+      ({ length } = rest);
+    }
+    return { parts, bodyUrl };
+  }
+}
+
+/** The body of a response that goes on after its first message. */
+export class LongBody {
+  readonly #call: Call;
+  /** Part that has arrived and that nobody has read. */
+  #part: Bytes;
+  /** URL of what follows. Undefined at the end. */
+  #rest: string | undefined;
+  #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
+
+  constructor({ body, own }: HttpMessage, call: Call) {
+    this.#call = call;
+    this.#part = body.slice();
+    this.#rest = own[REST_HEADER];
+    if (call.signal === null) return;
+    call.signal.addEventListener("abort", this.#abort);
+    // Otherwise a body that nobody reads would keep the timer of the signal. Later reads check the signal themselves.
+    atEnd(call.handler).add(this.#unlisten);
+  }
+
+  /** With a client, the node also sends the parts to it, except those that arrive here first. */
+  async *parts(client?: Client): AsyncGenerator<Bytes> {
+    // The request may be repeated only until the client has seen a byte, so the first part comes here.
+    if (client !== undefined && (this.#part.length > 0 || this.#call.again !== undefined)) {
+      const first = await this.#next(`${PARTS_HEADER}: yes\r\n`);
+      if (first.length > 0) client.write(host.decode(first));
+      yield first;
+    }
+    for (;;) {
+      if (client !== undefined) requireAlive(client.handler);
+      // The ask of a handler that has ended would belong to another handler, whose client would get the parts.
+      const isPiped = client !== undefined && client.handler.outcome.kind !== "ended";
+      // In both cases the node waits until a message is full. So there are few turns.
+      const part = await (isPiped
+        ? this.#next(`${PARTS_HEADER}: ${PIPED}\r\n`, client.handler)
+        : this.#next(""));
+      if (part.length === 0) return;
+      yield part;
+    }
+  }
+
+  stream(): ReadableStream<Uint8Array> {
+    return newStream({
+      start: (controller) => void (this.#controller = controller),
+      pull: async (controller) => {
+        const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
+        if (part.length > 0) controller.enqueue(part);
+        else controller.close();
+      },
+      cancel: () => this.#end(),
+    });
+  }
+
+  /** Resolves with the next part. It is empty at the end. Rejects with the reason of the signal after an abort. */
+  async #next(headers: string, handler?: Handler): Promise<Bytes> {
+    const call = this.#call;
+    call.signal?.throwIfAborted();
+    while (this.#part.length === 0 && this.#rest !== undefined) {
+      const { body, own } = await call
+        .send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`, handler)
+        .catch((error: unknown) => {
+          // After `cancel`, the failure of the last read is no reason to repeat the request.
+          if (this.#rest === undefined) throw error;
+          return call.repeat(error);
+        });
+      if (!(REPEAT_HEADER in own)) call.again = undefined;
+      this.#part = body.slice();
+      this.#rest = own[REST_HEADER];
+    }
+    const part = this.#part;
+    this.#part = new Uint8Array();
+    if (part.length === 0) this.#unlisten();
+    return part;
+  }
+
+  readonly #abort = (): void => {
+    this.#controller?.error(this.#call.signal!.reason);
+    this.#end();
+  };
+
+  readonly #unlisten = (): void => {
+    this.#call.signal?.removeEventListener("abort", this.#abort);
+    atEnd(this.#call.handler).delete(this.#unlisten);
+  };
+
+  /** Has the node close the connection. */
+  #end(): void {
+    this.#unlisten();
+    if (this.#rest !== undefined) tellNode(this.#call.handler, `DELETE ${this.#rest}`);
+    this.#rest = undefined;
+  }
+}
+
+/** Joins parts. Copies a single part only if it is a view of a longer buffer, because it may be large. */
+export function whole(parts: readonly Bytes[]): Bytes {
+  const first = parts[0];
+  const isWhole = parts.length === 1 && first!.length === first!.buffer.byteLength;
+  return isWhole ? first! : joined(parts);
+}

@@ -1,0 +1,53 @@
+/** Decodes the bodies of responses (RFC 9110, section 8.4). */
+import { pipeline, type Transform } from "node:stream";
+import {
+  createBrotliDecompress,
+  createGunzip,
+  createInflate,
+  createInflateRaw,
+  createZstdDecompress,
+} from "node:zlib";
+import type { HttpResponse } from "./http-client.ts";
+
+/** Each decoder needs memory, so a server must not choose their number. */
+const ENCODINGS_MAX = 5;
+/** Method in the lower half of the first byte of zlib's format. */
+const ZLIB_DEFLATE = 8;
+
+const DECODERS = new Map<string, (firstByte: number) => Transform>([
+  ["gzip", () => createGunzip()],
+  ["x-gzip", () => createGunzip()],
+  ["br", () => createBrotliDecompress()],
+  ["zstd", () => createZstdDecompress()],
+  // Some servers leave out the zlib wrapper that the standard requires.
+  ["deflate", (first) => ((first & 0x0f) === ZLIB_DEFLATE ? createInflate() : createInflateRaw())],
+]);
+
+/** Returns undefined if the body is not encoded, or if an encoding is unknown. The agent then gets the body as it is. */
+export function decodedBody({ headers, body }: HttpResponse): AsyncIterable<Buffer> | undefined {
+  const names = [headers["content-encoding"] ?? []].flat().join().toLowerCase().split(",");
+  const encodings = names
+    .map((name) => name.trim())
+    .filter((name) => name !== "" && name !== "identity");
+  const isKnown =
+    encodings.length <= ENCODINGS_MAX && encodings.every((name) => DECODERS.has(name));
+  if (encodings.length === 0 || !isKnown) return undefined;
+  return encodings.reduceRight(decoded, body as AsyncIterable<Buffer>);
+}
+
+async function* decoded(source: AsyncIterable<Buffer>, encoding: string): AsyncGenerator<Buffer> {
+  const chunks = source[Symbol.asyncIterator]();
+  const first = await chunks.next();
+  // The response to HEAD has no body, whatever its headers say.
+  if (first.done === true) return;
+  const all = async function* (): AsyncGenerator<Buffer> {
+    yield first.value;
+    yield* { [Symbol.asyncIterator]: () => chunks };
+  };
+  // The error also comes out of the decoder.
+  yield* pipeline(
+    all,
+    DECODERS.get(encoding)!(first.value[0]!),
+    () => undefined,
+  ) as AsyncIterable<Buffer>;
+}

@@ -1,0 +1,185 @@
+/**
+ * Sends failures in place of replies.
+ *
+ * Owns the undeliverable messages. For each of them, a log entry with the reason is written. If the message is an ask, its
+ * sender gets a failure.
+ */
+import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
+import {
+  FLAG_CLIENT,
+  FLAG_FAILURE,
+  FLAG_WANTS_REPLY,
+  TAG_REPLY_WITH,
+} from "../../message/envelope-codes.ts";
+import {
+  AT_CORRELATION,
+  encodeEnvelope,
+  envelopeParts,
+  findExtension,
+  receiverHash,
+} from "../../message/envelope.ts";
+import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
+import { unavailabilityOf } from "../state/availability.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
+import type { Mail, MailHost } from "./mail.ts";
+
+export class FailureMail {
+  private readonly state: PartitionState;
+  private readonly frames: FramePipeline;
+  private readonly mail: Mail;
+  private readonly host: MailHost;
+  /** Logged messages that wait for `disposeUndelivered`. */
+  readonly undelivered: Undeliverable[] = [];
+
+  constructor(host: MailHost, mail: Mail) {
+    this.host = host;
+    this.state = host.state;
+    this.frames = host.frames;
+    this.mail = mail;
+  }
+
+  /** Answers an open ask of the actor with a failure. */
+  failAsk(actor: Actor, number: number, code: string, reason: string): void {
+    const { asks } = this.state;
+    const ask = asks.get(number);
+    const envelope = failureEnvelope({
+      id: "",
+      sender: actor.address,
+      receiver: actor.address,
+      inReplyTo: undefined,
+      correlation: BigInt(number),
+      code,
+      reason,
+    });
+    this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
+  }
+
+  /** Answers an undeliverable message that is not logged. */
+  refuse(delivery: Undeliverable): void {
+    const { message, code } = delivery;
+    const reason = this.reasonOf(delivery);
+    this.state.consume(undefined, message.seq);
+    this.state.completeClient(rootOf(message), { kind: "failure", code, reason });
+    this.answerFailure(message, code, reason);
+  }
+
+  /**
+   * Writes a log entry with the reason for each undeliverable message, and sends a failure to the sender if the message
+   * is an ask.
+   */
+  disposeUndelivered(): void {
+    for (let next = this.undelivered.pop(); next !== undefined; next = this.undelivered.pop()) {
+      const { message, code } = next;
+      this.frames.whenSpace(SMALL_ENTRY_BYTES, () => {
+        const nowMs = this.host.clock.nowMs();
+        const reason = this.reasonOf(next);
+        const failure = { attempts: 0, atMs: nowMs, code, reason };
+        const { seq, logPosition } = message;
+        this.frames.writer.deadLetter({ seq, messagePosition: logPosition, ...failure });
+        this.state.consume(undefined, message.seq);
+        this.state.deadLetter(message, 0, nowMs, code, reason);
+        this.answerFailure(message, code, reason);
+      });
+    }
+  }
+
+  private reasonOf({ message, code }: Undeliverable): string {
+    const { bytes, offset } = message;
+    const { receiver, extensions } = envelopeParts(bytes, offset);
+    const actor = this.state.actorByAddress(bytes.toString("latin1", receiver, extensions));
+    const unavailability = actor && unavailabilityOf(actor.agent, actor);
+    return unavailability?.code === code ? unavailability.reason : WHY[code];
+  }
+
+  /** Sends a failure in place of the reply if the unhandled message is an ask from an actor. */
+  answerFailure(message: PendingMessage, code: string, reason: string): void {
+    if ((message.flags & FLAG_WANTS_REPLY) === 0) return;
+    const root = rootOf(message);
+    const parts = envelopeParts(root.envelope, 0);
+    const receiver = root.envelope.toString("latin1", parts.receiver, parts.extensions);
+    this.sendFailure(receiver, root, code, reason);
+  }
+
+  /**
+   * Sends a failure in place of a reply to the actor that asked. Does nothing if the sender is a client, because
+   * `PartitionState.completeClient` reports the failure to clients.
+   */
+  sendFailure(sender: string, root: RootMessage, code: string, reason: string): void {
+    if ((root.flags & FLAG_WANTS_REPLY) === 0 || (root.flags & FLAG_CLIENT) !== 0) return;
+    const { state, frames } = this;
+    const correlation = root.envelope.readBigUInt64LE(AT_CORRELATION);
+    frames.whenSpace(SMALL_ENTRY_BYTES, () => {
+      const sendNo = state.nextSendNo++;
+      const fields = answerFields(state, sendNo, sender, root);
+      const envelope = failureEnvelope({ ...fields, correlation, code, reason });
+      const { length } = envelope;
+      if (this.host.ports.isForEphemeral(envelope, 0)) {
+        const destination = state.destinationOf(receiverHash(envelope, 0));
+        frames.afterCommit(() => {
+          this.host.ports.sendUnlogged(destination, envelope, 0, length);
+        });
+        return;
+      }
+      const at = frames.writer.systemSend(sendNo, envelope, 0, length);
+      const { bytes } = frames.writer;
+      this.mail.routeLogged(bytes, at, length, receiverHash(bytes, at));
+      this.disposeUndelivered();
+    });
+  }
+}
+
+interface AnswerFields {
+  readonly id: string;
+  readonly sender: string;
+  readonly receiver: string;
+  readonly inReplyTo: string | undefined;
+}
+
+/** Returns the fields by which the sender of a message recognises an answer. */
+export function answerFields(
+  state: PartitionState,
+  sendNo: number,
+  sender: string,
+  { envelope }: RootMessage,
+): AnswerFields {
+  const parts = envelopeParts(envelope, 0);
+  const replyWith = findExtension(envelope, parts.extensions, parts.content, TAG_REPLY_WITH);
+  const idBytes = Buffer.alloc(ACTOR_MESSAGE_ID_BYTES);
+  writeMessageId(idBytes, 0, state.idPrefix, sendNo);
+  return {
+    id: idBytes.toString("latin1"),
+    sender,
+    receiver: envelope.toString("latin1", parts.sender, parts.receiver),
+    inReplyTo: replyWith?.toString() ?? envelope.toString("utf8", parts.id, parts.sender),
+  };
+}
+
+const WHY = {
+  AGENT_NOT_FOUND: "no agent of that name is deployed",
+  MAILBOX_FULL: "the actor's mailbox is full",
+  REENTRANT_ASK: "the ask came back to an actor whose handler is open in the same chain",
+  AGENT_SUSPENDED: "the agent is suspended",
+  ACTOR_QUARANTINED: "the actor is quarantined",
+} as const;
+
+function failureEnvelope(
+  fields: AnswerFields & {
+    correlation: bigint;
+    code: string;
+    reason: string;
+  },
+): Buffer {
+  const { code, reason, ...rest } = fields;
+  return encodeEnvelope({
+    ...rest,
+    flags: FLAG_FAILURE,
+    performative: "failure",
+    contentType: "text/plain",
+    content: Buffer.from(reason),
+    errorCode: code,
+  });
+}

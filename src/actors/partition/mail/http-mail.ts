@@ -1,0 +1,141 @@
+/** Starts the HTTP requests of actors again when needed, and gives actors and their clients the results. */
+import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
+import { FLAG_CLIENT, FLAG_REPLY, TAG_CONVERSATION_ID } from "../../message/envelope-codes.ts";
+import {
+  encodeEnvelope,
+  envelopeParts,
+  findExtension,
+  isClientAsk,
+} from "../../message/envelope.ts";
+import { shortenRequests } from "../../message/logged-requests.ts";
+import { HTTP_CONTENT_TYPE } from "../../message/served-by-node.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import type { Actor, PendingAsk } from "../state/actor.ts";
+import { answerFields } from "./failure-mail.ts";
+import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import type { Mail, MailHost, MailPorts } from "./mail.ts";
+
+/** Result of a request to an HTTP server. The response is an HTTP/1.1 message. */
+export type HttpResult =
+  | {
+      readonly kind: "done";
+      readonly response: Uint8Array;
+      /** Number of another ask that the request cancels. */
+      readonly cancelled?: number | undefined;
+    }
+  | { readonly kind: "failed"; readonly code: string; readonly reason: string };
+
+export class HttpMail {
+  private readonly state: PartitionState;
+  private readonly frames: FramePipeline;
+  private readonly mail: Mail;
+  private readonly ports: MailPorts;
+
+  constructor({ state, frames, ports }: MailHost, mail: Mail) {
+    this.state = state;
+    this.frames = frames;
+    this.ports = ports;
+    this.mail = mail;
+    state.requestEnded = (ask) => {
+      if (ask.actor.agent.isEphemeral) ports.httpEnded(state.id, ask);
+      // The open frame has the entry that ends the request.
+      else frames.openFrame.requests.push(ask);
+    };
+  }
+
+  /** Called after recovery. Starts the open requests again. */
+  resume(): void {
+    for (const ask of this.state.asks.values()) {
+      if (ask.request?.isShort === false) this.ports.requestHttp(this.state.id, ask);
+    }
+  }
+
+  /**
+   * Called when the open frame has an entry that changes an agent or an actor. Announces their open requests again, so that
+   * attempts that have not begun follow the change.
+   */
+  changed(asks: Iterable<PendingAsk>): void {
+    for (const ask of asks) {
+      if (ask.request?.isShort !== false) continue;
+      if (ask.actor.agent.isEphemeral) this.ports.requestHttp(this.state.id, ask);
+      else this.frames.openFrame.requests.push(ask);
+    }
+  }
+
+  /** Gives an actor the result of its HTTP request, unless the actor no longer waits for it. */
+  responded(number: number, result: HttpResult): void {
+    const { asks } = this.state;
+    const ask = asks.get(number);
+    if (ask?.request === undefined) return;
+    const { actor, request } = ask;
+    if (result.kind === "failed") {
+      this.mail.failures.failAsk(actor, number, result.code, result.reason);
+      return;
+    }
+    if (result.cancelled !== undefined && asks.get(result.cancelled)?.actor === actor) {
+      const reason = "The agent has cancelled the call.";
+      this.mail.failures.failAsk(actor, result.cancelled, "HTTP_CALL_FAILED", reason);
+    }
+    const { receiver, extensions } = envelopeParts(request.envelope, 0);
+    const envelope = encodeEnvelope({
+      flags: FLAG_REPLY,
+      id: "",
+      sender: request.envelope.toString("latin1", receiver, extensions),
+      receiver: actor.address,
+      contentType: HTTP_CONTENT_TYPE,
+      content: result.response,
+      correlation: BigInt(number),
+    });
+    this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
+  }
+
+  /** Sends a piece of an HTTP response to the client that waits for the handler's reply, as a part of this reply. */
+  piped(number: number, bytes: Uint8Array): void {
+    const { asks } = this.state;
+    const ask = asks.get(number);
+    const handler = ask?.actor.handlers.get(ask.rootSeq);
+    if (ask === undefined || handler === undefined || ask.actor.agent.isEphemeral) return;
+    const { root } = handler;
+    if (!isClientAsk(root.flags)) return;
+    const { extensions, content } = envelopeParts(root.envelope, 0);
+    const conversation = findExtension(root.envelope, extensions, content, TAG_CONVERSATION_ID);
+    this.frames.whenSpace(SMALL_ENTRY_BYTES + content + bytes.byteLength, () => {
+      if (handler.replied || asks.get(number) !== ask) return;
+      const sendNo = this.state.nextSendNo++;
+      const envelope = encodeEnvelope({
+        ...answerFields(this.state, sendNo, ask.actor.address, root),
+        flags: FLAG_CLIENT,
+        conversationId: conversation?.toString(),
+        performative: "part",
+        contentType: "text/plain",
+        content: bytes,
+      });
+      this.frames.writer.systemSend(sendNo, envelope, 0, envelope.length);
+    });
+  }
+
+  /**
+   * Called for the effects of a turn that was replayed. Starts the open HTTP requests again of which the log has only the
+   * start.
+   */
+  completeRequests(effects: Buffer): void {
+    const short = shortenRequests(effects, 0, effects.length);
+    for (const [number, request] of short?.requests ?? []) {
+      const ask = this.state.completeRequest(number, request);
+      if (ask !== undefined) this.ports.requestHttp(this.state.id, ask);
+    }
+  }
+
+  /**
+   * Fails the requests of which the log has only the start. Called if no replay can complete them, because the actor was
+   * reset or upgraded after its handler had ended.
+   */
+  failShortRequests(actor: Actor): void {
+    const reason = "the node was restarted, and the actor's memory with the request had been reset";
+    for (const { number, request } of actor.asks.values()) {
+      if (request?.isShort === true)
+        this.mail.failures.failAsk(actor, number, "HTTP_CALL_FAILED", reason);
+    }
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Accepts messages from other partitions.
+ *
+ * Owns the number of the newest message that was taken from each partition. A message is accepted only if its number follows
+ * the number of the last accepted message from its partition.
+ */
+import { copyOf } from "../../../base/bytes.ts";
+import { ACCEPTED_OVERHEAD_BYTES, SOURCE_PARTITION } from "../../../storage/frame-codec.ts";
+import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import type { Mail, MailHost } from "./mail.ts";
+
+export class RelayedMail {
+  private readonly state: PartitionState;
+  private readonly frames: FramePipeline;
+  private readonly mail: Mail;
+  /** Includes messages that wait for space in a frame. */
+  private readonly cursors = new Map<number, number>();
+
+  constructor({ state, frames }: MailHost, mail: Mail) {
+    this.state = state;
+    this.frames = frames;
+    this.mail = mail;
+  }
+
+  cursor(source: number): number {
+    return this.cursors.get(source) ?? this.state.cursors.get(source) ?? 0;
+  }
+
+  /**
+   * Accepts a message from another partition, now or when a frame has space. Returns `known` if the message was
+   * accepted before, so that it can be acknowledged again. Returns `behind` if earlier messages from the same partition
+   * are missing.
+   */
+  accept(
+    source: number,
+    n: number,
+    bytes: Buffer,
+    offset: number,
+    length: number,
+  ): "taken" | "known" | "behind" {
+    if (n <= (this.state.cursors.get(source) ?? 0)) return "known";
+    const cursor = this.cursor(source);
+    // The message with this number has already arrived from the source partition.
+    // It waits for space, and its source is told when it is accepted.
+    if (n <= cursor) return "taken";
+    if (n > cursor + 1) return "behind";
+    this.cursors.set(source, n);
+    const need = ACCEPTED_OVERHEAD_BYTES + length;
+    if (this.frames.hasRelayedSpace(need)) {
+      this.write(source, n, bytes, offset, length);
+    } else {
+      const copy = copyOf(bytes, offset, length);
+      this.frames.whenRelayedSpace(need, () => {
+        this.write(source, n, copy, 0, length);
+      });
+    }
+    return "taken";
+  }
+
+  private write(source: number, n: number, bytes: Buffer, offset: number, length: number): void {
+    this.mail.accept(SOURCE_PARTITION, source, n, bytes, offset, length);
+    this.frames.openFrame.accepted.set(source, n);
+    this.frames.openFrame.relayedBytes += ACCEPTED_OVERHEAD_BYTES + length;
+  }
+}

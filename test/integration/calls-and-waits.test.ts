@@ -1,0 +1,122 @@
+/** To which handler calls and waits belong, how they end, and what deployments and suspensions do to them. */
+import { beforeAll, expect, test } from "vitest";
+import {
+  actorOf,
+  ask,
+  base,
+  client,
+  deploy,
+  nextRequest,
+  open,
+  startWaitingAgent,
+  testWaits,
+} from "../support/waiting-agent.ts";
+
+const code = `
+const DAY_MS = 86_400_000;
+let lock = Promise.resolve(), deadline, limit, version = VERSION;
+
+/** Goes through each kind of await before it calls. */
+async function speak(ctx, url) {
+  await undefined;
+  for await (const _ of [1, 2]) await { then: (resolve) => resolve() };
+  return ctx.pipe(await fetch(url));
+}
+
+const verbs = {
+  version: (ctx) => version + " " + ctx.state.getText("note"),
+  async locked(ctx, url, then) {
+    const before = lock;
+    let release;
+    lock = new Promise((resolve) => (release = resolve));
+    await before;
+    const text = await speak(ctx, url).finally(release);
+    if (then === "fail") await ctx.sleep(0).then(() => Promise.reject(new Error("later")));
+    return text;
+  },
+  async abort(ctx, url, how) {
+    const ending = new AbortController();
+    const response = await fetch(url, { signal: ending.signal });
+    const reader = how === "stream" && response.body.getReader();
+    if (reader) await reader.read();
+    ending.abort(new Error("enough"));
+    return (reader ? reader.read() : response.text()).then(() => "complete", ({ message }) => message);
+  },
+  get: (ctx, url) => fetch(url).then((response) => response.text()).catch(({ code }) => code),
+  post: (ctx, url) => fetch(url, { method: "POST" }).then((response) => response.text()).catch(({ code }) => code),
+  async many(ctx, url) {
+    for (let i = 0; i < 20; i++) await Promise.race([i, ctx.sleep(DAY_MS)]);
+    for (let i = 0; i < 6; i++) {
+      const ending = new AbortController(), { signal } = ending;
+      const waits = [ctx.sleep(DAY_MS, { signal }), ctx.event("never", { timeoutMs: DAY_MS, signal }).message];
+      const response = fetch(url, { signal: AbortSignal.any([signal, AbortSignal.timeout(DAY_MS)]) });
+      await Promise.any([(await response).text(), ctx.sleep(DAY_MS)]);
+      ending.abort();
+      await Promise.allSettled(waits);
+    }
+    return "done";
+  },
+  async release(ctx) {
+    [deadline, limit] = [ctx.sleep(200), AbortSignal.timeout(200)];
+    return Promise.race([deadline, "released"]);
+  },
+  again: async () => [await deadline.then(() => "slept"), limit.reason?.name].join(),
+  event(ctx) {
+    const { path, message } = ctx.event("approval", { timeoutMs: DAY_MS });
+    message.then(({ text }) => ctx.state.put("note", text));
+    return path;
+  },
+  sleep: (ctx) => void ctx.sleep(DAY_MS).then(() => ctx.state.put("note", "slept")),
+};
+export const onMessage = ({ text }, ctx) => verbs[text.split(" ")[0]](ctx, ...text.split(" ").slice(1));
+export const exportState = () => 0, importState = () => {};
+`;
+
+beforeAll(() => startWaitingAgent({ language: "typescript", file: "index.ts", code }));
+
+test("behind a lock, a call belongs to the handler that has waited, and pipes to its client", async () => {
+  const [anna, ben]: string[][] = [[], []];
+  const first = ask("typescript/room", `locked ${base}/anna fail`, anna).catch(() => "failed");
+  const ofAnna = await nextRequest();
+  const second = ask("typescript/room", `locked ${base}/ben`, ben);
+  await expect.poll(async () => (await actorOf("typescript/room")).turns).toBe(2);
+  ofAnna.response.end("anna");
+  expect(await first).toBe("failed");
+  const { response } = await nextRequest();
+  response.write("one ");
+  await expect.poll(() => ben).toEqual(["one "]);
+  response.end("two");
+  expect([await second, anna, ben]).toEqual(["one two", ["anna"], ["one ", "two"]]);
+});
+
+test.each(["endless stream", "endless text", "short text"])(
+  "a read after an abort rejects with its reason: %s",
+  async (how) => {
+    expect(await ask("typescript/aborts", `abort ${base}/${how}`)).toBe("enough");
+  },
+);
+
+test("a wait that was released ends in time when it is needed again", async () => {
+  expect(await ask("typescript/late", "release")).toBe("released");
+  expect(await actorOf("typescript/late")).toMatchObject({ timers: 0 });
+  await expect.poll(() => ask("typescript/late", "again")).toBe("slept,TimeoutError");
+});
+
+testWaits("typescript");
+
+test("requests that have not left wait while their agent is suspended, and follow its newest rules", async () => {
+  const agent = { namespace: "default", name: "typescript" };
+  await client.send("default/typescript/first", `post ${base}/first`);
+  const { response } = await nextRequest();
+  await client.send("default/typescript/second", `post ${base}/second`);
+  await expect.poll(async () => (await actorOf("typescript/second")).turns).toBe(1);
+  await client.agents.suspendAgent({ ...agent, reason: "" });
+  response.end();
+  await expect.poll(async () => (await actorOf("typescript/first")).mailboxMessages).toBe(1);
+  await deploy(2, { egress: [{ host: base, headers: { "x-rule": "new" } }] });
+  expect(open).toEqual([]);
+  await client.agents.resumeAgent(agent);
+  const second = await nextRequest();
+  expect(second.request).toMatchObject({ url: "/second", headers: { "x-rule": "new" } });
+  second.response.end();
+});

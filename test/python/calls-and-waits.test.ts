@@ -1,0 +1,46 @@
+/** How the calls and waits of an agent in Python end, and what deployments do to them. */
+import { beforeAll } from "vitest";
+import { startWaitingAgent, testWaits } from "../support/waiting-agent.ts";
+
+const code = `
+import asyncio
+from caxton import AskError
+
+tasks = []
+
+async def note(ctx, wait):
+    ctx.state.put("note", (await wait).text)
+
+async def handle(message, ctx):
+    match message.text.split():
+        case ["version"]:
+            return f"VERSION {ctx.state.get_text('note') or 'undefined'}"
+        case ["event"]:
+            event = ctx.event("approval", timeout=86400)
+            tasks.append(asyncio.create_task(note(ctx, event.message)))
+            return event.path
+        case ["sleep"]:
+            tasks.append(asyncio.create_task(asyncio.sleep(86400)))
+        case ["many", url]:
+            for _ in range(6):
+                event = ctx.event("never", timeout=86400)
+                await ctx.fetch(url, timeout=86400)
+                event.message.cancel()
+            return "done"
+        case [method, url]:
+            try:
+                response = await ctx.fetch(url, method=method, stream=True)
+                return b"".join([part async for part in response.parts()]).decode()
+            except AskError as error:
+                return error.code
+
+def export_state():
+    return 0
+
+def import_state(state):
+    pass
+`;
+
+beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code }));
+
+testWaits("python");
