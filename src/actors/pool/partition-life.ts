@@ -72,6 +72,7 @@ interface Tenure {
   readonly claimed: Promise<boolean>;
   /** Resolves when the partition was recovered for the first time, or when the tenure has ended. */
   readonly firstRecovery: PromiseWithResolvers<void>;
+  readonly firstCrash: PromiseWithResolvers<void>;
   recovered?: PartitionRecovered;
   wasClean: boolean;
   wasOpen: boolean;
@@ -176,7 +177,9 @@ export class PartitionLife {
    * which can take long.
    */
   untilOpen(): Promise<void> | undefined {
-    return this.#tenure?.wasOpen === true ? undefined : this.settled();
+    const tenure = this.#tenure;
+    if (tenure === undefined) return this.settled();
+    return tenure.wasOpen ? undefined : Promise.race([this.settled(), tenure.firstCrash.promise]);
   }
 
   /** Resolves with the state of the newest recovery, or with undefined if this node does not own the partition. */
@@ -271,6 +274,7 @@ export class PartitionLife {
   /** Called when the thread that has the partition's data has crashed. The next thread of its slot opens it again. */
   crashed(): void {
     if (this.#tenure?.wasOpen === true) this.#tenure.wasClean = false;
+    this.#tenure?.firstCrash.resolve();
     this.#close({ keepsEpoch: true });
     this.discarded();
   }
@@ -285,12 +289,10 @@ export class PartitionLife {
     } else if (isRestart && ++this.#tenure.restarts < RESTARTS_MAX) {
       log.warn(facts, "restarting recovery");
     } else {
-      this.#cancelRetry = scheduler.after(RETRY_MS, () => {
-        this.assign(this.#role);
-      });
-      this.#giveUp();
-      if (!this.#ports.cluster().lost(this.id, error)) this.assign("none");
-      return;
+      // Reported first: a node that can't go on fails the requests in flight with this error, not with that of a move.
+      if (!this.#ports.cluster().lost(this.id, error)) return this.assign("none");
+      this.#cancelRetry = scheduler.after(RETRY_MS, () => this.assign(this.#role));
+      return this.#giveUp();
     }
     this.#close();
   }
@@ -329,6 +331,7 @@ export class PartitionLife {
         .release(this.id)
         .then((wasClean) => blobs.takeOver(this.id).then(() => wasClean)),
       firstRecovery: Promise.withResolvers(),
+      firstCrash: Promise.withResolvers(),
       wasClean: true,
       wasOpen: false,
       restarts: 0,

@@ -21,7 +21,7 @@ export interface SingleNodePorts {
   readonly pool: WorkerPool;
   readonly appender: LogAppender;
   readonly blobs: WorkerBlobs;
-  readonly storage: Pick<Storage, "blobs" | "opening">;
+  readonly storage: Pick<Storage, "opening">;
   /** Returns the SHA-256 hashes of all blobs that revisions reference. */
   agentBlobs(): string[];
   failed(error: CaxtonError): void;
@@ -41,9 +41,8 @@ export class SingleNode implements Cluster {
 
   /** Resolves when all partitions accept messages. */
   async start(): Promise<void> {
-    const { pool, blobs, storage, partitions } = this.#ports;
-    // Lists the blobs first. A later one may belong to a node that has taken over from this one.
-    const stored = new Set(await storage.blobs.list());
+    const { pool, blobs, partitions } = this.#ports;
+    await blobs.listOrphans();
     pool.raiseClusterVersion(CLUSTER_VERSION);
     const opened = pool.assign(Array.from({ length: partitions }, () => "owner"));
     await Promise.race([this.#lost.promise, opened]);
@@ -51,7 +50,7 @@ export class SingleNode implements Cluster {
     const recovered = await this.#recovered();
     if (recovered.length < partitions) await this.#lost.promise;
     const named = [...this.#ports.agentBlobs(), ...recovered.flatMap((each) => each.blobs)];
-    await blobs.remove([...stored.difference(new Set(named))]);
+    await blobs.removeOrphans(named);
     await pool.space.make();
   }
 

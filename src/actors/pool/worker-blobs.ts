@@ -3,7 +3,7 @@
  *
  * 1. A worker is notified that a blob is stored only when the blob is durable. While the storage is full, the blob
  *    waits.
- * 2. When the node starts, it deletes blobs that nothing references, because a crash can leave such blobs behind. The
+ * 2. When a single node starts, it deletes blobs that nothing references, because a crash can leave such blobs behind. The
  *    node first takes over the logs, since until then another node could write references to these blobs. Blobs that
  *    workers store during the start are kept.
  */
@@ -35,10 +35,8 @@ export class WorkerBlobs {
   /** For each partition that this node has taken over, the position of the blobs at that time. */
   private readonly positions = new Map<number, number>();
   private stopped = false;
-  /**
-   * SHA-256 hashes of the blobs that workers stored during the start; undefined after unreferenced blobs were deleted.
-   */
-  private storedAtStart: Set<string> | undefined = new Set();
+  /** SHA-256 hashes of the blobs that `removeOrphans` may delete. */
+  private orphans = new Set<string>();
 
   constructor(
     /**
@@ -93,7 +91,7 @@ export class WorkerBlobs {
     for (;;) {
       try {
         const sha256 = await this.storage.blobs.put(content);
-        this.storedAtStart?.add(sha256);
+        this.orphans.delete(sha256);
         return sha256;
       } catch (error) {
         const isFull = hasCode(error, "STORAGE_FULL");
@@ -124,12 +122,17 @@ export class WorkerBlobs {
     this.retention.stop();
   }
 
-  async remove(orphans: readonly string[]): Promise<void> {
-    for (const sha256 of orphans) {
-      if (this.storedAtStart?.has(sha256) === true) continue;
-      await this.storage.blobs.delete(sha256);
-    }
-    this.storedAtStart = undefined;
-    if (orphans.length > 0) this.log.info({ blobs: orphans.length }, "removed unreferenced blobs");
+  /** Called before any partition is opened. A later blob may belong to a node that has taken over from this one. */
+  async listOrphans(): Promise<void> {
+    this.orphans = new Set(await this.storage.blobs.list());
+  }
+
+  /** Deletes the listed blobs, except those that are referenced or were stored again. */
+  async removeOrphans(referenced: readonly string[]): Promise<void> {
+    for (const sha256 of referenced) this.orphans.delete(sha256);
+    const blobs = this.orphans.size;
+    for (const sha256 of this.orphans) await this.storage.blobs.delete(sha256);
+    this.orphans.clear();
+    if (blobs > 0) this.log.info({ blobs }, "removed unreferenced blobs");
   }
 }
