@@ -1,58 +1,55 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { pino } from "pino";
-import { expect, onTestFinished, test } from "vitest";
-import { type PartitionHost, startKernel } from "../../../../src/actors/index.ts";
-import { loadConfig } from "../../../../src/base/config/config.ts";
-import { openEmbeddedStorage } from "../../../../src/storage/index.ts";
+import { expect, test } from "vitest";
+import type { PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
+import { storageForKernels } from "../../../support/joined-kernels.ts";
+
+/** Starts two kernels. The first owns the partition, but passes its calls to the second. */
+async function twoNodes() {
+  const start = await storageForKernels();
+  const taken = Promise.withResolvers<void>();
+  const next = await start();
+  const { kernel, host } = await start(() => ({
+    calls: next.host.own,
+    lost: () => {
+      taken.resolve();
+      return false;
+    },
+  }));
+  await host.partitions.assign(["owner"]);
+  const takeOver = async (): Promise<void> => {
+    await next.host.partitions.assign(["owner"]);
+    host.partitions.probe();
+    await taken.promise;
+  };
+  return { kernel, host, takeOver };
+}
 
 // The NATS gateway reads the send stream for the reported partitions. A partition drops these messages while it is
 // recovered, so the gateway has to start again when the partition is open again.
 test("reports a partition as closed when another node has taken it over", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "caxton-taken-"));
-  const sets = [`storage.directory=${directory}`, "workers.count=1", "partitions.count=1"];
-  const config = loadConfig({ sets });
-  const storage = await openEmbeddedStorage(config.storage);
-  const taken = Promise.withResolvers<number>();
-  const hosts: PartitionHost[] = [];
-  const start = () =>
-    startKernel({
-      storage,
-      config,
-      log: pino({ level: "silent" }),
-      join: (host) => {
-        hosts.push(host);
-        return {
-          calls: host.own,
-          watchMessages: () => () => undefined,
-          durable: () => undefined,
-          clocksAheadMs: () => [],
-          unreachable: () => [],
-          release: async () => false,
-          evidence: async () => ({ others: [], frameNo: 0, isLossAccepted: false }),
-          changed: () => undefined,
-          lost: (partition) => {
-            taken.resolve(partition);
-            return false;
-          },
-        };
-      },
-    });
-  const kernels = [await start(), await start()];
-  onTestFinished(async () => {
-    for (const kernel of kernels) await kernel.stop();
-    await storage.close();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  const { kernel, host, takeOver } = await twoNodes();
   const reports: number[][] = [];
-  kernels[0]!.messages.watchPartitions((open) => reports.push([...open]));
+  kernel.messages.watchPartitions((open) => reports.push([...open]));
+  await takeOver();
+  await host.partitions.assign(["owner"]);
+  expect(reports).toEqual([[0], [], [0]]);
+});
 
-  await hosts[0]!.partitions.assign(["owner"]);
-  await hosts[1]!.partitions.assign(["owner"]);
-  hosts[0]!.partitions.probe();
-  await taken.promise;
-  await hosts[0]!.partitions.assign(["owner"]);
+test("gives the gateway a position in the send stream only while the partition works on this node", async () => {
+  const { kernel, host, takeOver } = await twoNodes();
+  const ignore = (): void => undefined;
+  const ingress = kernel.messages.openIngress({ settled: ignore, refused: ignore, lost: ignore });
+  await takeOver();
+  await expect(ingress.position(0)).rejects.toMatchObject({ code: "PARTITION_UNAVAILABLE" });
+  expect(await ingress.floor(0)).toBe(0);
+  await host.partitions.assign(["owner"]);
+  expect(await ingress.position(0)).toMatchObject({ floor: 0 });
+});
 
-  expect(reports).toEqual([[], [0], [], [0]]);
+test("gives new watchers no frame number of a partition that another node has taken over", async () => {
+  const { host, takeOver } = await twoNodes();
+  const watch = (): Promise<PartitionFrames> =>
+    new Promise((began) => host.watchMessages({ began, published: () => undefined }));
+  expect(await watch()).toEqual([[0, expect.any(Number)]]);
+  await takeOver();
+  expect(await watch()).toEqual([]);
 });

@@ -36,3 +36,12 @@ test("reads all pages of stream names", async () => {
   }));
   expect(await api.streamsOn(">")).toEqual(names);
 });
+
+test("takes the subjects of a stream only from its leader", async () => {
+  let cluster: object = {};
+  const state = { subjects: { "records.a": 1 }, last_seq: 7 };
+  const api = apiAnswering(() => ({ cluster, state, total: 1 }));
+  expect(await codeOf(api.subjectsIn("RECORDS", ">"))).toBe("STORAGE_UNAVAILABLE");
+  cluster = { leader: "a" };
+  expect(await api.subjectsIn("RECORDS", ">")).toEqual({ subjects: ["records.a"], upTo: 7 });
+});
