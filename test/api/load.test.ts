@@ -109,3 +109,17 @@ test("refuses a request above the limit of its method before decoding it", async
   expect((await refusal(wire.send(message))).detail?.code).toBe("MESSAGE_TOO_LARGE");
   expect((await wire.call(node.getStatus.bind(node), {})).status?.ready).toBe(true);
 });
+
+test("frees the subscription of an A2A client that leaves while its task is working", async () => {
+  await wire.deploy(manifest("probe"), fixtureModule("probe"));
+  const firstEvent = async (messageId: string): Promise<string> => {
+    const params = { message: { messageId, parts: [{ text: "wait 1 600000" }] } };
+    const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "SendStreamingMessage", params });
+    const url = `http://127.0.0.1:${server.restPort}/a2a/default/probe`;
+    const reader = (await fetch(url, { method: "POST", body })).body!.getReader();
+    const { value } = await reader.read();
+    await reader.cancel();
+    return Buffer.from(value).toString();
+  };
+  for (const id of ["1", "2", "3"]) await expect.poll(() => firstEvent(id)).toContain("WORKING");
+});

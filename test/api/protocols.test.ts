@@ -193,9 +193,8 @@ test("callers that use the same id get only their own parts", async () => {
     const message = { ...request.message!, messageId: "1" };
     for await (const { payload } of a2a.sendMessageStream({ ...request, message })) {
       if (payload?.$case !== "statusUpdate") continue;
-      parts.push(
-        ...(payload.value.status?.message?.parts.map(({ content }) => content?.value) ?? []),
-      );
+      for (const { content } of payload.value.status?.message?.parts ?? [])
+        parts.push(content?.value);
     }
     return parts;
   };
@@ -246,6 +245,34 @@ test("a route sends a file name with an accent, and its deployment warns of a li
   expect(await response.text()).toBe("menu");
   expect(response.headers.get("content-disposition")).toContain("filename*=UTF-8''caf%C3%A9.txt");
   expect(deployed.warnings).toMatchObject([{ at: "spec.http.0.bodyBytesMax" }]);
+});
+
+test("an EventSource gets an id before any message, and continues from its newest id", async () => {
+  const messages = `http://127.0.0.1:${node.restPort}/api/v1/messages`;
+  const first = async (field: string, query = "", headers = {}): Promise<string> => {
+    const { body } = await fetch(`${messages}:stream?repliesFrom=default/shop/fay${query}`, {
+      headers,
+    });
+    let text = "";
+    for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+      const [, value] = new RegExp(`^${field}: (.+)\\n\\n`, "m").exec((text += part)) ?? [];
+      if (value !== undefined) return value;
+    }
+    throw new Error(`The stream has ended: ${text}`);
+  };
+  const ids: string[] = [];
+  for (const content of ["seen", "missed"]) {
+    ids.push(await first("id"));
+    const body = JSON.stringify({
+      receiver: "default/shop/fay",
+      contentType: "text/plain",
+      content,
+    });
+    const headers = { "content-type": "application/json" };
+    await (await fetch(`${messages}:ask`, { method: "POST", headers, body })).text();
+  }
+  const data = await first("data", `&resumeToken=${ids[0]}`, { "last-event-id": ids[1] });
+  expect(JSON.parse(data)).toMatchObject({ message: { content: "MISSED" } });
 });
 
 test("requests and results keep the digits of numbers, and files beside texts", async () => {

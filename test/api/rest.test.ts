@@ -288,27 +288,6 @@ describe("streams", () => {
     stream.close();
   });
 
-  test("begin with an id, and continue from the newest id that the client names", async () => {
-    const receiver = "default/echo/resumed";
-    const path = `/api/v1/messages:stream?address=${receiver}`;
-    const firstId = async (): Promise<string> => {
-      let text = "";
-      for await (const part of (await fetch(base + path)).body!) {
-        const [, id] = /^id: (.+)\n\n/m.exec((text += Buffer.from(part).toString())) ?? [];
-        if (id !== undefined) return id;
-      }
-      return "";
-    };
-    const ids: string[] = [];
-    for (const content of ["seen", "missed"]) {
-      ids.push(await firstId());
-      await call("POST", "/api/v1/messages:ask", { receiver, content });
-    }
-    const stream = await events(`${path}&resumeToken=${ids[0]}`, { "last-event-id": ids[1]! });
-    expect(await stream.next()).toMatchObject({ message: { content: "missed" } });
-    stream.close();
-  });
-
   test("send an agent's log as events, and end without follow", async () => {
     const said = { receiver: "default/probe/talks", content: "log 1 hello" };
     await call("POST", "/api/v1/messages:ask", said);
@@ -341,9 +320,9 @@ function codesOf(method: string): unknown[] {
     .map((line) => line["code"]);
 }
 
-async function events(path: string, headers: Record<string, string> = {}) {
+async function events(path: string) {
   const abort = new AbortController();
-  const response = await fetch(base + path, { signal: abort.signal, headers });
+  const response = await fetch(base + path, { signal: abort.signal });
   expect(response.headers.get("content-type")).toMatch(/^text\/event-stream/);
   called.add(methodOf("GET", path));
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();

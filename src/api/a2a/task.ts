@@ -99,8 +99,7 @@ export class Task {
       begin();
       return state.status.state === WORKING ? this.#outcome(this.#ask({ isLookup: true })) : state;
     };
-    const { messages, call } = this.#exchange;
-    const options = { messages, call, message: this.#message, onPart };
+    const options = { ...this.#exchange, message: this.#message, onPart };
     const { status, artifacts = [] } = await askWithParts(options, follow).catch(
       (error: unknown) => {
         if (error instanceof A2AError) throw error;

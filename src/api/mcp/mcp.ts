@@ -56,7 +56,7 @@ export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {
 }
 
 async function resultOf(
-  { api, messages, call }: RpcExchange,
+  exchange: RpcExchange,
   namespace: string,
   { method, params }: RpcRequest,
   answer: RpcAnswer,
@@ -74,16 +74,9 @@ async function resultOf(
     case "ping":
       return {};
     case "tools/list":
-      return { ...listTools(api, namespace, params), ...NOT_CACHED };
+      return { ...listTools(exchange.api, namespace, params), ...NOT_CACHED };
     case "tools/call":
-      return callTool({
-        api,
-        messages,
-        call,
-        namespace,
-        params,
-        onPart: progressOf(params, answer),
-      });
+      return callTool({ ...exchange, namespace, params, onPart: progressOf(params, answer) });
     default:
       // For earlier clients, the status 404 would mean that their session has ended.
       throw new RpcError(METHOD_NOT_FOUND, `Method not found: ${method}`, {

@@ -2,18 +2,12 @@
 import { randomUUID } from "node:crypto";
 import { type AgentManifest, type Tool, toolMessage } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
-import {
-  type AskResponse,
-  type Message,
-  type MessageServiceService,
-  OutgoingMessage,
-} from "../../gen/caxton/v1/message.ts";
-import type { ApiContext, CallInfo } from "../request.ts";
+import { type AskResponse, type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import type { ApiContext } from "../request.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
-import { INVALID_PARAMS, RpcError } from "../json-rpc/json-rpc.ts";
+import { INVALID_PARAMS, RpcError, type RpcExchange } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
-import type { Methods } from "../service/method.ts";
 import { jsonTextOf } from "../json/json-encoder.ts";
 
 const PAGE_SIZE = 100;
@@ -65,10 +59,7 @@ export function listTools(
   };
 }
 
-export interface ToolCall {
-  readonly api: ApiContext;
-  readonly messages: Methods<MessageServiceService>;
-  readonly call: CallInfo;
+export interface ToolCall extends RpcExchange {
   readonly namespace: string;
   readonly params: JsonObject;
   /** Undefined if the client has not requested progress. */
@@ -104,7 +95,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
     const asking =
       onPart === undefined || agent.durability === "ephemeral"
         ? ask()
-        : askWithParts({ messages, call, message, onPart }, () => ask(id));
+        : askWithParts({ ...options, message, onPart }, () => ask(id));
     const { reply } = await api.openCalls.untilStopped(asking);
     return resultOf(reply!);
   } catch (error) {

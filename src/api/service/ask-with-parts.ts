@@ -1,4 +1,5 @@
 /** Passes on the parts of a reply, for clients that show it while it grows. */
+import type { Writable } from "node:stream";
 import { withTimeout } from "../../base/with-timeout.ts";
 import {
   type Message,
@@ -27,6 +28,8 @@ export type OnPart = (part: Message, sent: () => void) => void;
 export interface PartOptions {
   readonly messages: Methods<MessageServiceService>;
   readonly call: CallInfo;
+  /** Closes when the client leaves. The ask goes on, but no longer counts against limits.subscriptionsMax. */
+  readonly response: Writable;
   /** The ask. Its id is also the id of its conversation. */
   readonly message: Pick<OutgoingMessage, "receiver" | "id">;
   readonly onPart: OnPart;
@@ -34,7 +37,7 @@ export interface PartOptions {
 
 /** Calls `ask` and resolves with its reply. */
 export async function askWithParts<T>(
-  { messages, call, message: { receiver, id }, onPart }: PartOptions,
+  { messages, call, response, message: { receiver, id }, onPart }: PartOptions,
   ask: () => Promise<T>,
 ): Promise<T> {
   const passed = Promise.withResolvers<undefined>();
@@ -54,6 +57,7 @@ export async function askWithParts<T>(
     },
     call,
   );
+  response.once("close", () => leave?.());
   try {
     const reply = await ask();
     await withTimeout(LAST_PARTS_MS, passed.promise);
