@@ -54,7 +54,7 @@ async function deploy({ client, printer }: Session, request: DeployAgentRequest)
       actorsWithOpenHandlers,
     ],
     [
-      "actors that keep the previous version until their timers have ended (see importTimers)",
+      "actors that keep the previous version until their timers and other waits have ended (see importTimers)",
       actorsWithTimers,
     ],
     ["open handlers that were ended; their messages are now dead letters", messagesEnded],

@@ -86,7 +86,7 @@ export class LocalKernel implements RunningKernel {
       resumeToken: () => subscriptions.resumeToken,
     };
     this.events = this.#runtime.events;
-    this.secrets = this.#runtime.egress.secrets;
+    this.secrets = this.#runtime.secrets;
     this.actors = new ActorAdmin(registry, partitions, announcer);
     this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);

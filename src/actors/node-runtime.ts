@@ -14,7 +14,8 @@ import {
 import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
-import { Egress } from "./egress/egress.ts";
+import { HttpGateway } from "./egress/http-gateway.ts";
+import { SecretStore } from "./egress/secret-store.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
@@ -60,13 +61,14 @@ export class NodeRuntime {
   readonly pool: WorkerPool;
   readonly health: NodeHealth;
   readonly announcer: AgentAnnouncer;
-  readonly egress: Egress;
+  readonly secrets: SecretStore;
   readonly local: LocalPartitions;
   readonly feed: MessageFeed;
   readonly cluster: Cluster;
   readonly streams: IngressRouter;
   readonly #options: KernelOptions;
   readonly #ports: RuntimePorts;
+  readonly #gateway: HttpGateway;
   readonly #httpRequests: HttpRequests;
   readonly #schedules: ScheduleRunner;
   readonly #memory: MemoryWatch;
@@ -94,9 +96,10 @@ export class NodeRuntime {
     const pool = (this.pool = new WorkerPool(forPool));
     const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
     this.announcer = new AgentAnnouncer(registry, pool.threads);
-    this.egress = new Egress(options);
+    this.secrets = new SecretStore(storage.records, config.egress, () => systemClock.wallMs(), log);
+    this.#gateway = this.#openGateway();
     this.#httpRequests = new HttpRequests({
-      call: (call) => this.egress.call(call),
+      gateway: this.#gateway,
       revision: (id) => registry.revision(id),
       pool,
     });
@@ -136,7 +139,8 @@ export class NodeRuntime {
   async start(): Promise<void> {
     this.#memory.start();
     this.#clock.start();
-    await this.egress.start();
+    await this.secrets.list();
+    this.secrets.start();
     this.pool.threads.start();
     if (this.cluster instanceof SingleNode) {
       await Promise.race([this.cluster.start(), this.#failing.promise]);
@@ -154,7 +158,19 @@ export class NodeRuntime {
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
     this.#memory.stop();
     this.#clock.stop();
-    await Promise.all([this.pool.stop(), this.egress.stop()]);
+    this.secrets.stop();
+    await Promise.all([this.pool.stop(), this.#gateway.stop()]);
+  }
+
+  #openGateway(): HttpGateway {
+    const { config, limits, log, watcher } = this.#options;
+    return new HttpGateway({
+      config: config.egress,
+      secrets: this.secrets,
+      messageBytesMax: () => (limits?.() ?? config.limits).messageBytesMax,
+      log,
+      onEnd: (call) => watcher?.httpCallEnded(call),
+    });
   }
 
   #watchMemory(): MemoryWatch {

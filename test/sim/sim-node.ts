@@ -193,7 +193,7 @@ export class SimNode implements Writer {
     const pause = (delayMs: number): Promise<void> =>
       new Promise((resolve) => this.after(delayMs, resolve));
     return new HttpRequests({
-      call: (call) => ports.outside.call(call, pause),
+      gateway: { call: (call) => ports.outside.call(call, pause) },
       revision: (id) => ports.revisions.get(id)!,
       pool,
     });

@@ -203,7 +203,7 @@ const upgradeSchema = z
   .strictObject({
     drainMs: z.int().min(0).max(YEAR_MS).optional().meta({
       description:
-        "After a deployment, how long an actor may keep the previous version while it has open handlers or timers. Messages whose handlers are still open then become dead letters.",
+        "After a deployment, how long an actor may keep the previous version while it has open handlers, timers or other unfinished work. Messages whose handlers are still open then become dead letters, and other work is dropped and logged.",
       defaultText: "no limit",
     }),
   })

@@ -17,12 +17,11 @@ import { envelopeParts } from "../message/envelope.ts";
 import type { HttpResult } from "../partition/mail/http-mail.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { HttpEnded, HttpRequested, ToWorker } from "../worker/worker-protocol.ts";
-import type { CallPermit, HttpCall } from "../egress/http-gateway.ts";
+import type { CallPermit, HttpGateway } from "../egress/http-gateway.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 export interface HttpRequestsOptions {
-  /** Makes a request. Resolves with the response, or rejects with a CaxtonError. */
-  call(call: HttpCall): Promise<Uint8Array>;
+  readonly gateway: Pick<HttpGateway, "call">;
   revision(id: number): AgentRevision;
   readonly pool: Pick<WorkerPool, "owned" | "post" | "request" | "workerOf">;
 }
@@ -109,7 +108,7 @@ export class HttpRequests {
     const { manifest } = this.#options.revision(message.revision);
     let cancelled: number | undefined;
     try {
-      const response = await this.#options.call({
+      const response = await this.#options.gateway.call({
         // After a crash, the ids of messages that were not logged are used again.
         id: request.isEphemeral ? randomUUID() : envelope.toString("latin1", id, sender),
         agent: `${manifest.namespace}/${manifest.name}`,

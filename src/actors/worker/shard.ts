@@ -268,10 +268,10 @@ export class Shard {
         // A partition that is being recovered gets the result when it announces its requests again.
         this.partitions
           .get(message.partition)
-          ?.processor.mail.responded(message.ask, message.result);
+          ?.processor.mail.http.responded(message.ask, message.result);
         return;
       case "http-piped":
-        this.partitions.get(message.partition)?.processor.mail.piped(message.ask, message.bytes);
+        this.partitions.get(message.partition)?.processor.mail.http.piped(message.ask, message.bytes);
         return;
       case "control":
         this.partition(message.partition).processor.control(message.control, () => {

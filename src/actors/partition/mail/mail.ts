@@ -20,7 +20,7 @@ import type { PartitionClock } from "../state/partition-clock.ts";
 import type { Delivery, PartitionState } from "../state/partition-state.ts";
 import type { Moment } from "../state/pending-message.ts";
 import { FailureMail } from "./failure-mail.ts";
-import { HttpMail, type HttpResult } from "./http-mail.ts";
+import { HttpMail } from "./http-mail.ts";
 import { RelayedMail } from "./relayed-mail.ts";
 
 export interface MailPorts {
@@ -67,14 +67,6 @@ export class Mail {
     this.relayed = new RelayedMail(host, this);
     this.http = new HttpMail(host, this);
     this.failures = new FailureMail(host, this);
-  }
-
-  responded(ask: number, result: HttpResult): void {
-    this.http.responded(ask, result);
-  }
-
-  piped(ask: number, bytes: Uint8Array): void {
-    this.http.piped(ask, bytes);
   }
 
   // --- Incoming messages --------------------------------------------------------------------------------
