@@ -18,7 +18,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   worker: "src/actors/worker/worker-main.ts",
   "long-turns": "src/actors/wasm/long-turns/long-turn-main.ts",
   build: "src/actors/deploy/pipeline/build-main.ts",
-  egress: "src/actors/egress/gateway-main.ts",
+  egress: "src/actors/egress/sender/gateway-main.ts",
 };
 
 /** Packages that read files of their own, or that only builds use. */

@@ -15,7 +15,7 @@ import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
-import { SecretStore } from "./egress/secret-store.ts";
+import { SecretStore } from "./egress/secrets/secret-store.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";

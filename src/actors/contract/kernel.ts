@@ -2,7 +2,7 @@
  * The operations that a node's kernel offers to the gRPC, REST and NATS APIs, as types without any transport.
  * Every operation fails with a `CaxtonError`.
  */
-import type { SecretStore } from "../egress/secret-store.ts";
+import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { TextField } from "../message/envelope-codes.ts";
 import type { Message } from "../message/message.ts";
 import type { CaxtonError, ErrorCode, Finding } from "../../base/errors.ts";

@@ -10,17 +10,17 @@ import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { BODY_HEADER, BODY_URL, NO_CONTENT } from "../message/http-parts.ts";
-import { CallRates } from "./call-rates.ts";
+import { CallRates } from "./limits/call-rates.ts";
 import { type EgressRule, type HttpMethod, secretsIn } from "./egress-rules.ts";
-import { FairSlots } from "./fair-slots.ts";
-import type { Answer, Attempt, Repeat } from "./gateway-protocol.ts";
-import { GatewayThread } from "./gateway-thread.ts";
+import { FairSlots } from "./limits/fair-slots.ts";
+import type { Answer, Attempt, Repeat } from "./sender/gateway-protocol.ts";
+import { GatewayThread } from "./sender/gateway-thread.ts";
 import { allowingRule, type HttpRequest, nameOf, parseRequest } from "./http-message.ts";
 import { LongRequests } from "./long-requests.ts";
-import { readNetworkSettings } from "./network-settings.ts";
+import { readNetworkSettings } from "./network/network-settings.ts";
 import { type NodeRequest, nodeRequestOf } from "./node-requests.ts";
 import { type CallInProgress, OpenResponses } from "./open-responses.ts";
-import type { SecretStore } from "./secret-store.ts";
+import type { SecretStore } from "./secrets/secret-store.ts";
 
 export interface CallPermit {
   /** Rules in the manifest of the agent. */

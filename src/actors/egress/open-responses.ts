@@ -10,8 +10,8 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
-import type { Answer } from "./gateway-protocol.ts";
-import type { GatewayThread } from "./gateway-thread.ts";
+import type { Answer } from "./sender/gateway-protocol.ts";
+import type { GatewayThread } from "./sender/gateway-thread.ts";
 import { HEAD_END } from "./http-message.ts";
 import type { RestRequest } from "./node-requests.ts";
 

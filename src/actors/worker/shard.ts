@@ -271,7 +271,9 @@ export class Shard {
           ?.processor.mail.http.responded(message.ask, message.result);
         return;
       case "http-piped":
-        this.partitions.get(message.partition)?.processor.mail.http.piped(message.ask, message.bytes);
+        this.partitions
+          .get(message.partition)
+          ?.processor.mail.http.piped(message.ask, message.bytes);
         return;
       case "control":
         this.partition(message.partition).processor.control(message.control, () => {

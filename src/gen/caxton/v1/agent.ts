@@ -139,7 +139,7 @@ export const OutdatedReason = {
   IDLE: "OUTDATED_REASON_IDLE",
   /** OPEN_HANDLER - A handler of the older version still waits for replies or timers. */
   OPEN_HANDLER: "OUTDATED_REASON_OPEN_HANDLER",
-  /** TIMERS - Timers of the older version are set, and the newest one exports no importTimers. */
+  /** TIMERS - The older version has timers that the newest one does not import, or sleeps, asks or events that no handler awaits. */
   TIMERS: "OUTDATED_REASON_TIMERS",
   /** UPGRADE_FAILED - The upgrade failed; the actor is quarantined with its old memory. */
   UPGRADE_FAILED: "OUTDATED_REASON_UPGRADE_FAILED",

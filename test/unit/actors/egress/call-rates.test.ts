@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { CallRates, type MinuteLimits } from "../../../../src/actors/egress/call-rates.ts";
+import { CallRates, type MinuteLimits } from "../../../../src/actors/egress/limits/call-rates.ts";
 import { egressRulesSchema } from "../../../../src/actors/egress/egress-rules.ts";
 import { HttpGateway } from "../../../../src/actors/egress/http-gateway.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FairSlots } from "../../../../src/actors/egress/fair-slots.ts";
+import { FairSlots } from "../../../../src/actors/egress/limits/fair-slots.ts";
 
 const never = new AbortController().signal;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ReachableAddresses } from "../../../../src/actors/egress/reachable-addresses.ts";
+import { ReachableAddresses } from "../../../../src/actors/egress/network/reachable-addresses.ts";
 
 test.each([
   ["public addresses", "8.8.8.8 172.32.0.1 223.255.255.255 2a00:1450::1 64:ff9b::8.8.8.8", true],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { HttpResponse } from "../../../../src/actors/egress/http-client.ts";
+import type { HttpResponse } from "../../../../src/actors/egress/sender/http-client.ts";
 import { parseRequest } from "../../../../src/actors/egress/http-message.ts";
-import { redirected } from "../../../../src/actors/egress/redirects.ts";
+import { redirected } from "../../../../src/actors/egress/sender/redirects.ts";
 
 test.each([
   ["/next", "https://example.com/next"],

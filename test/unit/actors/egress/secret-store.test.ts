@@ -4,8 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SECRETS_LENGTH_MAX, SecretStore } from "../../../../src/actors/egress/secret-store.ts";
-import { Secrets } from "../../../../src/actors/egress/secrets.ts";
+import {
+  SECRETS_LENGTH_MAX,
+  SecretStore,
+} from "../../../../src/actors/egress/secrets/secret-store.ts";
+import { Secrets } from "../../../../src/actors/egress/secrets/secrets.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../../../src/storage/index.ts";
 

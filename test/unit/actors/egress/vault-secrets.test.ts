@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { pino } from "pino";
 import { afterAll, describe, expect, test } from "vitest";
-import { Secrets } from "../../../../src/actors/egress/secrets.ts";
-import { VaultSecrets } from "../../../../src/actors/egress/vault-secrets.ts";
+import { Secrets } from "../../../../src/actors/egress/secrets/secrets.ts";
+import { VaultSecrets } from "../../../../src/actors/egress/secrets/vault-secrets.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { freePort } from "../../../../src/storage/jetstream/nats-server/free-port.ts";
 

@@ -2,7 +2,7 @@
  * Counts the tokens that a model has used, as its API reports them in JSON or in server-sent events: `total_tokens`
  * (OpenAI), `input_tokens` and `output_tokens` (Anthropic) or `totalTokenCount` (Gemini).
  */
-import { asBuffer } from "../../base/bytes.ts";
+import { asBuffer } from "../../../base/bytes.ts";
 
 /** Does not match such a count in text that the model has written, because quotes follow a backslash there. */
 const COUNT = /"(total_tokens|input_tokens|output_tokens|totalTokenCount)" *: *(\d{1,12})/g;

@@ -3,18 +3,18 @@
  * call is repeated. Runs in the gateway's thread.
  */
 import type { Dispatcher } from "undici";
-import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
-import { retryAfterMs } from "../../base/retry-after.ts";
-import { openDispatcher } from "./dispatcher.ts";
-import { fillSecrets, secretsIn } from "./egress-rules.ts";
-import { failureReason } from "./failure-reason.ts";
+import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
+import { retryAfterMs } from "../../../base/retry-after.ts";
+import { openDispatcher } from "../network/dispatcher.ts";
+import { fillSecrets, secretsIn } from "../egress-rules.ts";
+import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse, sendRequest } from "./http-client.ts";
-import { allowingRule, type HttpRequest, nameOf } from "./http-message.ts";
+import { allowingRule, type HttpRequest, nameOf } from "../http-message.ts";
 import { ACCEPT_ENCODING, readMore, readStart, type ResponseBody } from "./http-response.ts";
-import { ReachableAddresses } from "./reachable-addresses.ts";
+import { ReachableAddresses } from "../network/reachable-addresses.ts";
 import { redirected } from "./redirects.ts";
-import { Secrets, withoutSecrets } from "./secrets.ts";
+import { Secrets, withoutSecrets } from "../secrets/secrets.ts";
 
 /** Answers of servers that have not handled the request, but may do so later. */
 const REPEATED_STATUSES: ReadonlySet<number> = new Set([429, 503]);

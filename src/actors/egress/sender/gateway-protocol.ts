@@ -8,11 +8,11 @@
  *   → cancel              the result is no longer needed
  *   → end                 the rest of a response is no longer needed
  */
-import type { ErrorCode } from "../../base/errors.ts";
-import type { EgressConfig } from "../../base/config/config-egress.ts";
-import type { EgressRule } from "./egress-rules.ts";
-import type { HttpRequest } from "./http-message.ts";
-import type { NetworkSettings } from "./network-settings.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
+import type { EgressConfig } from "../../../base/config/config-egress.ts";
+import type { EgressRule } from "../egress-rules.ts";
+import type { HttpRequest } from "../http-message.ts";
+import type { NetworkSettings } from "../network/network-settings.ts";
 
 /** One attempt at a call. */
 export interface Attempt {

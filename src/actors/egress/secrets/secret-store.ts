@@ -2,11 +2,11 @@
  * The secrets that operators set with `caxton secret set`. All nodes of a storage share them, and find a change within a
  * second. Values are encrypted (encryption-keys.ts), and decrypted only for the calls that use them.
  */
-import type { EgressConfig } from "../../base/config/config-egress.ts";
-import { CaxtonError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
-import { SharedList, type Storage } from "../../storage/index.ts";
+import type { EgressConfig } from "../../../base/config/config-egress.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import { SharedList, type Storage } from "../../../storage/index.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
 import { Secrets } from "./secrets.ts";
 

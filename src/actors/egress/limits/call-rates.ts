@@ -6,7 +6,7 @@
  * For each limit there is a bucket. It holds the amount for one minute and is refilled continuously. The number of model
  * tokens that a call uses is known only from its response. So a bucket can fall below zero, and the next calls wait longer.
  */
-import { Queue } from "../../base/collections/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 import { ModelTokens } from "./model-tokens.ts";
 
 const MINUTE_MS = 60_000;

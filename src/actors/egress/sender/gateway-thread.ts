@@ -3,8 +3,8 @@
  * crashes, its attempts fail, and the next attempt starts a new thread.
  */
 import { Worker } from "node:worker_threads";
-import { CaxtonError, ensureError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
 import type {
   Answer,
   FromGatewayThread,

@@ -11,11 +11,11 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type EgressConfig, SECRET_VARIABLE_PREFIX } from "../../base/config/config-egress.ts";
-import { CaxtonError, ensureError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
+import { type EgressConfig, SECRET_VARIABLE_PREFIX } from "../../../base/config/config-egress.ts";
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
-import { readNetworkSettings } from "./network-settings.ts";
+import { readNetworkSettings } from "../network/network-settings.ts";
 import { VaultSecrets } from "./vault-secrets.ts";
 
 /** Secrets by name. */

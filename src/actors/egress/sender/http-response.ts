@@ -1,19 +1,19 @@
 /** Reads the response of a server into HTTP/1.1 messages for an agent: one message, or several parts. */
 import { randomUUID } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError } from "../../../base/errors.ts";
 import {
   OWN_HEADERS,
   REPEAT_HEADER,
   RESPONSE_URL,
   REST_HEADER,
   URL_HEADER,
-} from "../message/http-parts.ts";
+} from "../../message/http-parts.ts";
 import { decodedBody } from "./content-encodings.ts";
 import type { Read } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse } from "./http-client.ts";
-import type { HttpRequest } from "./http-message.ts";
-import { maskSecrets, openSecretBytes, type SecretValues } from "./secrets.ts";
+import type { HttpRequest } from "../http-message.ts";
+import { maskSecrets, openSecretBytes, type SecretValues } from "../secrets/secrets.ts";
 
 /** Content encodings that the gateway asks for. */
 export const ACCEPT_ENCODING = "gzip, br";

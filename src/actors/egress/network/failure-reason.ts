@@ -1,4 +1,4 @@
-import type { CaxtonError } from "../../base/errors.ts";
+import type { CaxtonError } from "../../../base/errors.ts";
 
 /** Codes of Node.js for certificates whose authority the node does not trust. */
 const UNTRUSTED = /^(DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|UNABLE_TO_\w+)$/;

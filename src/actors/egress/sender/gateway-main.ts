@@ -1,8 +1,8 @@
 /** Entry point of the thread that sends HTTP requests. Connects its message port to HttpSender. */
 import { parentPort, workerData } from "node:worker_threads";
-import { invariant } from "../../base/assert.ts";
-import { asCaxtonError } from "../../base/errors.ts";
-import { collectWhenIdle } from "../../base/idle-collection.ts";
+import { invariant } from "../../../base/assert.ts";
+import { asCaxtonError } from "../../../base/errors.ts";
+import { collectWhenIdle } from "../../../base/idle-collection.ts";
 import type {
   FromGatewayThread,
   GatewayThreadStart,

@@ -4,7 +4,7 @@
  * The next free slot goes to the agent that has waited longest for one. So an agent with many calls does not delay the first
  * call of another agent. The calls of one agent keep their order.
  */
-import { Queue } from "../../base/collections/queue.ts";
+import { Queue } from "../../../base/collections/queue.ts";
 
 interface Waiting {
   readonly signal: AbortSignal;

@@ -1,6 +1,6 @@
 /** Redirects (RFC 9110, section 15.4). */
 import { headerOf, type HttpResponse } from "./http-client.ts";
-import type { HttpRequest } from "./http-message.ts";
+import type { HttpRequest } from "../http-message.ts";
 
 const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 

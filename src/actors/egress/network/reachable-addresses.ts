@@ -6,8 +6,8 @@
  */
 import { lookup } from "node:dns";
 import { BlockList, isIP, isIPv4, type LookupFunction } from "node:net";
-import { type Network, networksOf } from "../../base/config/config-egress.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { type Network, networksOf } from "../../../base/config/config-egress.ts";
+import { CaxtonError } from "../../../base/errors.ts";
 
 const NOT_PUBLIC_IPV4 = [
   "0.0.0.0/8",

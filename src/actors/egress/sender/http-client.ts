@@ -1,7 +1,7 @@
 /** Sends single HTTP requests with undici. */
 import { Readable } from "node:stream";
 import type { Dispatcher } from "undici";
-import type { HttpRequest } from "./http-message.ts";
+import type { HttpRequest } from "../http-message.ts";
 
 export type HttpResponse = Dispatcher.ResponseData;
 

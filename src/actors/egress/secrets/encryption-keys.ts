@@ -7,7 +7,7 @@
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
 
 const VARIABLE = "CAXTON_ENCRYPTION_KEY";
 const CIPHER = "aes-256-gcm";
