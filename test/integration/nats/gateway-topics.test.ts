@@ -136,6 +136,9 @@ test("delivers nothing twice while one subscriber waits for longer than ids are 
   await publishBoth(2);
   const forgottenMs = Date.now() + DEDUP_WINDOW_MS;
   await until(() => Date.now() > forgottenMs);
+  // A partition forgets old ids when it gets a new one.
+  await js.publish("caxton.v1.topic.fast", "3 1");
+  await until(async () => (await stateOf("sequence", "3")) === inOrder(1));
   await restart();
   await node.kernel.agents.resume("default", "adder");
   await publishBoth(3);
