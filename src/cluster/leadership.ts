@@ -9,7 +9,7 @@ import { ensureError } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import type { SeededRandom } from "../base/random.ts";
 import { RateLimiter } from "../base/rate-limiter.ts";
-import type { Storage } from "../storage/index.ts";
+import { JsonRecord, type Storage } from "../storage/index.ts";
 import { BallotFile } from "./ballot-file.ts";
 import { canElect, type Electorate, nextVoters } from "./membership/next-voters.ts";
 import { Election, type Step } from "./raft/election.ts";
@@ -27,8 +27,8 @@ const ELECTION_TIMEOUT_MS = 600;
 /** Time without a leader after which voters that are gone are replaced. */
 const LEADERLESS_MS_MAX = 10_000;
 const WARNING_MS = 10_000;
-const VOTERS_KEY = "cluster/voters";
-const WITNESS_KEY = "cluster/witness";
+const VOTERS_RECORD = new JsonRecord<Voters>("cluster/voters");
+const WITNESS_RECORD = new JsonRecord<WitnessRecord>("cluster/witness");
 
 export interface LeadershipOptions {
   readonly self: string;
@@ -82,12 +82,11 @@ export class Leadership {
   }
 
   static async join(options: LeadershipOptions): Promise<Leadership> {
-    const { records } = options.storage;
     const first: Voters = { version: 1, ids: [options.self] };
     // Does nothing if another node has created the list.
-    await records.put(VOTERS_KEY, encode(first), 0);
-    const record = (await records.get(VOTERS_KEY))!;
-    return new Leadership(options, decode<Voters>(record.value), record.revision);
+    await VOTERS_RECORD.write(options.storage, first, 0);
+    const { value, revision } = await VOTERS_RECORD.read(options.storage);
+    return new Leadership(options, value!, revision);
   }
 
   /** Id of the leader, if it is known. */
@@ -125,9 +124,9 @@ export class Leadership {
   }
 
   private async readVoters(): Promise<void> {
-    const held = (await this.options.storage.records.get(VOTERS_KEY))!;
+    const held = await VOTERS_RECORD.read(this.options.storage);
     this.votersRevision = held.revision;
-    this.voters = decode<Voters>(held.value);
+    this.voters = held.value!;
     this.carryOut(this.election.setVoters(this.voters, this.options.clock.monotonicMs()));
   }
 
@@ -163,10 +162,9 @@ export class Leadership {
     this.isChangingVoters = true;
     try {
       const next: Voters = { version: this.voters.version + 1, ids };
-      const { records } = this.options.storage;
-      const written = await records.put(VOTERS_KEY, encode(next), this.votersRevision);
+      const written = await VOTERS_RECORD.write(this.options.storage, next, this.votersRevision);
       await this.readVoters();
-      if (written.kind === "written") this.options.log.info({ voters: ids }, "changed the voters");
+      if (written !== undefined) this.options.log.info({ voters: ids }, "changed the voters");
     } catch (error) {
       this.options.log.warn({ err: ensureError(error) }, "could not change the voters");
     } finally {
@@ -233,13 +231,11 @@ export class Leadership {
     const { storage, self } = this.options;
     try {
       for (;;) {
-        const held = await storage.records.get(WITNESS_KEY);
-        const before = held === undefined ? NEW_WITNESS : decode<WitnessRecord>(held.value);
+        const { value: before = NEW_WITNESS, revision } = await WITNESS_RECORD.read(storage);
         const { record, answer } = answerForWitness(before, self, message);
         const written =
           record === before ||
-          (await storage.records.put(WITNESS_KEY, encode(record), held?.revision ?? 0)).kind ===
-            "written";
+          (await WITNESS_RECORD.write(storage, record, revision)) !== undefined;
         if (!written) continue;
         this.received(WITNESS, answer);
         return;
@@ -248,12 +244,4 @@ export class Leadership {
       // The witness counts as unreachable while the storage is.
     }
   }
-}
-
-function encode(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value));
-}
-
-function decode<T>(bytes: Uint8Array): T {
-  return JSON.parse(Buffer.from(bytes).toString()) as T;
 }

@@ -8,9 +8,9 @@
  */
 import type { Config } from "../base/config/config-schema.ts";
 import { type Finding, invalidConfig } from "../base/errors.ts";
-import type { Storage } from "../storage/index.ts";
+import { JsonRecord, type Storage } from "../storage/index.ts";
 
-const KEY = "cluster/settings";
+const SETTINGS = new JsonRecord<Settings>("cluster/settings");
 
 export type SharingConfig = Pick<Config, "cluster" | "storage" | "limits">;
 type Settings = Readonly<Record<string, string | number>>;
@@ -31,20 +31,17 @@ function sharedOf({ cluster, storage, limits }: SharingConfig): Settings {
  * know of each other yet, so each node calls this again when it has joined the others.
  */
 export async function checkSharedSettings(
-  { records }: Pick<Storage, "records">,
+  storage: Pick<Storage, "records">,
   config: SharingConfig,
   isAlone: () => boolean,
 ): Promise<void> {
   const own = sharedOf(config);
-  const record = await records.get(KEY);
-  const found =
-    record === undefined ? {} : (JSON.parse(Buffer.from(record.value).toString()) as Settings);
+  const { value: found = {}, revision } = await SETTINGS.read(storage);
   const findings = differences(own, found);
   if (findings.length > 0 && !isAlone()) throw invalidConfig(findings);
   if (Object.entries(own).every(([at, value]) => found[at] === value)) return;
-  const value = Buffer.from(JSON.stringify({ ...found, ...own }));
-  const { kind } = await records.put(KEY, value, record?.revision ?? 0);
-  if (kind !== "written") await checkSharedSettings({ records }, config, isAlone);
+  const written = await SETTINGS.write(storage, { ...found, ...own }, revision);
+  if (written === undefined) await checkSharedSettings(storage, config, isAlone);
 }
 
 /** Settings that one of the two does not have are no difference: nodes of a newer version may share more settings. */

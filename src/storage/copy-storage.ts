@@ -9,7 +9,8 @@
 import { createHash, type Hash } from "node:crypto";
 import { CaxtonError } from "../base/errors.ts";
 import { AppendWindow } from "./append-window.ts";
-import { NODE_RECORD, type Storage, type StoredRecord } from "./port.ts";
+import { decodeJson } from "./json-record.ts";
+import { NODE_RECORD, type NodeIdentity, type Storage, type StoredRecord } from "./port.ts";
 
 export interface CopyReport {
   readonly partitions: number;
@@ -76,7 +77,7 @@ export async function partitionsOf({ records }: Storage): Promise<number> {
     const text = "The source has no data of a node.";
     throw new CaxtonError("INVALID_CONFIG", text);
   }
-  return (JSON.parse(Buffer.from(identity.value).toString()) as { partitions: number }).partitions;
+  return decodeJson<NodeIdentity>(identity.value).partitions;
 }
 
 async function refuseUnlessEmpty(to: Storage, partitions: number): Promise<void> {

@@ -14,6 +14,7 @@ export {
   type JetStreamStorageOptions,
   openJetStreamStorage,
 } from "./jetstream/open-jetstream-storage.ts";
+export { decodeJson, encodeJson, JsonRecord } from "./json-record.ts";
 export { keepCopy } from "./keep-copy.ts";
 export { prepareRecovery } from "./jetstream/membership/recovery.ts";
 export { LineFiles } from "./line-files.ts";

@@ -8,6 +8,7 @@
  */
 import type { BackupEntry } from "../base/backup-format.ts";
 import { AppendWindow } from "./append-window.ts";
+import { decodeJson, encodeJson } from "./json-record.ts";
 import { type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
 
 /**
@@ -36,7 +37,7 @@ export async function restoreBackup(
     }
   }
   await window.written();
-  const backedUp = JSON.parse(Buffer.from(identity!).toString()) as NodeIdentity;
+  const backedUp = decodeJson<NodeIdentity>(identity!);
   const restored: NodeIdentity = { ...backedUp, restoredAtS: Math.floor(nowMs / 1000) };
-  await to.records.put(NODE_RECORD, Buffer.from(JSON.stringify(restored)), 0);
+  await to.records.put(NODE_RECORD, encodeJson(restored), 0);
 }

@@ -4,6 +4,7 @@
  * Owns a copy of the list. The list is one record, so that two nodes can't change it at the same time, and so that a node
  * finds a change with one read.
  */
+import { JsonRecord } from "./json-record.ts";
 import type { Records } from "./port.ts";
 
 export interface SharedListOptions<T> {
@@ -16,12 +17,14 @@ export interface SharedListOptions<T> {
 export class SharedList<T> {
   readonly #options: SharedListOptions<T>;
   readonly #name: string;
+  readonly #record: JsonRecord<Record<string, readonly T[]>>;
   #revision = 0;
   #byId: ReadonlyMap<string, T> = new Map();
 
   constructor(options: SharedListOptions<T>) {
     this.#options = options;
     this.#name = options.key.slice(options.key.lastIndexOf("/") + 1);
+    this.#record = new JsonRecord(options.key);
   }
 
   /** All items, oldest first. */
@@ -39,23 +42,18 @@ export class SharedList<T> {
 
   /** Reads the changes of other nodes. */
   async refresh(): Promise<void> {
-    const record = await this.#options.records.get(this.#options.key);
-    if (record === undefined) return;
-    const stored = JSON.parse(Buffer.from(record.value).toString()) as Record<string, T[]>;
-    this.#keep(stored[this.#name]!, record.revision);
+    const { value, revision } = await this.#record.read(this.#options);
+    if (value !== undefined) this.#keep(value[this.#name]!, revision);
   }
 
   /** Changes the list. Calls `update` again if another node has changed the list meanwhile. */
   async change(update: (items: readonly T[]) => readonly T[]): Promise<void> {
-    const { records, key } = this.#options;
     for (;;) {
       await this.refresh();
       const items = update(this.all);
-      const value = Buffer.from(JSON.stringify({ [this.#name]: items }));
-      const written = await records.put(key, value, this.#revision);
-      if (written.kind === "conflict") continue;
-      this.#keep(items, written.revision);
-      return;
+      const value = { [this.#name]: items };
+      const revision = await this.#record.write(this.#options, value, this.#revision);
+      if (revision !== undefined) return this.#keep(items, revision);
     }
   }
 

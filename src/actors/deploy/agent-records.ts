@@ -2,6 +2,7 @@
  * The records of agents and of their revisions as JSON, in the forms of all releases. In the JSON, a revision has the
  * older name `environment`, and a kind of guest has the older name `door`.
  */
+import { decodeJson, encodeJson } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentLimits, AgentManifest } from "../agent/manifest.ts";
 import type { GuestKind } from "../wasm/guest-adapters.ts";
@@ -40,22 +41,22 @@ type StoredRevision = Omit<RevisionRecord, "guestKind" | "manifest"> & {
 };
 
 export function writeAgent({ revision: environment, ...record }: AgentRecord): Buffer {
-  return Buffer.from(JSON.stringify({ ...record, environment }));
+  return encodeJson({ ...record, environment });
 }
 
 export function readAgent(bytes: Uint8Array): AgentRecord {
-  const { environment: revision, ...record } = parse<
+  const { environment: revision, ...record } = decodeJson<
     Omit<AgentRecord, "revision"> & { readonly environment: number }
   >(bytes);
   return { ...record, revision };
 }
 
 export function writeRevision({ guestKind: door, ...record }: RevisionRecord): Buffer {
-  return Buffer.from(JSON.stringify({ ...record, door }));
+  return encodeJson({ ...record, door });
 }
 
 export function readRevision(bytes: Uint8Array): RevisionRecord {
-  const { door, manifest, ...record } = parse<StoredRevision>(bytes);
+  const { door, manifest, ...record } = decodeJson<StoredRevision>(bytes);
   const hasFirstRuntime = door === "quickjs" && manifest.limits.fuelPerDeployment === undefined;
   const limits = { fuelPerDeployment: manifest.limits.fuelPerMessage, ...manifest.limits };
   return {
@@ -63,8 +64,4 @@ export function readRevision(bytes: Uint8Array): RevisionRecord {
     guestKind: hasFirstRuntime ? "quickjs-first-runtime" : door,
     manifest: { ...NEWER_KEYS, ...manifest, limits },
   };
-}
-
-function parse<T>(bytes: Uint8Array): T {
-  return JSON.parse(Buffer.from(bytes).toString("utf8")) as T;
 }

@@ -14,7 +14,7 @@
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
-import type { Storage } from "../../storage/index.ts";
+import { JsonRecord, type Storage } from "../../storage/index.ts";
 import { eventsOf } from "./emitted-events.ts";
 import type { EventConsumer, EventOperations } from "../contract/events.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
@@ -141,7 +141,8 @@ export class EventFeed implements EventOperations {
       }
       // Moves the cursor past frames without events. Otherwise these frames would be reported as lost events after they
       // are trimmed.
-      if (passed > cursor) await this.saveCursor(name, partition, passed);
+      if (passed > cursor)
+        await cursorOf(name, partition).write(this.options.storage, { frame: passed }, null);
       return oldest;
     } catch (error) {
       const facts = { err: ensureError(error), partition };
@@ -208,17 +209,11 @@ export class EventFeed implements EventOperations {
   }
 
   private async readCursor(name: string, partition: number): Promise<number> {
-    const { records, log } = this.options.storage;
-    const record = await records.get(keyOf(name, partition));
-    if (record === undefined) return 0;
-    const { frame } = JSON.parse(Buffer.from(record.value).toString()) as { frame: number };
+    const { storage } = this.options;
+    const { value } = await cursorOf(name, partition).read(storage);
+    if (value === undefined) return 0;
     // Returns a position inside the log. A log that was restored from a backup may end before the saved cursor.
-    return Math.min(frame, await log.lastSequence(partition));
-  }
-
-  private async saveCursor(name: string, partition: number, frame: number): Promise<void> {
-    const value = Buffer.from(JSON.stringify({ frame }));
-    await this.options.storage.records.put(keyOf(name, partition), value, null);
+    return Math.min(value.frame, await storage.log.lastSequence(partition));
   }
 
   private async stop(active: ActiveConsumer): Promise<void> {
@@ -236,7 +231,7 @@ export class EventFeed implements EventOperations {
     const frame = delivery.events?.cursor ?? delivery.savedCursor;
     if (frame === delivery.savedCursor) return;
     try {
-      await this.saveCursor(name, partition, frame);
+      await cursorOf(name, partition).write(this.options.storage, { frame }, null);
       delivery.savedCursor = frame;
       this.isSaveFailing = false;
     } catch (error) {
@@ -248,6 +243,6 @@ export class EventFeed implements EventOperations {
   }
 }
 
-function keyOf(name: string, partition: number): string {
-  return `events/${name}/${partition}`;
+function cursorOf(name: string, partition: number): JsonRecord<{ frame: number }> {
+  return new JsonRecord(`events/${name}/${partition}`);
 }

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";
-import { type NodeIdentity, NODE_RECORD, type Storage } from "../../storage/index.ts";
+import { JsonRecord, type NodeIdentity, NODE_RECORD, type Storage } from "../../storage/index.ts";
 
 /**
  * Upper bound for the number of messages that a partition sends in a second. It ensures that message numbers from
@@ -13,24 +13,25 @@ import { type NodeIdentity, NODE_RECORD, type Storage } from "../../storage/inde
 const SENDS_A_SECOND = 4096;
 const EVENT_KEY_BYTES = 32;
 
-/** Content of the record. Earlier versions of Caxton wrote no `eventKey`. */
-type StoredIdentity = Omit<NodeIdentity, "eventKey"> & Partial<NodeIdentity>;
+/** Earlier versions of Caxton wrote no `eventKey`. */
+const IDENTITY = new JsonRecord<Omit<NodeIdentity, "eventKey"> & Partial<NodeIdentity>>(
+  NODE_RECORD,
+);
 
 export async function nodeIdentity(storage: Storage, partitions: number): Promise<NodeIdentity> {
-  const found = await storage.records.get(NODE_RECORD);
+  const { value: identity, revision } = await IDENTITY.read(storage);
   const eventKey = randomBytes(EVENT_KEY_BYTES).toString("base64url");
-  if (found === undefined) {
+  if (identity === undefined) {
     await refuseLogsOfNobody(storage, partitions);
-    const identity = { incarnation: randomBytes(4).readUInt32LE(0), partitions, eventKey };
-    const isWritten = await write(storage, identity, 0);
+    const first = { incarnation: randomBytes(4).readUInt32LE(0), partitions, eventKey };
+    const isWritten = (await IDENTITY.write(storage, first, 0)) !== undefined;
     // Another node of the cluster may have started at the same time and written the record first.
-    return isWritten ? identity : nodeIdentity(storage, partitions);
+    return isWritten ? first : nodeIdentity(storage, partitions);
   }
-  const identity = JSON.parse(Buffer.from(found.value).toString("utf8")) as StoredIdentity;
   if (identity.partitions === partitions) {
     const { eventKey: known } = identity;
     if (known !== undefined) return { ...identity, eventKey: known };
-    await write(storage, { ...identity, eventKey }, found.revision);
+    await IDENTITY.write(storage, { ...identity, eventKey }, revision);
     return nodeIdentity(storage, partitions);
   }
   throw new CaxtonError("INVALID_CONFIG", "The data directory has another number of partitions.", {
@@ -42,15 +43,6 @@ export async function nodeIdentity(storage: Storage, partitions: number): Promis
       },
     ],
   });
-}
-
-async function write(
-  { records }: Storage,
-  identity: NodeIdentity,
-  expectedRevision: number,
-): Promise<boolean> {
-  const value = Buffer.from(JSON.stringify(identity));
-  return (await records.put(NODE_RECORD, value, expectedRevision)).kind === "written";
 }
 
 /**

@@ -5,10 +5,10 @@
  * of the same term. So all nodes see the same sequence of tables.
  */
 import type { Role } from "../../actors/index.ts";
-import type { Storage } from "../../storage/index.ts";
+import { JsonRecord, type Storage } from "../../storage/index.ts";
 import type { PlacementTable } from "./plan.ts";
 
-const KEY = "cluster/placement";
+const TABLE = new JsonRecord<StampedTable>("cluster/placement");
 
 export interface StampedTable extends PlacementTable {
   readonly term: number;
@@ -32,21 +32,19 @@ export interface HeldTable {
   readonly revision: number;
 }
 
-export async function readTable({ records }: Pick<Storage, "records">): Promise<HeldTable> {
-  const record = await records.get(KEY);
-  if (record === undefined) return { table: undefined, revision: 0 };
-  const table = JSON.parse(Buffer.from(record.value).toString()) as StampedTable;
-  return { table, revision: record.revision };
+export async function readTable(storage: Pick<Storage, "records">): Promise<HeldTable> {
+  const { value: table, revision } = await TABLE.read(storage);
+  return { table, revision };
 }
 
 /** Replaces the record. Returns undefined if another node has written it, or if the writer's term is outdated. */
 export async function writeTable(
-  { records }: Pick<Storage, "records">,
+  storage: Pick<Storage, "records">,
   before: HeldTable,
   table: StampedTable,
 ): Promise<HeldTable | undefined> {
   const { term = 0, leader } = before.table ?? {};
   if (table.term < term || (table.term === term && table.leader !== leader)) return undefined;
-  const written = await records.put(KEY, Buffer.from(JSON.stringify(table)), before.revision);
-  return written.kind === "written" ? { table, revision: written.revision } : undefined;
+  const revision = await TABLE.write(storage, table, before.revision);
+  return revision === undefined ? undefined : { table, revision };
 }

@@ -11,13 +11,15 @@ test("reads revisions that were stored before manifests had rules for HTTP calls
   try {
     const emptyModule = Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0);
     const moduleSha256 = await storage.blobs.put(emptyModule);
-    const record = { id: 1, agent: "default/old", moduleSha256, manifest: { name: "old" } };
+    const manifest = { name: "old", limits: { fuelPerMessage: 5 } };
+    const record = { id: 1, agent: "default/old", moduleSha256, manifest };
     const bytes = Buffer.from(JSON.stringify(record));
     await storage.records.put("environments/0000000001", bytes, 0);
     const registry = new AgentRegistry(storage);
     await registry.refresh();
     expect(registry.revision(1).manifest).toEqual({
       name: "old",
+      limits: { fuelPerMessage: 5, fuelPerDeployment: 5 },
       egress: [],
       schedules: [],
       http: [],
