@@ -5,6 +5,7 @@
  *   worker-threads.ts   starts and replaces the threads
  *   worker-storage.ts   appends, reads and stores for them
  */
+import { InFlight } from "../../base/collections/in-flight.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LogSpace } from "../log/log-space.ts";
 import type { LogEnd } from "../log/lost-log-ends.ts";
@@ -19,7 +20,6 @@ import type {
 import { PartitionLife, type PartitionLifePorts } from "./partition-life.ts";
 import { StandbyReads } from "./standby-reads.ts";
 import { closedHere, lostWith, unavailable } from "./unavailable.ts";
-import { WorkerRequests } from "./worker-requests.ts";
 import type { Worker, WorkerSlot } from "./worker-slot.ts";
 import { WorkerStorage, type WorkerStorageOptions } from "./worker-storage.ts";
 import { WorkerThreads, type WorkerThreadsOptions } from "./worker-threads.ts";
@@ -47,7 +47,7 @@ export class WorkerPool implements HostedPartitions {
   readonly #lives: readonly PartitionLife[];
   readonly #storage: WorkerStorage;
   readonly #standbys: StandbyReads;
-  readonly #answers = new WorkerRequests();
+  readonly #requests = new InFlight<{ partition: number } & PromiseWithResolvers<unknown>>();
   readonly #listeners = new Set<PartitionsListener>();
   #opened = 0;
 
@@ -101,7 +101,8 @@ export class WorkerPool implements HostedPartitions {
     for (const life of this.#lives) life.stop();
     this.#storage.stop();
     await this.threads.stop();
-    this.#answers.reject(new CaxtonError("NOT_READY", "The node is stopping."));
+    const error = new CaxtonError("NOT_READY", "The node is stopping.");
+    for (const { reject } of this.#requests.takeAll()) reject(error);
   }
 
   // --- For the cluster ----------------------------------------------------------------------------------
@@ -196,9 +197,9 @@ export class WorkerPool implements HostedPartitions {
   /** Sends a request to the partition's worker and resolves with the answer. The answer has the same `requestId`. */
   request<T>(partition: number, build: (requestId: number) => ToWorker): Promise<T> {
     if (!this.isReady(partition)) return Promise.reject(unavailable(partition));
-    const { requestId, answer } = this.#answers.await<T>(partition);
-    this.post(this.workerOf(partition), build(requestId));
-    return answer;
+    const request = { partition, ...Promise.withResolvers() };
+    this.post(this.workerOf(partition), build(this.#requests.add(request)));
+    return request.promise as Promise<T>;
   }
 
   /** Passes on messages between partitions. Messages to partitions of other nodes are ignored. */
@@ -263,7 +264,7 @@ export class WorkerPool implements HostedPartitions {
       case "trim":
         return this.#storage.serveBlobs(worker, message);
       case "answer":
-        return this.#answers.resolve(message.requestId, message.value);
+        return this.#requests.take(message.requestId)?.resolve(message.value);
       case "failed":
         return this.#options.failed(new CaxtonError(message.code, message.reason));
       default:
@@ -283,7 +284,8 @@ export class WorkerPool implements HostedPartitions {
 
   /** Fails everything that waits for an answer of these partitions. */
   #lose(partitions: readonly number[], error: CaxtonError): void {
-    this.#answers.reject(error, new Set(partitions));
+    const lost = this.#requests.takeAll(({ partition }) => partitions.includes(partition));
+    for (const { reject } of lost) reject(error);
     this.#options.lost(partitions, error);
   }
 

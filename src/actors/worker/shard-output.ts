@@ -4,6 +4,7 @@
  * Owns the messages of the current round of the worker's loop, and the pending requests for log ranges and blobs.
  */
 import { copyOf } from "../../base/bytes.ts";
+import { InFlight } from "../../base/collections/in-flight.ts";
 import type { Span } from "../../base/tracing/trace.ts";
 import type { FrameRange } from "../../storage/index.ts";
 import { LOG_ERROR } from "../contract/watch.ts";
@@ -58,12 +59,11 @@ export class ShardOutput {
   private settled: PostedSettled[] = [];
   private refused: PostedRefused[] = [];
   private readonly relays = new Map<number, OutgoingRelays>();
-  private readonly reads = new Map<number, (pieces: Buffer[]) => void>();
+  private readonly reads = new InFlight<(pieces: Buffer[]) => void>();
   /** Size of the blobs that are being stored. */
   private storingBytes = 0;
-  private readonly stores = new Map<number, StoringBlob>();
-  private readonly fetches = new Map<number, (bytes: Buffer | undefined) => void>();
-  private lastRequest = 0;
+  private readonly stores = new InFlight<StoringBlob>();
+  private readonly fetches = new InFlight<(bytes: Buffer | undefined) => void>();
 
   /** `logRateBytesMax` is the maximum number of bytes that one agent may log in a second. */
   constructor(post: Post, logRateBytesMax: number) {
@@ -213,8 +213,7 @@ export class ShardOutput {
     ranges: readonly FrameRange[],
     done: (pieces: Buffer[]) => void,
   ): void {
-    const requestId = ++this.lastRequest;
-    this.reads.set(requestId, done);
+    const requestId = this.reads.add(done);
     const packed = new Float64Array(ranges.length * 3);
     ranges.forEach(({ sequence, offset, length }, i) => {
       packed[i * 3] = sequence;
@@ -226,8 +225,7 @@ export class ShardOutput {
 
   /** Called with the answer to `readLog`. */
   rangesRead(requestId: number, bytes: Buffer, lengths: readonly number[]): void {
-    const done = this.reads.get(requestId);
-    this.reads.delete(requestId);
+    const done = this.reads.take(requestId);
     let at = 0;
     done?.(lengths.map((length) => bytes.subarray(at, (at += length))));
   }
@@ -241,10 +239,9 @@ export class ShardOutput {
    * unless the buffer is shared memory.
    */
   store(content: Buffer, stored: (sha256: string) => void): void {
-    const requestId = ++this.lastRequest;
     const { length } = content;
     this.storingBytes += length;
-    this.stores.set(requestId, { length, stored });
+    const requestId = this.stores.add({ length, stored });
     const { buffer } = content;
     const transfer = buffer instanceof ArrayBuffer ? [buffer] : [];
     this.post({ kind: "store", requestId, content }, transfer);
@@ -252,8 +249,7 @@ export class ShardOutput {
 
   /** Returns the size of the stored blob. Its memory can be collected now. */
   stored(requestId: number, sha256: string): number {
-    const { length, stored } = this.stores.get(requestId)!;
-    this.stores.delete(requestId);
+    const { length, stored } = this.stores.take(requestId)!;
     this.storingBytes -= length;
     stored(sha256);
     return length;
@@ -261,16 +257,13 @@ export class ShardOutput {
 
   /** Reads a part of a blob. */
   fetch(part: BlobPart, done: (bytes: Buffer | undefined) => void): void {
-    const requestId = ++this.lastRequest;
-    this.fetches.set(requestId, done);
+    const requestId = this.fetches.add(done);
     const { sha256, offset, length } = part;
     this.post({ kind: "fetch", requestId, sha256, offset, length }, []);
   }
 
   fetched(requestId: number, bytes: Buffer | undefined): void {
-    const done = this.fetches.get(requestId);
-    this.fetches.delete(requestId);
-    done?.(bytes);
+    this.fetches.take(requestId)?.(bytes);
   }
 }
 

@@ -7,6 +7,7 @@
  */
 import type { Subscription } from "@nats-io/transport-node";
 import { checkClusterVersion } from "../../base/cluster-version.ts";
+import { InFlight } from "../../base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
@@ -33,7 +34,6 @@ interface Pending {
   readonly to: string;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
-  readonly cancelTimeout: () => void;
 }
 
 type TransportOptions = Pick<
@@ -50,10 +50,9 @@ export class NatsTransport implements Transport {
   private readonly handler: TransportHandler;
   private readonly subscriptions: readonly Subscription[];
   private readonly joiner = new PartJoiner();
-  private readonly pending = new Map<number, Pending>();
   private readonly warnings = new RateLimiter(WARNING_MS);
-  /** Begins at random. An answer to a request of an earlier process of this node must not answer another request. */
-  private lastId: number;
+  /** Ids begin at random. An answer to a request of an earlier process of this node must not answer another request. */
+  private readonly pending: InFlight<Pending>;
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
     const { connection, config } = options;
@@ -63,7 +62,7 @@ export class NatsTransport implements Transport {
     this.random = random;
     this.handler = handler;
     this.links = new Links(this.self);
-    this.lastId = random.nextUint32() * IDS_PER_PROCESS;
+    this.pending = new InFlight(random.nextUint32() * IDS_PER_PROCESS);
     this.subscriptions = [this.subjects.node(this.self), this.subjects.allNodes].map((subject) =>
       connection.subscribe(subject, {
         callback: (error, { data }) => {
@@ -78,13 +77,9 @@ export class NatsTransport implements Transport {
   private async failAfterReconnects(): Promise<void> {
     for await (const { type } of this.options.connection.status()) {
       if (type !== "reconnect") continue;
-      this.failAll();
+      this.failRequests();
       this.handler.reconnected();
     }
-  }
-
-  private failAll(): void {
-    for (const [id, { to }] of this.pending) this.take(id)?.reject(unanswered(to));
   }
 
   post(to: string, message: NodeMessage): void {
@@ -97,21 +92,19 @@ export class NatsTransport implements Transport {
     request: NodeRequests[K]["request"],
     timeoutMs: number,
   ): Promise<NodeRequests[K]["answer"]> {
-    const { promise, resolve, reject } = Promise.withResolvers<NodeRequests[K]["answer"]>();
-    const id = ++this.lastId;
-    const cancelTimeout = this.options.scheduler.after(timeoutMs, () => {
-      this.pending.delete(id);
-      reject(unanswered(to));
-    });
-    this.pending.set(id, { to, resolve: resolve, reject, cancelTimeout });
+    const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
+    const id = this.pending.add({ to, ...ends });
+    const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
+    const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
+    promise.then(cancelTimeout, cancelTimeout);
     this.send(to, { type: "request", id, kind, request });
     return promise;
   }
 
-  failRequests(to: string): void {
-    for (const [id, pending] of this.pending) {
-      if (pending.to === to) this.take(id)?.reject(unanswered(to));
-    }
+  /** Fails the requests to a node, or to all nodes. */
+  failRequests(node?: string): void {
+    const failed = this.pending.takeAll(({ to }) => node === undefined || to === node);
+    for (const { to, reject } of failed) reject(unanswered(to));
   }
 
   /** Called several times a second. Fails the requests that may have been sent over a cut link. */
@@ -121,14 +114,7 @@ export class NatsTransport implements Transport {
 
   close(): void {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
-    this.failAll();
-  }
-
-  private take(id: number): Pending | undefined {
-    const pending = this.pending.get(id);
-    this.pending.delete(id);
-    pending?.cancelTimeout();
-    return pending;
+    this.failRequests();
   }
 
   private send(to: string, content: Content): void {
@@ -184,11 +170,11 @@ export class NatsTransport implements Transport {
         return this.handler.received(from, message);
       }
       case "answer":
-        return this.take(envelope.id)?.resolve(envelope.answer);
+        return this.pending.take(envelope.id)?.resolve(envelope.answer);
       case "error": {
         const { code, message, findings, retryAfterMs } = envelope.error;
         const options = { findings, ...(retryAfterMs !== undefined && { retryAfterMs }) };
-        return this.take(envelope.id)?.reject(new CaxtonError(code, message, options));
+        return this.pending.take(envelope.id)?.reject(new CaxtonError(code, message, options));
       }
       default:
         throw new Error(`this node does not know the type "${(envelope as Envelope).type}"`);
