@@ -21,7 +21,7 @@ export interface SingleNodePorts {
   readonly pool: WorkerPool;
   readonly appender: LogAppender;
   readonly blobs: WorkerBlobs;
-  readonly storage: Pick<Storage, "opening">;
+  readonly storage: Pick<Storage, "blobs" | "opening">;
   /** Returns the SHA-256 hashes of all blobs that revisions reference. */
   agentBlobs(): string[];
   failed(error: CaxtonError): void;
@@ -41,8 +41,8 @@ export class SingleNode implements Cluster {
 
   /** Resolves when all partitions accept messages. */
   async start(): Promise<void> {
-    const { pool, blobs, partitions } = this.#ports;
-    await blobs.listOrphans();
+    const { pool, blobs, storage, partitions } = this.#ports;
+    blobs.foundAtStart(await storage.blobs.list());
     pool.raiseClusterVersion(CLUSTER_VERSION);
     const opened = pool.assign(Array.from({ length: partitions }, () => "owner"));
     await Promise.race([this.#lost.promise, opened]);

@@ -122,12 +122,12 @@ export class WorkerBlobs {
     this.retention.stop();
   }
 
-  /** Called before any partition is opened. A later blob may belong to a node that has taken over from this one. */
-  async listOrphans(): Promise<void> {
-    this.orphans = new Set(await this.storage.blobs.list());
+  /** Called with all blobs before any partition is opened. A later one may belong to a node that has taken over from this one. */
+  foundAtStart(stored: readonly string[]): void {
+    this.orphans = new Set(stored);
   }
 
-  /** Deletes the listed blobs, except those that are referenced or were stored again. */
+  /** Deletes the blobs that were found at the start, except those that are referenced or were stored again. */
   async removeOrphans(referenced: readonly string[]): Promise<void> {
     for (const sha256 of referenced) this.orphans.delete(sha256);
     const blobs = this.orphans.size;
