@@ -1,6 +1,6 @@
 /** How the calls and waits of an agent in Python end, and what deployments do to them. */
-import { beforeAll } from "vitest";
-import { startWaitingAgent, testWaits } from "../support/waiting-agent.ts";
+import { beforeAll, expect, test } from "vitest";
+import { ask, base, startWaitingAgent, testWaits } from "../support/waiting-agent.ts";
 
 const code = `
 import asyncio
@@ -27,6 +27,10 @@ async def handle(message, ctx):
                 await ctx.fetch(url, timeout=86400)
                 event.message.cancel()
             return "done"
+        case ["twice", url]:
+            response = await ctx.fetch(url, stream=True)
+            await anext(response.parts())
+            return [part async for part in response.parts()]
         case [method, url]:
             try:
                 response = await ctx.fetch(url, method=method, stream=True)
@@ -44,3 +48,9 @@ def import_state(state):
 beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code }));
 
 testWaits("python");
+
+test("a body whose reader has stopped does not look complete to the next one", async () => {
+  await expect(ask("python/twice", `twice ${base}/endless`)).rejects.toThrow(
+    "has been read already",
+  );
+});

@@ -229,7 +229,10 @@ export class LongBody {
   /** Resolves with the next part. It is empty at the end. Rejects with the reason of the signal after an abort. */
   async #next(headers: string, handler?: Handler): Promise<Bytes> {
     const call = this.#call;
-    call.signal?.throwIfAborted();
+    if (call.signal?.aborted === true) {
+      this.#end();
+      throw call.signal.reason;
+    }
     while (this.#part.length === 0 && this.#rest !== undefined) {
       const { body, own } = await call
         .send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`, handler)

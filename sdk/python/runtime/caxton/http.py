@@ -15,11 +15,12 @@ _BODY_URL = "caxton:request"
 class Response:
     """The response to `ctx.fetch`."""
 
-    __slots__ = ("_drop", "_read", "content", "headers", "status")
+    __slots__ = ("_drop", "_is_taken", "_read", "content", "headers", "status")
 
     def __init__(self, message: bytes, read=None, drop=None):
         """`read` requests the rest of a response that arrives in parts, and `drop` ends it."""
         self._read, self._drop = read, drop
+        self._is_taken = False
         head, _, self.content = message.partition(b"\r\n\r\n")
         first, *lines = head.decode("latin-1").split("\r\n")
         self.status = int(first.split(" ")[1])
@@ -47,6 +48,10 @@ class Response:
 
     async def parts(self):
         """The body of a response to `fetch(..., stream=True)` as it arrives."""
+        # A second reader would take the first part for the whole body.
+        if self._is_taken:
+            raise RuntimeError("the body of this response has been read already")
+        self._is_taken = "caxton-rest" in self.headers
         part, rest = self, None
         try:
             while True:
