@@ -1,5 +1,6 @@
 /** A cluster of the previous version is upgraded one node at a time, while clients use it. */
 import { expect, onTestFinished, test } from "vitest";
+import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER } from "../support/server.ts";
@@ -55,7 +56,17 @@ test("nodes of two versions take partitions over from each other, and callers no
   await replace("b", "SIGTERM", LAUNCHER);
   await replace("a", "SIGKILL", previous);
   await replace("b", "SIGKILL", previous);
-  for (const id of NODES) await replace(id, "SIGTERM", LAUNCHER);
+  const clusterVersion = async (): Promise<number> => {
+    const env = { CAXTON_ENDPOINT: cluster.node("a").server.endpoint };
+    const { stdout } = await runCommand(["cluster", "status", "--output", "json"], env);
+    return (JSON.parse(stdout) as { clusterVersion: number }).clusterVersion;
+  };
+  for (const id of ["a", "b"]) await replace(id, "SIGTERM", LAUNCHER);
+  expect(await clusterVersion()).toBe(1);
+  await replace("c", "SIGTERM", LAUNCHER);
+  await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
+  // The partitions of this node continue from the new formats.
+  await replace("a", "SIGKILL", LAUNCHER);
 
   for (const agent of ["early", "late"])
     await askKeeper(wireOf("c"), `default/${agent}/gate`, "open");
