@@ -148,12 +148,12 @@ async function startKernelAndCluster(
   }
   let cluster: ClusterNode | undefined;
   const join = (host: PartitionHost): ClusterNode => {
-    const { connection, moveLeaders } = nats!;
+    const { connection, moveLeaders, nodeLost } = nats!;
     const time = { clock: systemClock, scheduler: systemScheduler, seed: randomInt(2 ** 32) };
     const watcher = watchers.watcher.cluster;
     const { signal } = stopRequest;
     const options = { config, storage, connection, log, watcher, stopRequest: signal, ...time };
-    cluster = new ClusterNode({ ...options, moveLeaders }, host);
+    cluster = new ClusterNode({ ...options, moveLeaders, nodeLost }, host);
     return cluster;
   };
   const settings = {

@@ -364,6 +364,7 @@ export class ClusterNode implements Cluster {
     for (const id of before.difference(living)) {
       this.#options.log.warn({ node: id }, "lost a node");
       this.#transport.failRequests(id);
+      this.#options.nodeLost?.();
     }
     for (const id of living.difference(before)) {
       if (id !== this.#self) this.#options.log.info({ node: id }, "found a node");

@@ -12,6 +12,8 @@ export interface ClusterOptions {
   readonly connection: NatsConnection;
   /** Makes the NATS server `to` the leader of the streams that one of the servers `from` leads. */
   readonly moveLeaders?: ((from: readonly string[], to: string) => Promise<void>) | undefined;
+  /** Called when another node has fallen silent, which may mean that this machine is cut off. */
+  readonly nodeLost?: (() => void) | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly seed: number;

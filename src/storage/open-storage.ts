@@ -34,7 +34,10 @@ export interface OpenedStorage {
   close(): Promise<void>;
 }
 
-export interface OpenedNats extends Pick<ConnectedServers, "removeServer" | "moveLeaders"> {
+export interface OpenedNats extends Pick<
+  ConnectedServers,
+  "removeServer" | "moveLeaders" | "nodeLost"
+> {
   readonly connection: NatsConnection;
   /** Addresses for NATS clients: the node's own nats-server, or the configured ones. */
   readonly servers: readonly string[];
@@ -180,6 +183,7 @@ async function openParts(
     nats: {
       ...(removeServer && { removeServer }),
       moveLeaders: servers.moveLeaders,
+      nodeLost: servers.nodeLost,
       connection,
       servers: addresses,
       whenReady,

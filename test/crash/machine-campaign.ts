@@ -20,6 +20,7 @@ import { RiskedWrites } from "./risked-writes.ts";
 
 export const MACHINE_FAULTS = [
   "one cut link between two machines",
+  "one machine cut off from the network",
   "power loss of one machine",
   "power loss of two machines",
   "power loss of all machines",
@@ -196,10 +197,15 @@ class MachineCampaign {
       // Another server that lacks data would make this the loss of two disks.
       if (fault.includes("disk")) await this.#untilWhole();
       this.#announce(fault, ids);
-      if (fault.includes("link")) await this.#cutFor(CUT_MS_SPAN, ids).then((repair) => repair());
-      else await this.#switchOff(ids, fault.includes("disk") ? "replace" : "cutPower");
+      const isCut = fault.includes("cut");
+      if (isCut) {
+        const [one = "", ...others] =
+          ids.length > 1 ? ids : [...new Set([...ids, ...this.#parts.machines.ids])];
+        const cuts = others.map((other) => this.#cutFor(CUT_MS_SPAN, [one, other]));
+        for (const repair of await Promise.all(cuts)) repair();
+      } else await this.#switchOff(ids, fault.includes("disk") ? "replace" : "cutPower");
       await sleep(this.#random.below(DOWN_MS_SPAN));
-      if (!fault.includes("link")) await this.#start(ids);
+      if (!isCut) await this.#start(ids);
     }
   }
 

@@ -75,16 +75,9 @@ export function applyControl(
     case "reset":
       changeActor(state, control, follow);
       break;
-    case "dead-letter-retry": {
-      const record = state.deadLetters.remove(control.seq);
-      if (record === undefined) break;
-      const { envelope, logPosition } = record;
-      if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {
-        state.clients.reopen(clientMessageOf(envelope, 0, state), state.servedMs);
-      }
-      follow.deliveries.push(state.deliver(envelope, 0, envelope.length, logPosition, true));
+    case "dead-letter-retry":
+      retryDeadLetter(state, control.seq, follow);
       break;
-    }
     case "schedule-run":
     case "schedule-trigger":
     case "schedule-pause":
@@ -126,6 +119,16 @@ function unknownControl({ id }: PartitionState, control: never): CaxtonError {
   const { kind } = control as Control;
   const text = `Partition ${id} has a control entry of the kind "${kind}", which this release does not know.`;
   return new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
+
+function retryDeadLetter(state: PartitionState, seq: number, follow: ControlFollowUp): void {
+  const record = state.deadLetters.remove(seq);
+  if (record === undefined) return;
+  const { envelope, logPosition } = record;
+  if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {
+    state.clients.reopen(clientMessageOf(envelope, 0, state), state.servedMs);
+  }
+  follow.deliveries.push(state.deliver(envelope, 0, envelope.length, logPosition, true));
 }
 
 function suspend(

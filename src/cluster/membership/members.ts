@@ -193,10 +193,11 @@ export class Members {
 
   /** Returns the members as the placement of partitions needs them. */
   forPlacement(nowMs: number): PlacementMember[] {
-    return this.all(nowMs).map(({ id, zone, isAlive, isDraining, caughtUp }) => ({
+    return this.all(nowMs).map(({ id, zone, isAlive, isDraining, trouble, caughtUp }) => ({
       id,
       ...(zone !== "" && { zone }),
       state: !isAlive ? "dead" : isDraining ? "draining" : "alive",
+      ...(trouble !== undefined && { hasTrouble: true }),
       caughtUp: new Set(caughtUp),
     }));
   }

@@ -43,6 +43,8 @@ export interface PlacementMember {
   readonly id: string;
   readonly zone?: string | undefined;
   readonly state: "alive" | "draining" | "dead";
+  /** True if the node can't store anything at the moment. Planned moves wait for it. */
+  readonly hasTrouble?: boolean;
   /** Partitions that the node follows as a standby and has caught up with. */
   readonly caughtUp: ReadonlySet<number>;
 }
@@ -130,7 +132,7 @@ function readTable(previous: PlacementTable | undefined, nodes: Node[], count: n
  * more moves this plan may make.
  */
 function moveOwners(partitions: Partition[], nodes: Node[], movesMax: number): number {
-  const targets = nodes.filter(({ isTarget }) => isTarget);
+  const targets = nodes.filter(({ isTarget, hasTrouble }) => isTarget && hasTrouble !== true);
   // Partitions of draining nodes, and in the mode `active-passive` all that the leader doesn't own.
   const misplaced = partitions.filter(({ owner }) => !owner!.isTarget);
   const others = partitions.filter(({ owner }) => owner!.isTarget);
@@ -139,7 +141,7 @@ function moveOwners(partitions: Partition[], nodes: Node[], movesMax: number): n
     const { owner, nextOwner } = partition;
     const to = owner!.isTarget ? nextOwner : successorOf(partition, targets);
     if (!to || left === 0) continue;
-    const isCatchingUp = to === nextOwner && !isReady(to, partition);
+    const isCatchingUp = to === nextOwner && (!isReady(to, partition) || !targets.includes(to));
     if (isCatchingUp) continue;
     assign(partition, to);
     left--;

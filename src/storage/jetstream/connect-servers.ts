@@ -51,6 +51,8 @@ export interface ConnectedServers {
   readonly removeServer?: (name: string) => Promise<boolean>;
   /** Undefined if the node has a single server of its own. */
   readonly moveLeaders?: MoveLeaders | undefined;
+  /** Called when another node has fallen silent. Only the servers of several nodes have it. */
+  readonly nodeLost?: (() => void) | undefined;
 }
 
 export async function connectServers(options: ServersOptions): Promise<ConnectedServers> {
@@ -112,6 +114,7 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
       cluster: nats.cluster,
       system: systemRequests(address, cluster),
     }),
+    nodeLost: () => void server.stopIfIsolated(),
     removeServer: (name) =>
       removeServer(name, { connection, address, servers: cluster, cluster: nats.cluster }),
   };

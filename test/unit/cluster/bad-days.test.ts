@@ -70,6 +70,19 @@ test("a node that starts behind a cut link joins", async () => {
   for (const node of nodes) expect(await ownersThrough(node)).toEqual(owners);
 });
 
+test("a node that returns gets partitions only when it can store again", async () => {
+  const [a] = await startAll();
+  Object.assign(a, { isCut: true, trouble: "it can't reach the storage" });
+  await cluster.run(SOON_MS);
+  a.isCut = false;
+  await cluster.run(SOON_MS);
+  expect(a.open.size).toBe(0);
+
+  a.trouble = undefined;
+  await cluster.run(SOON_MS);
+  expect(a.open.size).toBe(1);
+});
+
 test("names the partitions that have been unavailable for some seconds", async () => {
   const [a, b, c] = await startAll();
   b.trouble = "it can't reach the storage";

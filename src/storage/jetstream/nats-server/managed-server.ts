@@ -11,14 +11,17 @@
  * 3. A server that ends by itself is restarted on the same port, with growing delays if it ends repeatedly.
  * 4. A server that hangs is killed and restarted. A slow server is left running.
  * 5. A server that stores nothing because its disk was full is restarted when the disk has space again.
+ * 6. A server does not run while its machine is cut off from the cluster (isolation.ts).
  */
 import { mkdir, realpath, rename, rm, writeFile } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hostPort } from "../../../base/host-port.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { ClientLogins } from "./client-logins.ts";
 import { EndWithNode } from "./end-with-node.ts";
 import { hangs } from "./hang-watch.ts";
+import { isIsolated } from "./isolation.ts";
 import { findLeftServer } from "./left-server.ts";
 import { type ManagedPaths, pathsIn } from "./managed-config.ts";
 import { NatsProcess } from "./nats-process.ts";
@@ -48,6 +51,7 @@ const RESTART_MS_MIN = 100;
 const RESTART_MS_MAX = 5000;
 /** Running time after which a server counts as stable. The delay before its next restart is then the minimum again. */
 const STABLE_MS = 60_000;
+const ISOLATED_CHECK_MS = 500;
 const ALONE_S_MAX = 24 * 3600;
 
 export class ManagedNatsServer implements DiskSpace {
@@ -65,6 +69,7 @@ export class ManagedNatsServer implements DiskSpace {
   #startedAt = performance.now();
   #restartMs = RESTART_MS_MIN;
   #isStopping = false;
+  #isIsolated = false;
   #restart: NodeJS.Timeout | undefined;
   #restarting: Promise<void> = Promise.resolve();
 
@@ -156,6 +161,25 @@ export class ManagedNatsServer implements DiskSpace {
     this.#process.signal("SIGHUP");
   }
 
+  /** Stops the server for as long as the machine is cut off. Called when another node has fallen silent. */
+  async stopIfIsolated(): Promise<void> {
+    const { cluster, log } = this.#options;
+    const process = this.#process;
+    if (cluster === undefined || !(await isIsolated(cluster.peers))) return;
+    if (this.#isIsolated || this.#isStopping || process.hasEnded) return;
+    this.#isIsolated = true;
+    log.error(
+      { peers: cluster.peers },
+      "stopped the node's nats-server: most other machines are unreachable",
+    );
+    // A graceful stop would wait for the other servers.
+    process.signal("SIGKILL");
+    await process.ended;
+    while (!this.#isStopping && (await isIsolated(cluster.peers))) await delay(ISOLATED_CHECK_MS);
+    this.#isIsolated = false;
+    if (!this.#isStopping) this.#restarting = this.#startAgain();
+  }
+
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#disk.close();
@@ -170,7 +194,7 @@ export class ManagedNatsServer implements DiskSpace {
   #supervise(): void {
     void this.#process.ended.then(async (why) => {
       this.#stopper.watch(undefined);
-      if (this.#isStopping) return;
+      if (this.#isStopping || this.#isIsolated) return;
       const ranMs = performance.now() - this.#startedAt;
       if (ranMs > STABLE_MS) this.#restartMs = RESTART_MS_MIN;
       const facts = { why, inMs: this.#restartMs, output: await this.#process.recentErrors() };
