@@ -107,7 +107,7 @@ class TestNode {
       freeSlot: () => this.slot,
       isLogFull: () => false,
       missedRelays: () => () => undefined,
-      acknowledgeRelays: () => undefined,
+      acknowledgeRelays: () => note("acknowledged"),
       opened: () => note("opened"),
       closing: () => this.handedOver,
       left: () => note("left"),
@@ -230,6 +230,7 @@ describe.each(OWNED_PHASES)("an owner in the phase %s", (phase) => {
 
   test("ignores the late results of its work when it has lost its role", async () => {
     const before = node.kinds;
+    node.calls.length = 0;
     life.assign("standby");
     node.release.resolve(true);
     node.evidence.resolve();
@@ -239,7 +240,7 @@ describe.each(OWNED_PHASES)("an owner in the phase %s", (phase) => {
     expect(life).toMatchObject({ isOwned: false, isOpen: false });
     await discard();
     expect(node.kinds).toEqual(phase === "claiming" ? [] : [...before, "close"]);
-    expect(node.calls.filter((call) => call === "left")).toHaveLength(1);
+    expect(node.calls.toSorted()).toEqual(["forgot the epoch", "left"]);
     expect(life.phase).toBe("closed");
   });
 
@@ -265,7 +266,9 @@ describe.each(OWNED_PHASES)("an owner in the phase %s", (phase) => {
     expect(node.kinds).toEqual(["log-end", "open", "resume"]);
     // Only an open partition runs actors, whose messages may have caused the crash.
     expect(lastOpen()).toMatchObject({ wasClean: phase !== "open" });
-    expect(node.calls.filter((call) => !/^read|^opened/.test(call))).toEqual(["release"]);
+    expect(node.calls.filter((call) => !/^(read|opened|acknowledged)/.test(call))).toEqual([
+      "release",
+    ]);
   });
 });
 
