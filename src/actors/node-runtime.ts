@@ -7,6 +7,7 @@ import { CaxtonError } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
   type NodeIdentity,
+  repeatUntil,
   StorageAvailability,
   type StorageHold,
   withRetries,
@@ -207,7 +208,10 @@ export class NodeRuntime {
       faultPoint = () => undefined,
     } = this.#options;
     const { events, appender } = this;
-    const retrying = withRetries(this.#options.storage, () => this.health.isStopping);
+    const retrying = withRetries(
+      this.#options.storage,
+      repeatUntil(() => this.health.isStopping),
+    );
     const usage = () => retrying.log.usage(this.pool.owned);
     const storage = { ...retrying, log: { ...retrying.log, usage } };
     const retention = new LogRetention({

@@ -23,7 +23,7 @@ export { LOSS_ACCEPTED_RECORD, NODE_RECORD } from "./port.ts";
 export { restoreBackup } from "./restore-backup.ts";
 export { SharedList } from "./shared-list.ts";
 export { type Hold, StorageHold } from "./storage-hold.ts";
-export { withRetries } from "./retrying-storage.ts";
+export { repeatUntil, withRetries } from "./retrying-storage.ts";
 export type {
   AppendOutcome,
   AppendReserve,

@@ -14,7 +14,7 @@ import { openJetStreamStorage } from "./jetstream/open-jetstream-storage.ts";
 import type { NatsObserver } from "./jetstream/client/connect.ts";
 import { type ConnectedServers, connectServers } from "./jetstream/connect-servers.ts";
 import type { Storage } from "./port.ts";
-import { type Repeat, withRepeatedCalls } from "./retrying-storage.ts";
+import { type Repeat, withRetries } from "./retrying-storage.ts";
 import { REPLICATED_LONG_MS, StorageAvailability } from "./storage-availability.ts";
 
 export interface StorageOptions {
@@ -178,7 +178,7 @@ async function openParts(
     isStarting = false;
   };
   return {
-    storage: withRepeatedCalls(storage, (call) => (isStarting ? whenReady(call) : call())),
+    storage: withRetries(storage, (call) => (isStarting ? whenReady(call) : call())),
     availability,
     nats: {
       ...(removeServer && { removeServer }),

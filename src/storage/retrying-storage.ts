@@ -12,12 +12,9 @@ const RETRY_MS_MAX = 1000;
 /** Calls `work`, and perhaps again while it rejects with STORAGE_UNAVAILABLE. */
 export type Repeat = <T>(work: () => Promise<T>) => Promise<T>;
 
-/**
- * Returns a storage that repeats calls and resumes scans until the servers answer, or until `isOver` returns true because
- * the node is stopping.
- */
-export function withRetries(storage: Storage, isOver: () => boolean): Storage {
-  const repeat: Repeat = async (work) => {
+/** Repeats a call until the servers answer, or until `isOver` returns true because the node is stopping. */
+export function repeatUntil(isOver: () => boolean): Repeat {
+  return async (work) => {
     for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(waitMs * 2, RETRY_MS_MAX)) {
       try {
         return await work();
@@ -27,20 +24,13 @@ export function withRetries(storage: Storage, isOver: () => boolean): Storage {
       await wait(waitMs, undefined, { ref: false });
     }
   };
-  const { log } = storage;
-  // Starts the first scan at once, not at the first iteration, because a scan ends at the frame that was the newest when
-  // it started.
-  const scan: Log["scan"] = (partition, from) =>
-    resumingScan(log, repeat, partition, from, log.scan(partition, from));
-  const repeating = withRepeatedCalls(storage, repeat);
-  return { ...repeating, log: { ...repeating.log, scan } };
 }
 
 /**
- * Returns a storage whose calls, except appends and scans, pass through `repeat`. A repeated write of a record may get a
- * conflict with its own first attempt. Its caller then reads the record again, as after a write of another node.
+ * Returns a storage whose calls, except appends, pass through `repeat`. A repeated write of a record may get a conflict with
+ * its own first attempt. Its caller then reads the record again, as after a write of another node.
  */
-export function withRepeatedCalls(storage: Storage, repeat: Repeat): Storage {
+export function withRetries(storage: Storage, repeat: Repeat): Storage {
   const { records, blobs, log } = storage;
   return {
     ...storage,
@@ -64,7 +54,10 @@ export function withRepeatedCalls(storage: Storage, repeat: Repeat): Storage {
         log.append(partition, expectedSequence, frame, epoch, reserve),
       setFirstSequence: (partition, first) => log.setFirstSequence(partition, first),
       lastSequence: (partition) => repeat(() => log.lastSequence(partition)),
-      scan: (partition, from) => log.scan(partition, from),
+      // Starts the first scan at once, not at the first iteration, because a scan ends at the frame that was the newest when
+      // it started.
+      scan: (partition, from) =>
+        resumingScan(log, repeat, partition, from, log.scan(partition, from)),
       readRanges: (partition, ranges) => repeat(() => log.readRanges(partition, ranges)),
       trim: (partition, below) => repeat(() => log.trim(partition, below)),
       usage: (partitions) => log.usage(partitions),

@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { CaxtonError } from "../../../../src/base/errors.ts";
-import { type AppendOutcome, withRetries, type Storage } from "../../../../src/storage/index.ts";
+import {
+  type AppendOutcome,
+  repeatUntil,
+  withRetries,
+  type Storage,
+} from "../../../../src/storage/index.ts";
 import { startNatsServer } from "../../../support/nats-servers.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { until } from "../../../support/until.ts";
@@ -172,7 +177,10 @@ describe("a server that is away for a while", () => {
       await link.close();
       await mine.dispose();
     });
-    const storage = withRetries(await openJetStream(link), () => false);
+    const storage = withRetries(
+      await openJetStream(link),
+      repeatUntil(() => false),
+    );
     const names = Array.from({ length: 20 }, (_, i) => `frame ${i}`);
     for (const [i, name] of names.entries()) await storage.log.append(0, i, Buffer.from(name), 1);
     const content = frameOf("blob", 1_000_000);
@@ -212,7 +220,10 @@ describe("a server that is away for a while", () => {
       await mine.dispose();
     });
     let isOver = false;
-    const storage = withRetries(await openJetStream(link), () => isOver);
+    const storage = withRetries(
+      await openJetStream(link),
+      repeatUntil(() => isOver),
+    );
     await mine.kill();
     const waiting = codeOf(storage.log.lastSequence(0));
     isOver = true;
