@@ -81,7 +81,7 @@ export class Upgrades {
       const written = frames.writer.upgrade(fields, addressBytes, exported);
       const positions = [frames.position(written.entry), frames.position(written.state)] as const;
       const broken = failHandlers(state, actor, UPGRADE_FAILURE, fields.nowMs);
-      if (actor.isBusy) ports.logError(actor.address, droppedWork(actor));
+      if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
       state.upgraded(actor, revision, ...positions, exported.length);
       for (const { handler, code, reason } of broken) {
         mail.failures.sendFailure(actor.address, handler.root, code, reason);
@@ -93,7 +93,13 @@ export class Upgrades {
   }
 }
 
+/** Programs of earlier runtimes don't mark the timers of their sleeps, so these end without waiting for `drainMs`. */
+function losesWork(actor: Actor): boolean {
+  const hasWaits = actor.timers.values().some(({ rootSeq }) => rootSeq !== 0);
+  return actor.isBusy || (actor.hasPromises && hasWaits);
+}
+
 function droppedWork({ asks, timers, answers }: Actor): string {
   const counts = `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
-  return `upgraded the actor after upgrade.drainMs, and dropped work that no handler awaited (${counts})`;
+  return `upgraded the actor, and dropped work that no handler awaited (${counts})`;
 }

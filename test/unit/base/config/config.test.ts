@@ -259,7 +259,7 @@ describe("refusals name the key and the way out", () => {
     [
       "a proxy with a password",
       "egress: {proxy: 'http://a:b@10.0.0.1:3128'}",
-      "egress.proxy: must be a URL such as http://10.0.0.1:3128, without user, password and path",
+      "egress.proxy: must be a URL such as http://10.0.0.1:3128, without a path; user and password belong in egress.proxyLoginFile",
     ],
     ["a bad node id", "node: {id: Node_1}", "node.id: must be 1 to 63 of a-z, 0-9 and -"],
     [
