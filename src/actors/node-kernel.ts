@@ -137,16 +137,20 @@ export class LocalKernel implements RunningKernel {
     const { watcher, faultPoint, spans } = this.#options;
     switch (message.kind) {
       case "activated":
-        return message.tookMs.forEach((tookMs) => watcher?.activated(tookMs));
+        message.tookMs.forEach((tookMs) => watcher?.activated(tookMs));
+        return;
       case "upgraded":
         faultPoint?.("upgrade.after-import");
         return watcher?.upgraded();
       case "logs":
-        return this.agentLogs.append(message.lines);
+        this.agentLogs.append(message.lines);
+        return;
       case "slow":
-        return this.#slowTurns.warn(message.turns);
+        this.#slowTurns.warn(message.turns);
+        return;
       case "spans":
-        return message.spans.forEach((span) => spans?.add(span));
+        message.spans.forEach((span) => spans?.add(span));
+        return;
       case "escalate":
         return void this.agents.escalate(message.agent, message.reason);
       default:

@@ -183,7 +183,7 @@ export class NodeRuntime {
         this.pool.threads.broadcast({ kind: "relieve" });
         this.#ports.relieve();
       },
-      collectGarbage: () => void globalThis.gc?.(),
+      collectGarbage: () => globalThis.gc?.(),
     });
   }
 
@@ -260,18 +260,24 @@ export class NodeRuntime {
   #received(message: FromWorker): void {
     switch (message.kind) {
       case "results":
-        return this.local.results(message);
+        this.local.results(message);
+        return;
       case "streamed":
-        return this.streams.streamed(message);
+        this.streams.streamed(message);
+        return;
       case "http-request":
       case "http-ended":
-        return this.#httpRequests.received(message);
+        this.#httpRequests.received(message);
+        return;
       case "observing":
-        return this.feed.started(message);
+        this.feed.started(message);
+        return;
       case "messages":
-        return this.feed.publish(message);
+        this.feed.publish(message);
+        return;
       default:
-        return this.#ports.reported(message);
+        this.#ports.reported(message);
+        return;
     }
   }
 

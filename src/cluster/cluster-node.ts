@@ -382,20 +382,25 @@ export class ClusterNode implements Cluster {
     }
     switch (message.kind) {
       case "report":
-        return this.#reported(message.report);
+        this.#reported(message.report);
+        return;
       case "election":
         return this.#leadership?.received(from, message.message);
       case "table":
         // The revision is only needed by the leader, which reads the record again if it has an outdated one.
-        return this.#placement.take({ table: message.table, revision: -1 });
+        this.#placement.take({ table: message.table, revision: -1 });
+        return;
       case "forget":
-        return this.#members.forget(message.node);
+        this.#members.forget(message.node);
+        return;
       case "partitions":
-        return this.#host.own.deliver(compact(message.message));
+        this.#host.own.deliver(compact(message.message));
+        return;
       case "watch":
       case "watch-began":
       case "watch-published":
-        return this.#messages.received(from, message);
+        this.#messages.received(from, message);
+        return;
       default:
         throw new Error(`this node does not know the message "${(message as NodeMessage).kind}"`);
     }

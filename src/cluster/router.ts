@@ -115,8 +115,8 @@ export class Router implements PartitionCalls {
     return (await this.call("query", query.partition, CALL_MS_MAX, () => query)) as T;
   }
 
-  control(partition: number, control: Control): Promise<void> {
-    return this.call("control", partition, CALL_MS_MAX, () => ({ partition, control }));
+  async control(partition: number, control: Control): Promise<void> {
+    await this.call("control", partition, CALL_MS_MAX, () => ({ partition, control }));
   }
 
   /**

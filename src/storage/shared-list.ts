@@ -53,7 +53,10 @@ export class SharedList<T> {
       const items = update(this.all);
       const value = { [this.#name]: items };
       const revision = await this.#record.write(this.#options, value, this.#revision);
-      if (revision !== undefined) return this.#keep(items, revision);
+      if (revision !== undefined) {
+        this.#keep(items, revision);
+        return;
+      }
     }
   }
 

@@ -44,7 +44,7 @@ test("bad input is refused with the reason alone", async () => {
   const wrong = ask("cart/anna", { ...TEA, cents: "3" });
   await expect(wrong).rejects.toMatchObject({ code: "AGENT_REFUSED" });
   await expect(wrong).rejects.toThrow(
-    /^(error: )?✖ Invalid input: expected number, received string\n {2}→ at cents$/m,
+    /^(error: )?✖ Invalid input: expected number, received string\n +→ at cents$/m,
   );
 });
 

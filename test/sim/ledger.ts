@@ -445,6 +445,9 @@ export class Ledger {
       case "dead-letter-drop":
         coverage.hit("dead letter dropped");
         return;
+      case "cluster-version":
+      case "skip-lost":
+        return;
       case "stream-wait":
         coverage.hit("streamed message waits");
         return;

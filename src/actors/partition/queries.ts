@@ -20,7 +20,7 @@ import type {
 import type { ErrorCode } from "../../base/errors.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
 import type { Actor } from "./state/actor.ts";
-import type { AgentShare, ScheduleProgress } from "./state/agent-share.ts";
+import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";

@@ -290,9 +290,13 @@ export class PartitionLife {
       log.warn(facts, "restarting recovery");
     } else {
       // Reported first: a node that can't go on fails the requests in flight with this error, not with that of a move.
-      if (!this.#ports.cluster().lost(this.id, error)) return this.assign("none");
+      if (!this.#ports.cluster().lost(this.id, error)) {
+        this.assign("none");
+        return;
+      }
       this.#cancelRetry = scheduler.after(RETRY_MS, () => this.assign(this.#role));
-      return this.#giveUp();
+      this.#giveUp();
+      return;
     }
     this.#close();
   }
@@ -350,7 +354,7 @@ export class PartitionLife {
 
   #recover(copy: Copy, isFromScratch: boolean): void {
     const { worker, reader } = copy;
-    const turn = Promise.withResolvers<void>();
+    const turn: PromiseWithResolvers<void> = Promise.withResolvers();
     const mayBegin = isFromScratch ? worker.nextRecovery : Promise.resolve();
     if (isFromScratch) worker.nextRecovery = mayBegin.then(() => turn.promise);
     this.#enter({ kind: "recovering", copy, endTurn: turn.resolve });
@@ -381,8 +385,11 @@ export class PartitionLife {
       this.#enter({ kind: "closed" });
       this.#advance();
     };
-    if (copy === undefined) return closed();
-    const { promise, resolve: discarded } = Promise.withResolvers<void>();
+    if (copy === undefined) {
+      closed();
+      return;
+    }
+    const { promise, resolve: discarded }: PromiseWithResolvers<void> = Promise.withResolvers();
     this.#enter({ kind: "closing", copy, discarded });
     copy.reader.stop(new PartitionContended(this.id));
     copy.worker.post({ kind: "close", partition: this.id });
@@ -396,10 +403,10 @@ export class PartitionLife {
   #enter(phase: Phase): void {
     const before = this.#phase;
     invariant(NEXT[before.kind].includes(phase.kind), `${phase.kind} follows ${before.kind}`);
-    const wasReported = this.isOpen || this.isCaughtUp;
+    const isReported = this.isOpen || this.isCaughtUp || phase.kind === "open";
     this.#phase = phase;
     if (before.kind === "recovering") before.endTurn();
-    if (wasReported || this.isOpen) this.#ports.cluster().changed();
+    if (isReported) this.#ports.cluster().changed();
   }
 
   /** Continues with the result of the work, unless the phase has ended meanwhile. */

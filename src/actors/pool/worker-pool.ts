@@ -244,31 +244,40 @@ export class WorkerPool implements HostedPartitions {
   #received(worker: Worker, message: FromWorker): void {
     switch (message.kind) {
       case "recovered":
-        return this.partition(message.partition).recovered(message);
+        this.partition(message.partition).recovered(message);
+        return;
       case "recovery-failed":
-        return this.partition(message.partition).recoveryFailed(message);
+        this.partition(message.partition).recoveryFailed(message);
+        return;
       case "opened":
-        return this.partition(message.partition).opened();
+        this.partition(message.partition).opened();
+        return;
       case "closed":
-        return this.partition(message.partition).discarded();
+        this.partition(message.partition).discarded();
+        return;
       case "group":
-        return this.#storage.append(worker, message);
+        this.#storage.append(worker, message);
+        return;
       case "relay":
       case "acknowledged":
       case "refetch":
-        return this.#forward(message);
+        this.#forward(message);
+        return;
       case "read":
         return void this.#storage.read(worker, message);
       case "store":
       case "fetch":
       case "trim":
-        return this.#storage.serveBlobs(worker, message);
+        this.#storage.serveBlobs(worker, message);
+        return;
       case "answer":
         return this.#requests.take(message.requestId)?.resolve(message.value);
       case "failed":
-        return this.#options.failed(new CaxtonError(message.code, message.reason));
+        this.#options.failed(new CaxtonError(message.code, message.reason));
+        return;
       default:
-        return this.#options.received(message);
+        this.#options.received(message);
+        return;
     }
   }
 

@@ -266,14 +266,10 @@ export class Shard {
         return;
       case "http-responded":
         // A partition that is being recovered gets the result when it announces its requests again.
-        this.partitions
-          .get(message.partition)
-          ?.processor.mail.http.responded(message.ask, message.result);
+        this.httpOf(message.partition)?.responded(message.ask, message.result);
         return;
       case "http-piped":
-        this.partitions
-          .get(message.partition)
-          ?.processor.mail.http.piped(message.ask, message.bytes);
+        this.httpOf(message.partition)?.piped(message.ask, message.bytes);
         return;
       case "control":
         this.partition(message.partition).processor.control(message.control, () => {
@@ -284,6 +280,10 @@ export class Shard {
         this.query(message.requestId, message.query);
         return;
     }
+  }
+
+  private httpOf(partition: number): PartitionProcessor["mail"]["http"] | undefined {
+    return this.partitions.get(partition)?.processor.mail.http;
   }
 
   private query(requestId: number, query: Query): void {

@@ -27,7 +27,7 @@ export function withCurrentNames(
   const rename = (values: Record<string, unknown>, from: string, to: string): boolean => {
     const value = values[from];
     if (value === undefined) return false;
-    delete values[from];
+    Reflect.deleteProperty(values, from);
     if (values[to] === undefined || values[to] === "") values[to] = value;
     return true;
   };

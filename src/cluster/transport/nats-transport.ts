@@ -167,7 +167,8 @@ export class NatsTransport implements Transport {
           const nowMs = this.options.clock.monotonicMs();
           this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
         }
-        return this.handler.received(from, message);
+        this.handler.received(from, message);
+        return;
       }
       case "answer":
         return this.pending.take(envelope.id)?.resolve(envelope.answer);

@@ -44,7 +44,7 @@ export interface NodeRequests {
   query: { readonly request: Query; readonly answer: unknown };
   control: {
     readonly request: { readonly partition: number; readonly control: Control };
-    readonly answer: void;
+    readonly answer: unknown;
   };
   /** This and the next two requests go to all nodes, and the answers are merged. See `askAll` in operations.ts. */
   "node-status": { readonly request: undefined; readonly answer: NodeStatus };
@@ -54,13 +54,13 @@ export interface NodeRequests {
   };
   "agent-log": { readonly request: AgentLogRequest; readonly answer: AgentLogPart | undefined };
   /** Tells a node to give up its partitions, or to accept partitions again. */
-  drain: { readonly request: { readonly isDraining: boolean }; readonly answer: void };
+  drain: { readonly request: { readonly isDraining: boolean }; readonly answer: unknown };
   /** Tells the leader to hand the leadership over. */
-  "transfer-leadership": { readonly request: { readonly to: string }; readonly answer: void };
+  "transfer-leadership": { readonly request: { readonly to: string }; readonly answer: unknown };
   /** Asks the previous owner of a partition to close it. The answer says that it is closed. */
   release: {
     readonly request: { readonly partition: number; readonly version: number };
-    readonly answer: void;
+    readonly answer: unknown;
   };
   /** Requests the log ends of the receiver's partitions, as soon as they are recovered. */
   "log-ends": { readonly request: { readonly version: number }; readonly answer: LogEnd[] };

@@ -74,7 +74,9 @@ async function startBoth(shared: Storage, ...more: string[]): Promise<[WholeNode
     });
   };
   const nodes = await Promise.all([start("a"), start("b")]);
-  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.stop()))));
+  onTestFinished(async () => {
+    await Promise.all(nodes.map((node) => node.stop()));
+  });
   return nodes;
 }
 

@@ -175,7 +175,11 @@ export class ManagedNatsServer implements DiskSpace {
     // A graceful stop would wait for the other servers.
     process.signal("SIGKILL");
     await process.ended;
-    while (!this.#isStopping && (await isIsolated(cluster.peers))) await delay(ISOLATED_CHECK_MS);
+    await this.#startWhenReachable(cluster.peers);
+  }
+
+  async #startWhenReachable(peers: readonly string[]): Promise<void> {
+    while (!this.#isStopping && (await isIsolated(peers))) await delay(ISOLATED_CHECK_MS);
     this.#isIsolated = false;
     if (!this.#isStopping) this.#restarting = this.#startAgain();
   }

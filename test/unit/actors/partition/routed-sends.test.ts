@@ -9,7 +9,13 @@ const ADDER = "default/adder/one";
 test.each<[string, (driver: ShardDriver) => void]>([
   ["in the same process", () => undefined],
   ["after a recovery from the log", (driver) => driver.restart()],
-  ["after a recovery from a checkpoint", (driver) => (driver.checkpoint(), driver.restart())],
+  [
+    "after a recovery from a checkpoint",
+    (driver) => {
+      driver.checkpoint();
+      driver.restart();
+    },
+  ],
 ])("a repeated send takes effect once %s", (_, between) => {
   const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
   const send = (router: number, n: number): boolean | undefined => {

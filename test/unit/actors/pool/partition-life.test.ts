@@ -9,7 +9,7 @@ import {
 } from "../../../../src/actors/pool/partition-life.ts";
 import { createSlot, type Worker } from "../../../../src/actors/pool/worker-slot.ts";
 import type { ToWorker } from "../../../../src/actors/worker/worker-protocol.ts";
-import { CaxtonError } from "../../../../src/base/errors.ts";
+import { asCaxtonError, CaxtonError } from "../../../../src/base/errors.ts";
 
 const FENCED = new CaxtonError("PARTITION_FENCED");
 const OWNED_PHASES = ["claiming", "recovering", "recovered", "opening", "open"] as const;
@@ -23,7 +23,7 @@ class TestNode {
   /** Messages to the newest worker. */
   posted: ToWorker[] = [];
   release = Promise.withResolvers<boolean>();
-  evidence = Promise.withResolvers<void>();
+  evidence: PromiseWithResolvers<void> = Promise.withResolvers();
   handedOver = Promise.resolve();
   read = (): Promise<void> => Promise.resolve();
   triesAgain = true;
@@ -98,7 +98,7 @@ class TestNode {
         evidence: () =>
           this.evidence.promise.then(() => ({ others: [], frameNo: 0, isLossAccepted: false })),
         lost: (_, error) => {
-          note(`lost ${(error as CaxtonError).code}`);
+          note(`lost ${asCaxtonError(error).code}`);
           return this.triesAgain;
         },
         changed: () => undefined,
@@ -203,7 +203,7 @@ describe("a standby", () => {
   });
 
   test("discards its data when it loses its role, and ignores the read in flight", async () => {
-    const read = Promise.withResolvers<void>();
+    const read: PromiseWithResolvers<void> = Promise.withResolvers();
     node.read = () => read.promise;
     await follow();
     life.assign("none");
@@ -283,7 +283,8 @@ test("calls wait for a recovery, but not for the replacement of a crashed worker
 
 test("a partition stays closing until its last append has ended and its events are handed over", async () => {
   await reach("open");
-  const [append, handOver] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const append: PromiseWithResolvers<void> = Promise.withResolvers();
+  const handOver: PromiseWithResolvers<void> = Promise.withResolvers();
   node.handedOver = handOver.promise;
   life.assign("none");
   node.worker.appends.add(append.promise);

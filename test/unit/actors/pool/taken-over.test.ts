@@ -5,7 +5,7 @@ import { storageForKernels } from "../../../support/joined-kernels.ts";
 /** Starts two kernels. The first owns the partition, but passes its calls to the second. */
 async function twoNodes() {
   const start = await storageForKernels();
-  const taken = Promise.withResolvers<void>();
+  const taken: PromiseWithResolvers<void> = Promise.withResolvers();
   const next = await start();
   const { kernel, host } = await start(() => ({
     calls: next.host.own,
