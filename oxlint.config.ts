@@ -6,12 +6,11 @@ import { defineConfig } from "oxlint";
  */
 const DETERMINISTIC = ["src/actors/**", "src/cluster/**"];
 const DRIVERS = [
-  "src/actors/pool/local-partitions.ts",
+  "src/actors/pool/calls/local-partitions.ts",
   "src/actors/worker/shard.ts",
-  "src/actors/pool/hang-watchdog.ts",
-  "src/actors/pool/clock-watch.ts",
-  "src/actors/pool/memory-watch.ts",
-  "src/actors/pool/worker-pool.ts",
+  "src/actors/pool/workers/hang-watchdog.ts",
+  "src/actors/pool/health/clock-watch.ts",
+  "src/actors/pool/health/memory-watch.ts",
   "src/actors/deploy/pipeline/sandbox.ts",
   "src/actors/deploy/pipeline/build-processes.ts",
   "src/actors/egress/**",

@@ -78,7 +78,7 @@ export {
   type SendResult,
   UNNAMED_CLIENT,
 } from "./contract/kernel.ts";
-export type { FrameWatcher, PartitionFrames } from "./pool/message-feed.ts";
+export type { FrameWatcher, PartitionFrames } from "./pool/calls/message-feed.ts";
 export type { Control } from "./partition/control.ts";
 export type { Query } from "./partition/queries.ts";
 export type { CommittedMessages, RelayMessages } from "./worker/worker-protocol.ts";

@@ -20,7 +20,7 @@ import { Subscriptions } from "./history/subscriptions.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { positionIdentityOf } from "./log/node-identity.ts";
 import { type KernelData, NodeRuntime } from "./node-runtime.ts";
-import { PartitionAccess } from "./pool/partition-access.ts";
+import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
 
 export type RunningKernel = NodeKernel & { stop(): Promise<void> };

@@ -90,7 +90,7 @@ export class Operator {
     }
   }
 
-  /** Requests the next run of the schedule, as src/actors/pool/schedule-runner.ts does. Some requests arrive twice. */
+  /** Requests the next run of the schedule, as src/actors/pool/calls/schedule-runner.ts does. Some requests arrive twice. */
   private runSchedule(): void {
     const { random, swarm } = this.ports;
     const partition = partitionOf(hashAddressText(addressOf(WORK, 0)), swarm.partitions);

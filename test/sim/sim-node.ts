@@ -5,10 +5,10 @@
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
-import { HttpRequests } from "../../src/actors/pool/http-requests.ts";
+import { HttpRequests } from "../../src/actors/pool/calls/http-requests.ts";
 import type { PartitionCalls } from "../../src/actors/index.ts";
 import { SingleNode } from "../../src/actors/pool/single-node.ts";
-import { WorkerBlobs } from "../../src/actors/pool/worker-blobs.ts";
+import { WorkerBlobs } from "../../src/actors/pool/workers/worker-blobs.ts";
 import { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { NO_WATCHER } from "../../src/actors/contract/kernel-watcher.ts";

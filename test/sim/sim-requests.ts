@@ -1,5 +1,5 @@
 /**
- * The requests of clients to the partitions of one process, like src/actors/pool/local-partitions.ts.
+ * The requests of clients to the partitions of one process, like src/actors/pool/calls/local-partitions.ts.
  *
  * 1. Each request ends: with its result, when its partition is lost, or when storage is unreachable for long.
  */

@@ -3,7 +3,7 @@
  *
  * 1. Messages from and to the main thread keep their order, whatever their delays are.
  */
-import type { ThreadListener, WorkerThread } from "../../src/actors/pool/worker-thread.ts";
+import type { ThreadListener, WorkerThread } from "../../src/actors/pool/workers/worker-thread.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
 import type { FromWorker, ToWorker, WorkerStart } from "../../src/actors/worker/worker-protocol.ts";

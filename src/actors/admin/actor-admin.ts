@@ -11,8 +11,8 @@ import type {
   PageRequest,
   StateEntry,
 } from "../contract/kernel.ts";
-import { addressFilter } from "../pool/partition-access.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import { addressFilter } from "../pool/calls/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 const NO_PAGE_TOKEN = "";
 

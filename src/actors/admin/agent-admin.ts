@@ -13,7 +13,7 @@ import type {
   DeployResult,
   OutdatedActors,
 } from "../contract/kernel.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";

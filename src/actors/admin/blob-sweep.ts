@@ -7,7 +7,7 @@
  */
 import type { Logger } from "../../base/log/log.ts";
 import type { Blobs } from "../../storage/index.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export interface BlobSweepPorts {
   readonly blobs: Blobs;

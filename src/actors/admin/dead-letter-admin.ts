@@ -7,8 +7,8 @@ import type {
   Page,
   PageRequest,
 } from "../contract/kernel.ts";
-import { addressFilter } from "../pool/partition-access.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import { addressFilter } from "../pool/calls/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export class DeadLetterAdmin implements DeadLetterOperations {
   private readonly partitions: PartitionAccess;

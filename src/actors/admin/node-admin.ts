@@ -19,7 +19,7 @@ import type {
 import type { Cluster, PartitionCalls } from "../pool/cluster-port.ts";
 import type { AgentShareInfo, PartitionCounts, Query } from "../partition/queries.ts";
 import { TURN_METRICS_LENGTH, turnCounts } from "../partition/state/turn-metrics.ts";
-import type { NodeHealth } from "../pool/node-health.ts";
+import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
 

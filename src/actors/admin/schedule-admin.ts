@@ -10,7 +10,7 @@ import type {
   ScheduleOperations,
 } from "../contract/kernel.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export class ScheduleAdmin implements ScheduleOperations {
   private readonly partitions: PartitionAccess;

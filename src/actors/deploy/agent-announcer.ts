@@ -1,7 +1,7 @@
 /** Notifies the workers of changes in the registry, whether this node or another one has made them. */
-import { sharingRuns } from "../pool/sharing-runs.ts";
+import { sharingRuns } from "../../base/sharing-runs.ts";
 import { type AgentRevision, templateKeyOf } from "../agent/agent-revision.ts";
-import type { WorkerThreads } from "../pool/worker-threads.ts";
+import type { WorkerThreads } from "../pool/workers/worker-threads.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
 export class AgentAnnouncer {

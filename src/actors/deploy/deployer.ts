@@ -17,8 +17,8 @@ import type {
 import { groupPartitionFindings } from "../agent/group-partitions.ts";
 import { SCRIPT_CALL_DEPTH_MAX, compileManifest } from "../agent/manifest.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
-import type { NodeHealth } from "../pool/node-health.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { NodeHealth } from "../pool/health/node-health.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
 import type { DeployedCode } from "./pipeline/pipeline.ts";

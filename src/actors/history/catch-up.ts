@@ -10,7 +10,7 @@ import type { ScannedFrame, ScanRange } from "./log-scan.ts";
 import { committedMessages } from "../message/frame-messages.ts";
 import type { LogCursor } from "./resume-token.ts";
 import type { MessageEvent, MessageSubscriber } from "../contract/watch.ts";
-import type { PartitionFrames } from "../pool/message-feed.ts";
+import type { PartitionFrames } from "../pool/calls/message-feed.ts";
 import { decodeMessage } from "../message/envelope.ts";
 
 /**

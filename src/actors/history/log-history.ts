@@ -11,7 +11,7 @@ import type { HistoryOperations, StateChange, Trace, TraceRoot } from "../contra
 import { scanInTimeOrder } from "./log-scan.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { MessageTrace } from "./message-trace.ts";
-import type { PartitionAccess } from "../pool/partition-access.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { StateHistory } from "./state-history.ts";
 
 const SCANS_MAX = 2;

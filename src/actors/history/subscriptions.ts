@@ -16,7 +16,7 @@ import { Subscribers } from "./subscribers.ts";
 import { decodeMessage } from "../message/envelope.ts";
 import type { MessageEvent, MessageFilter, MessageSubscriber } from "../contract/watch.ts";
 import type { CommittedMessages } from "../worker/worker-protocol.ts";
-import type { FrameWatcher, PartitionFrames } from "../pool/message-feed.ts";
+import type { FrameWatcher, PartitionFrames } from "../pool/calls/message-feed.ts";
 
 /**
  * Maximum number of subscribers that get missed messages at the same time. Each of them keeps a few megabytes of every

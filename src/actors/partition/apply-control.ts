@@ -14,7 +14,7 @@ import { AgentShare } from "./state/agent-share.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
 import { changeSchedule, deployedSchedules } from "./apply-schedule.ts";
-import type { Control } from "./control.ts";
+import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
@@ -104,9 +104,7 @@ export function applyControl(
       state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
       break;
     case "skip-lost":
-      for (const [source, n] of control.received) state.cursors.set(source, n);
-      for (const [other, n] of control.sent) state.outboxes.set(other, Outbox.restored(n, []));
-      state.nextSendNo = Math.max(state.nextSendNo, control.sendNoMin);
+      skipLost(state, control);
       break;
     default:
       throw unknownControl(state, control);
@@ -119,6 +117,12 @@ function unknownControl({ id }: PartitionState, control: never): CaxtonError {
   const { kind } = control as Control;
   const text = `Partition ${id} has a control entry of the kind "${kind}", which this release does not know.`;
   return new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
+
+function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost): void {
+  for (const [source, n] of received) state.cursors.set(source, n);
+  for (const [destination, n] of sent) state.outboxes.set(destination, Outbox.restored(n, []));
+  state.nextSendNo = Math.max(state.nextSendNo, sendNoMin);
 }
 
 function retryDeadLetter(state: PartitionState, seq: number, follow: ControlFollowUp): void {

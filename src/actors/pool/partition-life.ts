@@ -27,8 +27,8 @@ import { PartitionReader, type ReaderPorts } from "../log/partition-reader.ts";
 import { PartitionContended, RestartRecovery } from "../log/restart-recovery.ts";
 import type { PartitionRecovered, RecoveryFailed } from "../worker/worker-protocol.ts";
 import type { Cluster, Role } from "./cluster-port.ts";
-import type { WorkerBlobs } from "./worker-blobs.ts";
-import type { Worker, WorkerSlot } from "./worker-slot.ts";
+import type { WorkerBlobs } from "./workers/worker-blobs.ts";
+import type { Worker, WorkerSlot } from "./workers/worker-slot.ts";
 
 const RETRY_MS = 1000;
 /** Number of recoveries in a row that another node may disturb before the attempt counts as failed. */

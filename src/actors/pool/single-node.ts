@@ -12,7 +12,7 @@ import type { LogAppender } from "../log/log-appender.ts";
 import type { LogEndEvidence } from "../log/lost-log-ends.ts";
 import type { PartitionRecovered } from "../worker/worker-protocol.ts";
 import type { Cluster, PartitionCalls } from "./cluster-port.ts";
-import type { WorkerBlobs } from "./worker-blobs.ts";
+import type { WorkerBlobs } from "./workers/worker-blobs.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 export interface SingleNodePorts {

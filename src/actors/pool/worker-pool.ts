@@ -1,9 +1,9 @@
 /**
  * The partitions of this node on their worker threads. Passes each message to the worker or the part that it is for.
  *
- *   partition-life.ts   opens, follows and closes one partition
- *   worker-threads.ts   starts and replaces the threads
- *   worker-storage.ts   appends, reads and stores for them
+ *   partition-life.ts           opens, follows and closes one partition
+ *   workers/worker-threads.ts   starts and replaces the threads
+ *   workers/worker-storage.ts   appends, reads and stores for them
  */
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -20,9 +20,9 @@ import type {
 import { PartitionLife, type PartitionLifePorts } from "./partition-life.ts";
 import { StandbyReads } from "./standby-reads.ts";
 import { closedHere, lostWith, unavailable } from "./unavailable.ts";
-import type { Worker, WorkerSlot } from "./worker-slot.ts";
-import { WorkerStorage, type WorkerStorageOptions } from "./worker-storage.ts";
-import { WorkerThreads, type WorkerThreadsOptions } from "./worker-threads.ts";
+import type { Worker, WorkerSlot } from "./workers/worker-slot.ts";
+import { WorkerStorage, type WorkerStorageOptions } from "./workers/worker-storage.ts";
+import { WorkerThreads, type WorkerThreadsOptions } from "./workers/worker-threads.ts";
 
 export interface WorkerPoolOptions
   extends

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BlobSweep } from "../../../../src/actors/admin/blob-sweep.ts";
 import type { PartitionCalls } from "../../../../src/actors/pool/cluster-port.ts";
-import { PartitionAccess } from "../../../../src/actors/pool/partition-access.ts";
+import { PartitionAccess } from "../../../../src/actors/pool/calls/partition-access.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 import { openEmbeddedStorage } from "../../../../src/storage/index.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";

@@ -6,7 +6,7 @@ import { Subscriptions } from "../../../../src/actors/history/subscriptions.ts";
 import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/contract/watch.ts";
 import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
-import type { PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
+import type { PartitionFrames } from "../../../../src/actors/pool/calls/message-feed.ts";
 import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log, LogRecord } from "../../../../src/storage/index.ts";
 

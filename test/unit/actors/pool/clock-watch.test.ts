@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ClockWatch } from "../../../../src/actors/pool/clock-watch.ts";
+import { ClockWatch } from "../../../../src/actors/pool/health/clock-watch.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 
 test("counts a clock that was set in either direction, not one that is kept right by small steps", () => {

@@ -1,7 +1,7 @@
 /** Which threads the watchdog ends: those that are stuck by their own processor time. */
 import { pino } from "pino";
 import { expect, test } from "vitest";
-import { HangWatchdog } from "../../../../src/actors/pool/hang-watchdog.ts";
+import { HangWatchdog } from "../../../../src/actors/pool/workers/hang-watchdog.ts";
 import { HANG_WORDS, StepReport } from "../../../../src/actors/worker/step-report.ts";
 
 class Thread {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MemoryWatch } from "../../../../src/actors/pool/memory-watch.ts";
+import { MemoryWatch } from "../../../../src/actors/pool/health/memory-watch.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 
 const BYTES_MAX = 1000;

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { MessageFeed, type PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
+import {
+  MessageFeed,
+  type PartitionFrames,
+} from "../../../../src/actors/pool/calls/message-feed.ts";
 
 test("a new watcher learns the frames of only those partitions that the node still has", () => {
   const owned = new Set([0, 1]);

@@ -7,7 +7,7 @@ import {
   PartitionLife,
   type PartitionLifePorts,
 } from "../../../../src/actors/pool/partition-life.ts";
-import { createSlot, type Worker } from "../../../../src/actors/pool/worker-slot.ts";
+import { createSlot, type Worker } from "../../../../src/actors/pool/workers/worker-slot.ts";
 import type { ToWorker } from "../../../../src/actors/worker/worker-protocol.ts";
 import { asCaxtonError, CaxtonError } from "../../../../src/base/errors.ts";
 

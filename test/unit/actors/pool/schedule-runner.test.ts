@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ScheduleRunner } from "../../../../src/actors/pool/schedule-runner.ts";
+import { ScheduleRunner } from "../../../../src/actors/pool/calls/schedule-runner.ts";
 import type { ScheduleShare } from "../../../../src/actors/partition/queries.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PartitionFrames } from "../../../../src/actors/pool/message-feed.ts";
+import type { PartitionFrames } from "../../../../src/actors/pool/calls/message-feed.ts";
 import { storageForKernels } from "../../../support/joined-kernels.ts";
 
 /** Starts two kernels. The first owns the partition, but passes its calls to the second. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createSlot, noteCrash } from "../../../../src/actors/pool/worker-slot.ts";
+import { createSlot, noteCrash } from "../../../../src/actors/pool/workers/worker-slot.ts";
 
 test("a worker that keeps crashing is replaced more and more slowly, up to a limit, until one lives for a minute", () => {
   const slot = createSlot(0);

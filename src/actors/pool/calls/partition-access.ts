@@ -1,10 +1,10 @@
 /** Sends queries and changes to partitions: to one, to all, or to one after the other for a list in pages. */
-import { CaxtonError } from "../../base/errors.ts";
-import { hashAddressText, partitionOf } from "../message/address.ts";
-import type { PartitionCalls } from "./cluster-port.ts";
-import type { AgentFilter, Page, PageRequest } from "../contract/kernel.ts";
-import type { Control } from "../partition/control.ts";
-import type { AddressFilter, Query } from "../partition/queries.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import { hashAddressText, partitionOf } from "../../message/address.ts";
+import type { PartitionCalls } from "../cluster-port.ts";
+import type { AgentFilter, Page, PageRequest } from "../../contract/kernel.ts";
+import type { Control } from "../../partition/control.ts";
+import type { AddressFilter, Query } from "../../partition/queries.ts";
 
 const NO_PAGE_TOKEN = "";
 

@@ -4,12 +4,12 @@
  *
  * Owns the node's fatal error. After a fatal error, the node refuses all requests.
  */
-import { CaxtonError } from "../../base/errors.ts";
-import type { StorageAvailability } from "../../storage/index.ts";
-import type { LogAppender } from "../log/log-appender.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { StorageAvailability } from "../../../storage/index.ts";
+import type { LogAppender } from "../../log/log-appender.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
-import { unavailable } from "./unavailable.ts";
-import type { WorkerPool } from "./worker-pool.ts";
+import { unavailable } from "../unavailable.ts";
+import type { WorkerPool } from "../worker-pool.ts";
 
 /** Advice for clients while the memory or the storage is full. */
 const WHEN_FULL = { retryAfterMs: 1000 };

@@ -4,17 +4,17 @@
  * Owns the slots. A new thread starts when all appends and blob requests of the crashed one have succeeded or failed. It
  * gets everything that was announced to the other threads.
  */
-import type { Clock } from "../../base/clock.ts";
-import { replayBytesMax } from "../../base/config/memory-shares.ts";
-import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { pause, type Scheduler } from "../../base/scheduler.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
-import type { KernelWatcher } from "../contract/kernel-watcher.ts";
-import { WorkerCrashed } from "../log/restart-recovery.ts";
-import { mailboxLevelsBytes } from "../partition/state/mailbox-levels.ts";
-import type { LoadedModule } from "../wasm/loaded-module.ts";
-import type { FromWorker, ToWorker, WorkerStart } from "../worker/worker-protocol.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { replayBytesMax } from "../../../base/config/memory-shares.ts";
+import { asCaxtonError, type CaxtonError, ensureError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { pause, type Scheduler } from "../../../base/scheduler.ts";
+import type { AgentRevision } from "../../agent/agent-revision.ts";
+import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
+import { WorkerCrashed } from "../../log/restart-recovery.ts";
+import { mailboxLevelsBytes } from "../../partition/state/mailbox-levels.ts";
+import type { LoadedModule } from "../../wasm/loaded-module.ts";
+import type { FromWorker, ToWorker, WorkerStart } from "../../worker/worker-protocol.ts";
 import { HangWatchdog } from "./hang-watchdog.ts";
 import { createSlot, noteCrash, type Worker, type WorkerSlot } from "./worker-slot.ts";
 import type { StartThread } from "./worker-thread.ts";

@@ -10,8 +10,8 @@
  *
  * While memory is scarce, workers unload idle actors. While memory is full, the node also refuses new messages.
  */
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { PeriodicCheck } from "../../../base/periodic-check.ts";
 
 type State = "ample" | "scarce" | "full";
 

@@ -4,9 +4,9 @@
  *
  * Owns the checks in flight, at most one for each partition. Callers share a check only if it begins after their call.
  */
-import { sharingRuns } from "./sharing-runs.ts";
-import type { Log } from "../../storage/index.ts";
-import type { LogAppender } from "../log/log-appender.ts";
+import { sharingRuns } from "../../../base/sharing-runs.ts";
+import type { Log } from "../../../storage/index.ts";
+import type { LogAppender } from "../../log/log-appender.ts";
 
 export class OwnershipCheck {
   private readonly checks: readonly (() => Promise<void>)[];

@@ -4,20 +4,20 @@
  * Owns one open batch for each worker. All messages that arrive in one turn of the event loop are posted to the worker
  * together.
  */
-import type { Workers } from "./worker-pool.ts";
-import { Batches } from "../../base/collections/batches.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import type { Workers } from "../worker-pool.ts";
+import { Batches } from "../../../base/collections/batches.ts";
+import { CaxtonError } from "../../../base/errors.ts";
 import type {
   SendInput,
   Ingress,
   IngressListener,
   StreamOffset,
   StreamPosition,
-} from "../contract/kernel.ts";
-import type { PartitionCalls } from "./cluster-port.ts";
+} from "../../contract/kernel.ts";
+import type { PartitionCalls } from "../cluster-port.ts";
 import type { LocalPartitions } from "./local-partitions.ts";
-import { Packer } from "../worker/packed-bytes.ts";
-import type { PackedStreamed, StreamSettled } from "../worker/worker-protocol.ts";
+import { Packer } from "../../worker/packed-bytes.ts";
+import type { PackedStreamed, StreamSettled } from "../../worker/worker-protocol.ts";
 
 export interface IngressRouterPorts {
   /** Calls to the partitions of this node. */

@@ -8,12 +8,12 @@
  *    workers store during the start are kept.
  */
 import { setTimeout as wait } from "node:timers/promises";
-import { hasCode } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import type { LogRetention } from "../log/log-retention.ts";
-import type { KernelWatcher } from "../contract/kernel-watcher.ts";
-import type { Storage } from "../../storage/index.ts";
-import type { FromWorker, ToWorker } from "../worker/worker-protocol.ts";
+import { hasCode } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import type { LogRetention } from "../../log/log-retention.ts";
+import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
+import type { Storage } from "../../../storage/index.ts";
+import type { FromWorker, ToWorker } from "../../worker/worker-protocol.ts";
 
 const RETRY_MS = 1000;
 

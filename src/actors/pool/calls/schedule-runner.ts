@@ -4,14 +4,14 @@
  * Owns only timers. The log of a partition has the progress of its schedules, so whichever node opens the partition
  * continues with the first run that has no message yet. A partition ignores a run that is already done.
  */
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log/log.ts";
-import type { Scheduler } from "../../base/scheduler.ts";
-import { sharingRuns } from "./sharing-runs.ts";
-import { Calendar } from "../agent/calendar.ts";
-import type { Schedule } from "../agent/schedules.ts";
-import type { ScheduleShare } from "../partition/queries.ts";
-import type { PartitionCalls } from "./cluster-port.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import type { Scheduler } from "../../../base/scheduler.ts";
+import { sharingRuns } from "../../../base/sharing-runs.ts";
+import { Calendar } from "../../agent/calendar.ts";
+import type { Schedule } from "../../agent/schedules.ts";
+import type { ScheduleShare } from "../../partition/queries.ts";
+import type { PartitionCalls } from "../cluster-port.ts";
 
 /** Time until the next attempt, after a failure or while a run waits for the previous one. */
 const RETRY_MS = 1000;

@@ -7,19 +7,19 @@
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
  * 4. The answer to a query includes every change that any node acknowledged before the query, unless it sets `allowsStale`.
  */
-import type { BetweenPartitions, PartitionCalls } from "./cluster-port.ts";
-import type { NodeHealth } from "./node-health.ts";
+import type { BetweenPartitions, PartitionCalls } from "../cluster-port.ts";
+import type { NodeHealth } from "../health/node-health.ts";
 import type { OwnershipCheck } from "./ownership-check.ts";
-import { unavailable } from "./unavailable.ts";
-import type { WorkerPool } from "./worker-pool.ts";
+import { unavailable } from "../unavailable.ts";
+import type { WorkerPool } from "../worker-pool.ts";
 import { randomUUID } from "node:crypto";
-import { asBuffer } from "../../base/bytes.ts";
-import { Batches } from "../../base/collections/batches.ts";
-import { CaxtonError } from "../../base/errors.ts";
-import type { ErrorCode } from "../../base/errors.ts";
-import { ERRORS } from "../../base/errors.ts";
-import type { NodeLimits } from "../../base/config/config-schema.ts";
-import { escapeAddress, hashAddressText, partitionOf } from "../message/address.ts";
+import { asBuffer } from "../../../base/bytes.ts";
+import { Batches } from "../../../base/collections/batches.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
+import { ERRORS } from "../../../base/errors.ts";
+import type { NodeLimits } from "../../../base/config/config-schema.ts";
+import { escapeAddress, hashAddressText, partitionOf } from "../../message/address.ts";
 import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
@@ -27,21 +27,25 @@ import {
   type SendInput,
   type SendResult,
   UNNAMED_CLIENT,
-} from "../contract/kernel.ts";
-import type { Control } from "../partition/control.ts";
-import type { Query } from "../partition/queries.ts";
-import type { SendTicket } from "../partition/state/routed-sends.ts";
-import type { Message } from "../message/message.ts";
-import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
-import { askOf } from "../message/event-token.ts";
+} from "../../contract/kernel.ts";
+import type { Control } from "../../partition/control.ts";
+import type { Query } from "../../partition/queries.ts";
+import type { SendTicket } from "../../partition/state/routed-sends.ts";
+import type { Message } from "../../message/message.ts";
+import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
+import { askOf } from "../../message/event-token.ts";
 import {
   FIELDS_BYTES_MAX,
   MESSAGE_ID_BYTES_MAX,
   decodeMessage,
   encodeEnvelope,
-} from "../message/envelope.ts";
-import { Packer } from "../worker/packed-bytes.ts";
-import type { PackedResult, PackedSubmission, ClientResults } from "../worker/worker-protocol.ts";
+} from "../../message/envelope.ts";
+import { Packer } from "../../worker/packed-bytes.ts";
+import type {
+  PackedResult,
+  PackedSubmission,
+  ClientResults,
+} from "../../worker/worker-protocol.ts";
 
 const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;

@@ -6,11 +6,11 @@
  *    the machine may be busy or paused.
  * 2. A thread that does not report its processor time is terminated after UNANSWERED_MAX checks.
  */
-import { STEP, IS_BUSY } from "../worker/step-report.ts";
+import { STEP, IS_BUSY } from "../../worker/step-report.ts";
 import type { Worker } from "node:worker_threads";
-import { ensureError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import { ensureError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { PeriodicCheck } from "../../../base/periodic-check.ts";
 
 export interface WatchedSlot {
   readonly index: number;

@@ -11,14 +11,14 @@
  * 6. A partition also announces a request again when its agent has changed. The next attempt then follows the change.
  */
 import { randomUUID } from "node:crypto";
-import { asCaxtonError, CaxtonError, type ErrorCode } from "../../base/errors.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
-import { envelopeParts } from "../message/envelope.ts";
-import type { HttpResult } from "../partition/mail/http-mail.ts";
-import { asBuffer } from "../../base/bytes.ts";
-import type { HttpEnded, HttpRequested, ToWorker } from "../worker/worker-protocol.ts";
-import type { CallPermit, HttpGateway } from "../egress/http-gateway.ts";
-import type { WorkerPool } from "./worker-pool.ts";
+import { asCaxtonError, CaxtonError, type ErrorCode } from "../../../base/errors.ts";
+import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+import type { HttpResult } from "../../partition/mail/http-mail.ts";
+import { asBuffer } from "../../../base/bytes.ts";
+import type { HttpEnded, HttpRequested, ToWorker } from "../../worker/worker-protocol.ts";
+import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
+import type { WorkerPool } from "../worker-pool.ts";
 
 export interface HttpRequestsOptions {
   readonly gateway: Pick<HttpGateway, "call">;

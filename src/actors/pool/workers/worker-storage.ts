@@ -4,17 +4,22 @@
  *
  * Nothing of a frame leaves the node, and its worker gets no `committed`, before the frame is durable.
  */
-import type { Clock } from "../../base/clock.ts";
-import type { CaxtonError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import type { Scheduler } from "../../base/scheduler.ts";
-import type { Storage } from "../../storage/index.ts";
-import type { KernelWatcher } from "../contract/kernel-watcher.ts";
-import type { LogAppender } from "../log/log-appender.ts";
-import { LogSpace } from "../log/log-space.ts";
-import type { AppendGroup, FromWorker, PostedFrame, ReadLog } from "../worker/worker-protocol.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { CaxtonError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import type { Scheduler } from "../../../base/scheduler.ts";
+import type { Storage } from "../../../storage/index.ts";
+import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
+import type { LogAppender } from "../../log/log-appender.ts";
+import { LogSpace } from "../../log/log-space.ts";
+import type {
+  AppendGroup,
+  FromWorker,
+  PostedFrame,
+  ReadLog,
+} from "../../worker/worker-protocol.ts";
 import { emptyRanges, readRanges } from "./log-ranges.ts";
-import type { PartitionLife } from "./partition-life.ts";
+import type { PartitionLife } from "../partition-life.ts";
 import type { BlobRequest, WorkerBlobs } from "./worker-blobs.ts";
 import type { Worker } from "./worker-slot.ts";
 

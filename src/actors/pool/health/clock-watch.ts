@@ -2,9 +2,9 @@
  * Reports jumps of the wall clock to operators. Such a jump changes only the time that agents read, not their timers
  * and deadlines.
  */
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { PeriodicCheck } from "../../../base/periodic-check.ts";
 
 const CHECK_MS = 1000;
 /** The smallest jump that is reported. Time synchronisation corrects the clock in smaller steps. */
