@@ -47,7 +47,7 @@ const ACTORS = [
 const API_BELOW = ["http", "auth", "metrics"];
 const API_ABOVE = ["service", "json", "json-rpc", "mcp", "a2a", "rest", "grpc", "nats", "ops"];
 
-const JETSTREAM = ["client", "nats-server", "log", "records", "blobs"];
+const JETSTREAM = ["client", "nats-server", "log", "records", "blobs", "membership"];
 
 /** base and gen are leaves whose files are imported one by one. */
 const entryPoints = TOP.filter((folder) => folder !== "base" && folder !== "gen").map((folder) => ({

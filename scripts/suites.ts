@@ -164,7 +164,7 @@ const SPECIAL: readonly Suite[] = [
   // Downloads HAProxy and nginx if the machine has none.
   { name: "proxies", budgetS: 90, cores: 2, command: vitest("proxies") },
   // Waits for several elections of NATS servers.
-  { name: "cluster-cases", budgetS: 450, cores: 2, command: vitest("cluster-cases") },
+  { name: "cluster-cases", budgetS: 700, cores: 2, command: vitest("cluster-cases") },
 ];
 
 function choose(names: readonly string[]): readonly Suite[] {

@@ -2,10 +2,15 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Storage } from "../../../../src/storage/index.ts";
+import { JetStreamApi } from "../../../../src/storage/jetstream/client/jetstream-api.ts";
+import { NatsLink } from "../../../../src/storage/jetstream/client/nats-link.ts";
+import { CopyProgress } from "../../../../src/storage/jetstream/membership/copy-progress.ts";
 import { clusterForFile, newCluster, openJetStream, PersistentWriter } from "./support.ts";
 import { collect } from "../support.ts";
 
 const { servers, connection } = await clusterForFile();
+const api = new JetStreamApi(new NatsLink(connection, "_INBOX"));
+const NAMES = servers.servers.map(({ name }) => name);
 
 /** Undefined while there is none. */
 async function leaderOf(stream: string): Promise<string | undefined> {
@@ -126,8 +131,13 @@ test("streams of the nodes' own servers get the replicas that a larger cluster n
     const storage = await openJetStream(connection, larger);
     await expect.poll(() => replicasOf("LOG_0")).toBe(replicas);
     await expect.poll(() => replicasOf("RECORDS")).toBe(replicas);
-    await expect.poll(() => storage.incompleteCopies()).toEqual([]);
+    // The last copy is named before it is among the replicas of any stream.
+    if (replicas === 2) await expect.poll(() => storage.incompleteCopies()).toHaveLength(1);
+    const current = (): Promise<boolean> => new CopyProgress(cluster).haveMajorities(api, NAMES);
+    await expect.poll(current).toBe(true);
   }
+  // One server is no majority for a new one to join, although it may be the leader.
+  expect(await new CopyProgress(cluster).haveMajorities(api, NAMES.slice(2))).toBe(false);
   // A node that still has the old list of nodes.
   const old = await openJetStream(connection, { ...larger, replicas: 1 });
   expect(await namesOf(old, 0)).toEqual(["frame"]);
