@@ -84,11 +84,23 @@ const EXPRESSIONS = {
     "(async () => { const d = new FormData(); d.append('a\\x22', '1\\r\\n2'); d.append('f', new File([new Uint8Array([0, 13, 10, 45, 45, 255])], 'ä.bin')); d.append('e', ''); const f = await new Response(d).formData(); return Promise.all([...f].map(async ([n, v]) => [n, typeof v === 'string' ? v : [v.name, v.type, new Uint8Array(await v.arrayBuffer()).join()]])); })()",
     "[{}, { redirect: 'manual' }].map((o) => new Request(new Request('https://x.example', o)).redirect)",
     "new Request('/relative')",
+    ...[
+      ["", "x\r\n--b-"],
+      ['; filename="a\u2028b"', "x\r\n--b--"],
+      ['; filename="a"\r\nContent-Transfer-Encoding: base64', "w6Q=\r\n--b--"],
+    ].map(([more, rest]) => {
+      const body = `--b\r\nContent-Disposition: form-data; name="f"${more}\r\n\r\n${rest}`;
+      return `new Response(${JSON.stringify(body)}, { headers: { "content-type": "multipart/form-data; boundary=b" } })
+        .formData().then((form) => form.get("f")).then(async (f) => [f.name, await f.text?.()])`;
+    }),
     "(async () => { const f = new File(['ab', new Uint8Array([99])], 'n.txt', { type: 'Text/Plain' }); const d = new FormData(); d.append('f', f); return [d.get('f').name, f.size, await f.slice(1).text(), f.type, f instanceof Blob]; })()",
   ],
   streams: [
     "(async () => { let t = ''; for await (const c of new Response('a😀').body.pipeThrough(new TextDecoderStream())) t += c; return t; })()",
     "(async () => { const s = new ReadableStream({ start(c) { c.enqueue(1); c.enqueue(2); c.close(); } }).pipeThrough(new TransformStream({ transform: (x, c) => c.enqueue(x * 2) })); const out = []; for await (const x of s) out.push(x); return out; })()",
+    "(async () => { const r = new Response('ab'); await r.body.cancel(); return r.text(); })()",
+    "(async () => { const r = new Response('ab'), reader = r.body.getReader(); await reader.read(); reader.releaseLock(); return r.bodyUsed; })()",
+    "(async () => { const r = new Response('ab'); await r.text(); return r.body.getReader().read(); })()",
     "(async () => { const seen = []; await new Response('ab').body.pipeTo(new WritableStream({ write: (x) => void seen.push(...x) })); return seen; })()",
   ],
   numbers: [
@@ -234,7 +246,7 @@ test("forms are read however their parameters are written", async () => {
     "name=\"=?utf-8?B?Z3LDtsOfZQ==?=\"; filename*=ISO-8859-1'de'%E4": "größe ä",
   };
   const parts = Object.keys(spellings).map(
-    (text) => `--b 1 \r\nContent-Disposition: form-data; ${text}\r\n\r\nvalue\r\n`,
+    (text) => `--b 1 \r\nContent-Disposition: form-data; ${text}\r\n\r\nvalue\r\n--b 1-inner\r\n`,
   );
   const read = (body: string): string =>
     `new Response(${JSON.stringify(`${body}--b 1--`)}, { headers: { "content-type": 'Multipart/Form-Data; a=b; Boundary="b 1"' } })

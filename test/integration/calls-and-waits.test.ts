@@ -42,6 +42,18 @@ const verbs = {
     ending.abort(new Error("enough"));
     return (reader ? reader.read() : response.text()).then(() => "complete", ({ message }) => message);
   },
+  async upload(ctx, url) {
+    const signal = AbortSignal.timeout(1);
+    return fetch(url, { method: "POST", body: new ReadableStream(), signal }).catch(({ name }) => name);
+  },
+  async bytewise(ctx, url) {
+    const transform = (part, out) => part.forEach((byte) => out.enqueue(Uint8Array.of(byte)));
+    return ctx.pipe(new Response((await fetch(url)).body.pipeThrough(new TransformStream({ transform }))));
+  },
+  async clone(ctx, url, redirect) {
+    const { status, url: last, redirected, headers } = (await fetch(url, { redirect })).clone();
+    return [status, last, redirected, headers.get("x-name")].join();
+  },
   get: (ctx, url) => fetch(url).then((response) => response.text()).catch(({ code }) => code),
   post: (ctx, url) => fetch(url, { method: "POST" }).then((response) => response.text()).catch(({ code }) => code),
   async many(ctx, url) {
@@ -96,6 +108,30 @@ test.each(["endless stream", "endless text", "short text"])(
   },
 );
 
+test("an abort ends a request that waits for its own body", async () => {
+  expect(await ask("typescript/aborts", `upload ${base}/short`)).toBe("TimeoutError");
+});
+
+test("a stream of the program is piped while it arrives, in whole characters", async () => {
+  const parts: string[] = [];
+  const reply = ask("typescript/pipes", `bytewise ${base}/words`, parts);
+  const { response } = await nextRequest();
+  response.write("ä€");
+  await expect.poll(() => parts).toEqual(["ä", "€"]);
+  response.end("!");
+  expect(await reply).toBe("ä€!");
+});
+
+test("a clone has the whole head of its response, also in Latin-1", async () => {
+  const followed = ask("typescript/clones", `clone ${base}/old follow`);
+  (await nextRequest()).response.writeHead(302, { location: "/new" }).end();
+  (await nextRequest()).response.writeHead(999, { "x-name": "café" }).end();
+  expect(await followed).toBe(`999,${base}/new,true,café`);
+  const choices = ask("typescript/clones", `clone ${base}/old error`);
+  (await nextRequest()).response.writeHead(300, { location: "/new" }).end();
+  expect(await choices).toBe(`300,${base}/old,false,`);
+});
+
 test("a wait that was released ends in time when it is needed again", async () => {
   expect(await ask("typescript/late", "release")).toBe("released");
   expect(await actorOf("typescript/late")).toMatchObject({ timers: 0 });
@@ -119,4 +155,33 @@ test("requests that have not left wait while their agent is suspended, and follo
   const second = await nextRequest();
   expect(second.request).toMatchObject({ url: "/second", headers: { "x-rule": "new" } });
   second.response.end();
+});
+
+test("a bound job of a queue belongs to its own handler, and goes on when the one before fails", async () => {
+  await deploy(
+    3,
+    {},
+    `import { AsyncResource } from "node:async_hooks";
+    const jobs = [];
+    async function work() {
+      for (; jobs.length > 0; jobs.shift()) await jobs[0]();
+    }
+    export async function onMessage({ text: url }, ctx) {
+      const text = await new Promise((resolve, reject) => {
+        const job = () => fetch(url).then((response) => response.text()).then(resolve, reject);
+        if (jobs.push(AsyncResource.bind(job)) === 1) work();
+      });
+      if (text === "fail") await ctx.sleep(0).then(() => Promise.reject(new Error("later")));
+      return text;
+    }
+    export const exportState = () => 0, importState = () => {};`,
+  );
+  const first = ask("typescript/queue", `${base}/anna`).catch(() => "failed");
+  const ofAnna = await nextRequest();
+  const second = ask("typescript/queue", `${base}/ben`);
+  await expect.poll(async () => (await actorOf("typescript/queue")).turns).toBe(2);
+  ofAnna.response.end("fail");
+  expect(await first).toBe("failed");
+  (await nextRequest()).response.end("ben");
+  expect(await second).toBe("ben");
 });

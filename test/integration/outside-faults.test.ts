@@ -209,7 +209,7 @@ describe.concurrent("on one node", () => {
         `POST ${base}/silent`,
         `^OUTCOME_UNKNOWN: .* was sent, but .* no whole response came ${late}`,
       ],
-      [`GET ${base}/stops`, `^OUTCOME_UNKNOWN: .* no part came ${late}`],
+      [`GET ${base}/stops`, `^OUTCOME_UNKNOWN: .* no whole response came ${late}`],
       [`GET ${base}/half`, "^HTTP_CALL_FAILED: .* other side closed$"],
       [`POST ${base}/half`, "^OUTCOME_UNKNOWN: .* other side closed$"],
       [`GET ${base}/chunks`, "^(HTTP_CALL_FAILED|OUTCOME_UNKNOWN): .*chunk size"],

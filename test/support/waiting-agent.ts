@@ -57,8 +57,12 @@ async function rest(path: string, body?: object): Promise<{ status: number; text
   return { status: response.status, text: await response.text() };
 }
 
-export async function deploy(version: number, more: object = {}): Promise<void> {
-  const { language, file, code } = program;
+export async function deploy(
+  version: number,
+  more: object = {},
+  code = program.code,
+): Promise<void> {
+  const { language, file } = program;
   const limits = { timersMax: 5, asksPendingMax: 5 };
   const spec = { reentrant: true, attemptsMax: 1, egress: [{ host: base }], limits, ...more };
   const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: language }, spec };

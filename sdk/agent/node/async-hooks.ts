@@ -4,7 +4,11 @@
  */
 import { absent } from "./absent.ts";
 
+/** The agent runtime. It has `chain` if the program has calls that belong to a handler (runtime/owners.ts). */
+declare const __caxton: { readonly chain?: { owner: unknown } };
+
 type Callback = (...args: unknown[]) => unknown;
+type Scope = <R>(code: () => R) => R;
 type Stores = ReadonlyMap<object, unknown>;
 
 const NONE: Stores = new Map();
@@ -20,21 +24,42 @@ function runIn<T>(stores: Stores, code: () => T): T {
   }
 }
 
-/** Returns a function that runs with the present values. It has the same name, which `importTimers` reads. */
-function bound<T>(callback: T): T {
-  if (typeof callback !== "function" || current === NONE) return callback;
+/** Returns a function that runs code with the present values and for the present handler, whoever calls it. */
+function captured(): Scope {
   const stores = current;
+  const { chain = { owner: undefined } } = __caxton;
+  const { owner } = chain;
+  return (code) => {
+    const before = chain.owner;
+    chain.owner = owner;
+    try {
+      return runIn(stores, code);
+    } finally {
+      chain.owner = before;
+    }
+  };
+}
+
+/** Returns a function that runs in a scope. It has the same name, which `importTimers` reads. */
+function bound<T>(callback: T, runCaptured: Scope = captured()): T {
+  if (typeof callback !== "function") return callback;
   const code = callback as unknown as Callback;
   const run = function (this: unknown, ...args: unknown[]): unknown {
-    return runIn(stores, () => Reflect.apply(code, this, args));
+    return runCaptured(() => Reflect.apply(code, this, args));
   };
   return Object.defineProperty(run, "name", { value: code.name }) as T;
+}
+
+/** Keeps only the values, because the runtime itself knows the handlers of promises and timers. */
+function withValues<T>(callback: T): T {
+  const stores = current;
+  return stores === NONE ? callback : bound(callback, (code) => runIn(stores, code));
 }
 
 type Then = (this: object, done?: Callback | null, failed?: Callback | null) => unknown;
 const attach = Reflect.get(Promise.prototype, "then") as Then;
 const then: Then = function (done, failed) {
-  return attach.call(this, bound(done), bound(failed));
+  return attach.call(this, withValues(done), withValues(failed));
 };
 Reflect.defineProperty(Promise.prototype, "then", {
   value: then,
@@ -45,7 +70,7 @@ Reflect.defineProperty(Promise.prototype, "then", {
 for (const name of ["setTimeout", "setInterval", "setImmediate"] as const) {
   const set = globalThis[name] as Callback;
   const setBound = (callback: unknown, ...rest: unknown[]): unknown =>
-    set(bound(callback), ...rest);
+    set(withValues(callback), ...rest);
   Object.defineProperty(setBound, "name", { value: name });
   Object.defineProperty(globalThis, name, { value: setBound, writable: true, configurable: true });
 }
@@ -56,8 +81,8 @@ class AsyncLocalStorage<T> {
   }
 
   static snapshot(): <R>(code: (...args: unknown[]) => R, ...args: unknown[]) => R {
-    const stores = current;
-    return (code, ...args) => runIn(stores, () => code(...args));
+    const run = captured();
+    return (code, ...args) => run(() => code(...args));
   }
 
   getStore(): T | undefined {
@@ -90,10 +115,10 @@ class AsyncResource {
     return bound(code);
   }
 
-  readonly #stores = current;
+  readonly #run = captured();
 
   runInAsyncScope<R>(code: (...args: unknown[]) => R, self?: unknown, ...args: unknown[]): R {
-    return runIn(this.#stores, () => Reflect.apply(code, self, args));
+    return this.#run(() => Reflect.apply(code, self, args));
   }
 
   bind<F extends Callback>(code: F): Callback {

@@ -6,6 +6,8 @@
  */
 import { chain } from "./handlers.ts";
 
+export { chain };
+
 type Callback = (value: unknown) => unknown;
 type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
 

@@ -17,8 +17,12 @@ import type { RestRequest } from "./node-requests.ts";
 
 const PAUSE_MS = 1000;
 const SILENCE_MS = 3000;
-/** Longer messages count as content without being searched. */
+/** Longer parts count as content without being searched. */
 const PING_BYTES_MAX = 512;
+/** The second form is the ping of MCP. */
+const NAMED_PING = /^event: ?(?:ping|heartbeat|keep-?alive)$|^data:.*"method": ?"ping"/im;
+/** Any line but a comment, an empty line and empty data. */
+const CONTENT_LINE = /^(?!data: ?$)[^:\s]/m;
 
 export interface CallInProgress {
   /** `namespace/name`. */
@@ -92,14 +96,17 @@ export class OpenResponses {
     }
     response.isRead = true;
     clearTimeout(response.timer);
-    // The other kinds of reads collect many parts, and have to be complete within egress.timeoutMs.
-    if (kind === "part" && !response.isIdle) {
-      const leftMs = response.contentAtMs + SILENCE_MS - performance.now();
-      response.timer = setTimeout(() => this.#setIdle(response), Math.max(0, leftMs)).unref();
-    }
+    // A read of the whole rest has to be complete within egress.timeoutMs.
+    if (kind !== "whole") this.#awaitContent(response);
+    const onPiece = (bytes: Uint8Array): void => {
+      piped(bytes);
+      if (isPing(bytes) || !this.#open.has(id)) return;
+      response.contentAtMs = performance.now();
+      this.#awaitContent(response);
+    };
     try {
       const read = { kind, rest: id, responseBytesMax };
-      const answer = (await this.#options.thread.run(read, signal, piped)) as Answer;
+      const answer = (await this.#options.thread.run(read, signal, onPiece)) as Answer;
       if (this.#open.has(id)) this.#received(response, answer);
       return answer.response;
     } catch (error) {
@@ -108,10 +115,18 @@ export class OpenResponses {
     }
   }
 
+  #awaitContent(response: OpenResponse): void {
+    if (response.isIdle) return;
+    clearTimeout(response.timer);
+    const leftMs = response.contentAtMs + SILENCE_MS - performance.now();
+    response.timer = setTimeout(() => this.#setIdle(response), Math.max(0, leftMs)).unref();
+  }
+
   #received(response: OpenResponse, { rest, status, response: message }: Answer): void {
     response.received(message);
     response.isRead = false;
-    if (!isPing(message)) response.contentAtMs = performance.now();
+    const body = message.subarray(asBuffer(message).indexOf(HEAD_END) + HEAD_END.length);
+    if (!isPing(body)) response.contentAtMs = performance.now();
     if (rest === undefined) this.#finish(response, `${String(status)[0]!}xx`);
     else this.#pause(response);
   }
@@ -150,9 +165,11 @@ export class OpenResponses {
   }
 }
 
-/** Whether a part has only empty lines and comments of server-sent events, with which servers keep a connection open. */
-function isPing(message: Uint8Array): boolean {
-  if (message.byteLength > PING_BYTES_MAX) return false;
-  const text = asBuffer(message).toString("latin1");
-  return !/^[^:\s]/m.test(text.slice(text.indexOf(HEAD_END)));
+/** Whether a part has only server-sent events with which servers keep a connection open. */
+function isPing(part: Uint8Array): boolean {
+  if (part.byteLength > PING_BYTES_MAX) return false;
+  const events = asBuffer(part)
+    .toString("latin1")
+    .split(/\r?\n\r?\n/);
+  return events.every((event) => NAMED_PING.test(event) || !CONTENT_LINE.test(event));
 }

@@ -31,9 +31,21 @@ export const BODY_URL = "caxton:request";
 export const CALL_URL = "caxton:call";
 /** Header of requests whose redirects the agent gets as responses. */
 export const REDIRECT_HEADER = "caxton-redirect";
+export const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** Header of responses to redirected requests: the URL that the response came from. */
 export const URL_HEADER = "caxton-url";
 /** Prefix of the headers that only the gateway may set in a response. */
 export const OWN_HEADERS = "caxton-";
 /** Answer to a request that has ended something. */
 export const NO_CONTENT = "HTTP/1.1 204 No Content\r\n\r\n";
+
+/** Returns the number of bytes at the end with which an incomplete character begins (UTF-8). */
+export function openCharacterBytes(part: Uint8Array): number {
+  for (let length = 1; length <= Math.min(3, part.byteLength); length++) {
+    const byte = part.at(-length)!;
+    if (byte < 0x80) return 0;
+    const characterBytes = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2;
+    if (byte >= 0xc0) return length < characterBytes ? length : 0;
+  }
+  return 0;
+}

@@ -5,14 +5,16 @@
  * which the program has asked for.
  */
 import {
+  openCharacterBytes,
   PARTS_HEADER,
   REDIRECT_HEADER,
+  REDIRECT_STATUSES,
   REST_HEADER,
   URL_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
-import { type Handler, running } from "../handlers.ts";
+import { type Handler, running, tellNode } from "../handlers.ts";
 import { host } from "../host.ts";
-import { Blob, FormData, bytesOf, newStream, streamOf } from "./blob.ts";
+import { Blob, FormData, bytesOf, joined, newStream, streamOf } from "./blob.ts";
 import { define } from "./define.ts";
 import { Headers, valuesOf } from "./headers.ts";
 import { type Bytes, Call, type Client, type HttpMessage, LongBody, whole } from "./http-call.ts";
@@ -26,7 +28,7 @@ const FORM = "application/x-www-form-urlencoded";
 
 const METHODS: ReadonlySet<string> = new Set("GET HEAD POST PUT PATCH DELETE OPTIONS".split(" "));
 
-/** Signals of responses. Each read rejects after an abort, also if the content has arrived. */
+/** Signals of requests and responses. Each read rejects after an abort, also if the content has arrived. */
 const signals = new WeakMap<Body, AbortSignal>();
 
 /** The content of a request or response. It can be read only once. */
@@ -50,13 +52,20 @@ class Body {
   get body(): Stream | null {
     const content = this.#content;
     if (content === undefined) return null;
-    if (content instanceof Uint8Array) this.#stream ??= abortableStream(content, signals.get(this));
-    else this.#stream ??= "getReader" in content ? content : content.stream();
+    if (this.#stream !== undefined) return this.#stream;
+    if (content instanceof Uint8Array) this.#stream = abortableStream(content, signals.get(this));
+    else this.#stream = "getReader" in content ? content : content.stream();
+    // A second reader would take what is left for the whole content.
+    if (this.#isUsed && !this.#stream.locked) this.#stream.getReader();
     return this.#stream;
   }
 
   get bodyUsed(): boolean {
-    return this.#isUsed || (this.#stream?.locked ?? false);
+    // The standard gives programs no way to see that a stream was read or cancelled. web-streams-polyfill has this field.
+    const stream = (this.#stream ?? this.#content) as
+      | { locked?: boolean; _disturbed?: boolean }
+      | undefined;
+    return this.#isUsed || stream?.locked === true || stream?._disturbed === true;
   }
 
   /** Reads the content. A body that is still arriving comes in parts. */
@@ -65,9 +74,10 @@ class Body {
     const content = this.#stream ?? this.#content;
     if (content === undefined) return [];
     this.#isUsed = true;
-    signals.get(this)?.throwIfAborted();
+    const signal = signals.get(this);
+    signal?.throwIfAborted();
     if (content instanceof Uint8Array) return [content];
-    return content instanceof LongBody ? content.parts(client) : partsOf(content);
+    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal);
   }
 
   bytes(): Promise<Bytes> {
@@ -84,10 +94,24 @@ class Body {
 
   /** Implements `pipe` of the context. */
   async piped(client: Client): Promise<string> {
-    const isLong = this.#content instanceof LongBody && this.#stream === undefined;
-    const text = host.decode(await this.#read(client));
-    if (!isLong && text !== "") client.write(text);
-    return text;
+    if (this.#content instanceof LongBody && this.#stream === undefined)
+      return host.decode(await this.#read(client));
+    const texts: string[] = [];
+    const write = (bytes: Bytes): void => {
+      if (bytes.length === 0) return;
+      texts.push(host.decode(bytes));
+      client.write(texts.at(-1)!);
+    };
+    let open = new Uint8Array();
+    // The program's own streams may cut a character.
+    for await (const part of this.parts()) {
+      const bytes = joined([open, part]);
+      const end = bytes.length - openCharacterBytes(bytes);
+      write(bytes.subarray(0, end));
+      open = bytes.slice(end);
+    }
+    write(open);
+    return texts.join("");
   }
 
   async arrayBuffer(): Promise<ArrayBuffer> {
@@ -142,16 +166,24 @@ function abortableStream(content: Bytes, signal: AbortSignal | undefined): Strea
   return newStream({ pull });
 }
 
-async function* partsOf(content: Blob | Stream): AsyncGenerator<Bytes> {
+async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGenerator<Bytes> {
   if (content instanceof Blob) {
     yield await content.bytes();
     return;
   }
   const reader = content.getReader();
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    yield value as Bytes;
+  // Ends a read for which the stream has nothing yet.
+  const cancel = (): void => void reader.cancel(signal!.reason).catch(() => undefined);
+  signal?.addEventListener("abort", cancel);
+  try {
+    for (;;) {
+      const { done, value } = await reader.read();
+      signal?.throwIfAborted();
+      if (done) return;
+      yield value as Bytes;
+    }
+  } finally {
+    signal?.removeEventListener("abort", cancel);
   }
 }
 
@@ -231,7 +263,9 @@ class Response extends Body {
   }
 
   clone(): Response {
-    const clone = new Response(this.copy(), this);
+    const { status, statusText, headers, url, redirected } = this;
+    const clone = new Response(this.copy(), { statusText, headers });
+    Object.assign(clone, { status, url, redirected });
     if (signals.has(this)) signals.set(clone, signals.get(this)!);
     return clone;
   }
@@ -279,6 +313,7 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   const request = new Request(input, options);
   const { signal, method, redirect } = request;
   signal?.throwIfAborted();
+  if (signal !== null) signals.set(request, signal);
   const url = request.url.split("#", 1)[0]!;
   // A longer name is no host, and no address either, which would end the whole turn.
   const server = /^https?:\/\/([^/?@]{1,256})(?:[/?]|$)/.exec(url)?.[1];
@@ -292,10 +327,11 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   const exchange = new Call(handler, server, signal);
   const answer = await exchange.request({ line: `${method} ${url}`, lines, body: request.parts() });
   const location = answer.headers.get("location");
-  if (redirect === "error" && location !== undefined && /^3/.test(String(answer.status))) {
+  const isLong = REST_HEADER in answer.own;
+  if (redirect === "error" && location !== undefined && REDIRECT_STATUSES.has(answer.status)) {
+    if (isLong) tellNode(handler, `DELETE ${answer.own[REST_HEADER]}`);
     throw new TypeError(`${url} redirects to ${location.join(", ")}`);
   }
-  const isLong = REST_HEADER in answer.own;
   return new Answer(answer, isLong ? new LongBody(answer, exchange) : answer.body, url, signal);
 }
 

@@ -54,7 +54,11 @@ export interface HttpMessage {
  */
 function parse(message: Uint8Array): HttpMessage {
   const headEnd = endOfHead(message);
-  const lines = host.decode(message.subarray(0, headEnd)).split("\r\n");
+  const head = message.subarray(0, headEnd);
+  const utf8 = host.decode(head);
+  // Some servers write UTF-8, and others Latin-1.
+  const text = utf8.includes("\ufffd") ? String.fromCharCode(...head) : utf8;
+  const lines = text.split("\r\n");
   const headers: HeaderValues = new Map();
   const own: Record<string, string> = {};
   for (let i = 1; i < lines.length; i++) {

@@ -4,6 +4,8 @@ import { Blob, File, FormData, joined } from "./blob.ts";
 
 const CR = 13;
 const DASH = 45;
+const SPACE = 32;
+const TAB = 9;
 export const EMPTY_LINE_BYTES = 4;
 
 /** Returns the offset of the empty line after the headers. */
@@ -51,20 +53,23 @@ export function formOf(body: Uint8Array, boundary: string): FormData {
   // The first mark has no line break before it.
   const bytes = joined([host.encode("\r\n"), body]);
   const mark = host.encode(`\r\n--${boundary}`);
-  let at = indexOf(bytes, mark, 0) + mark.length;
-  // The last mark is followed by two dashes, and the others by spaces or the end of their line.
+  let at = nextMark(bytes, mark, 0) + mark.length;
   while (bytes[at] !== DASH) {
-    const end = indexOf(bytes, mark, at);
+    const end = nextMark(bytes, mark, at);
     // The line break of the next mark also ends the head of a part without content.
     const headEnd = at + endOfHead(bytes.subarray(at, end + 2));
     // A line that begins with a space continues the line before it.
     const head = host.decode(bytes.subarray(at, headEnd)).replace(/\r\n[ \t]+/g, " ");
-    const content = bytes.slice(headEnd + EMPTY_LINE_BYTES, end);
-    const parameters = parametersOf(/^content-disposition *:(.*)$/im.exec(head)?.[1] ?? "");
+    const header = (name: string): string | undefined =>
+      new RegExp(`\r\n${name} *:([^\r]*)`, "i").exec(head)?.[1]!.trim();
+    const sent = bytes.slice(headEnd + EMPTY_LINE_BYTES, end);
+    const isBase64 = header("content-transfer-encoding")?.toLowerCase() === "base64";
+    const content = isBase64 ? bytesOfLatin1(atob(host.decode(sent))) : sent;
+    const parameters = parametersOf(header("content-disposition") ?? "");
     const name = nameIn(parameters, "name");
     if (name === undefined) throw new TypeError("A part of the form has no name");
     const fileName = nameIn(parameters, "filename");
-    const type = /^content-type *:(.*)$/im.exec(head)?.[1]!.trim() ?? "text/plain";
+    const type = header("content-type") ?? "text/plain";
     if (fileName === undefined) form.append(name, host.decode(content));
     else form.append(name, new File([content], fileName, { type }));
     at = end + mark.length;
@@ -72,9 +77,14 @@ export function formOf(body: Uint8Array, boundary: string): FormData {
   return form;
 }
 
-function indexOf(bytes: Uint8Array, wanted: Uint8Array, from: number): number {
+/** The last mark is followed by two dashes, and the others by spaces and the end of their line. Anything else is content. */
+function nextMark(bytes: Uint8Array, wanted: Uint8Array, from: number): number {
   for (let at = bytes.indexOf(CR, from); at >= 0; at = bytes.indexOf(CR, at + 1)) {
-    if (wanted.every((byte, i) => bytes[at + i] === byte)) return at;
+    if (!wanted.every((byte, i) => bytes[at + i] === byte)) continue;
+    let after = at + wanted.length;
+    if (bytes[after] === DASH && bytes[after + 1] === DASH) return at;
+    while (bytes[after] === SPACE || bytes[after] === TAB) after++;
+    if (bytes[after] === CR) return at;
   }
   throw new TypeError("The form has no end");
 }
@@ -100,14 +110,15 @@ function nameIn(parameters: ReadonlyMap<string, string>, name: string): string |
     const latin1 = encoded.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
       String.fromCharCode(parseInt(hex, 16)),
     );
-    return charset!.length === "utf-8".length ? utf8Of(latin1) : latin1;
+    return charset!.length === "utf-8".length ? host.decode(bytesOfLatin1(latin1)) : latin1;
   }
   const value = parameters.get(name);
   const base64 = /^=\?utf-8\?b\?([a-z\d+/]*={0,2})\?=$/i.exec(value ?? "")?.[1];
-  if (base64 !== undefined && base64.length % 4 === 0) return utf8Of(atob(base64));
+  if (base64 !== undefined && base64.length % 4 === 0)
+    return host.decode(bytesOfLatin1(atob(base64)));
   return value?.replace(/%0A|%0D|%22/gi, decodeURIComponent);
 }
 
-function utf8Of(latin1: string): string {
-  return host.decode(Uint8Array.from(latin1, (character) => character.charCodeAt(0)));
+function bytesOfLatin1(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
+  openCharacterBytes,
   OWN_HEADERS,
   REPEAT_HEADER,
   RESPONSE_URL,
@@ -125,17 +126,6 @@ export class ResponseBody {
     if (result !== undefined) this.#next = undefined;
     return result;
   }
-}
-
-/** Returns the number of bytes at the end with which an incomplete character begins (UTF-8). */
-function openCharacterBytes(part: Buffer): number {
-  for (let length = 1; length <= Math.min(3, part.byteLength); length++) {
-    const byte = part.at(-length)!;
-    if (byte < 0x80) return 0;
-    const characterBytes = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2;
-    if (byte >= 0xc0) return length < characterBytes ? length : 0;
-  }
-  return 0;
 }
 
 /** The first message of a response. */

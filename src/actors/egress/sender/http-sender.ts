@@ -100,8 +100,13 @@ export class HttpSender {
     const end = (): void => body.end();
     signal.addEventListener("abort", end);
     try {
-      const part = this.#inTime("part", () => readMore(read, body, piped), end);
-      const { message, isLast } = await part;
+      const more = (progress: () => void): ReturnType<typeof readMore> =>
+        readMore(read, body, (bytes) => {
+          progress();
+          piped(bytes);
+        });
+      const missing = read.kind === "whole" ? "whole response" : "part";
+      const { message, isLast } = await this.#inTime(missing, more, end);
       if (isLast) this.#open.delete(rest);
       return answerOf(status, message, isLast ? undefined : rest);
     } catch (error) {
@@ -114,11 +119,11 @@ export class HttpSender {
 
   /**
    * Waits for `work`, which gets something from a server. After egress.timeoutMs it calls `end`, which has to end the work,
-   * and rejects with a FinalError.
+   * and rejects with a FinalError. The time begins again when the work calls `progress`.
    */
   async #inTime<T>(
     missing: string,
-    work: () => Promise<T>,
+    work: (progress: () => void) => Promise<T>,
     end: (late: FinalError) => void,
   ): Promise<T> {
     const timeoutMs = this.#timeoutMs;
@@ -128,7 +133,7 @@ export class HttpSender {
       end(late);
     }, timeoutMs);
     try {
-      return await work();
+      return await work(() => timer.refresh());
     } catch (error) {
       throw late ?? error;
     } finally {

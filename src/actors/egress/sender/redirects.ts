@@ -1,8 +1,7 @@
 /** Redirects (RFC 9110, section 15.4). */
 import { headerOf, type HttpResponse } from "./http-client.ts";
 import type { HttpRequest } from "../http-message.ts";
-
-const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+import { REDIRECT_STATUSES } from "../../message/http-parts.ts";
 
 /**
  * Returns the request that a response redirects to. Undefined if the response is no redirect. `secretHeaders` are left out
@@ -15,7 +14,7 @@ export function redirected(
 ): HttpRequest | undefined {
   const { statusCode } = response;
   const location = headerOf(response, "location");
-  if (!STATUSES.has(statusCode) || location === undefined) return undefined;
+  if (!REDIRECT_STATUSES.has(statusCode) || location === undefined) return undefined;
   // Servers may send UTF-8 there, and the client reads each byte of a header as a character.
   const url = URL.parse(Buffer.from(location, "latin1").toString(), request.url);
   // No rule could allow another protocol, such as file:.
