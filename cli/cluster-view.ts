@@ -72,7 +72,9 @@ function versionNotes({ nodes, clusterVersion }: ClusterStatus): string[] {
   const older = nodes.filter(({ clusterVersionMax }) => clusterVersionMax < newest);
   if (clusterVersion >= newest || older.length === 0) return [];
   const ids = older.map(({ id }) => id).join(", ");
-  return [`The cluster version stays ${clusterVersion} until Caxton is upgraded on ${ids}.`];
+  return [
+    `The cluster version stays ${clusterVersion} because of ${ids}. Upgrade Caxton there, or remove cluster.versionMax.`,
+  ];
 }
 
 /** Returns the columns of the nodes. Leaves out what is the same for all nodes. */

@@ -131,7 +131,15 @@ export class NodeRuntime {
     };
     const agentBlobs = (): string[] => registry.blobs();
     this.cluster =
-      join?.(host) ?? new SingleNode({ ...forPool, partitions, own, pool, agentBlobs });
+      join?.(host) ??
+      new SingleNode({
+        ...forPool,
+        versionMax: config.cluster.versionMax,
+        partitions,
+        own,
+        pool,
+        agentBlobs,
+      });
     this.streams = new IngressRouter({ own, partitions: this.cluster.calls, workers: pool });
     availability.onLongOutage((error) => own.failAll(error));
   }

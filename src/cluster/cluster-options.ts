@@ -8,7 +8,7 @@ import type { Storage } from "../storage/index.ts";
 
 export interface ClusterOptions {
   readonly config: Pick<Config, "node" | "cluster" | "partitions" | "storage" | "limits">;
-  readonly storage: Pick<Storage, "records" | "bytesFree">;
+  readonly storage: Pick<Storage, "records" | "bytesFree" | "requireClusterVersion">;
   readonly connection: NatsConnection;
   /** Makes the NATS server `to` the leader of the streams that one of the servers `from` leads. */
   readonly moveLeaders?: ((from: readonly string[], to: string) => Promise<void>) | undefined;

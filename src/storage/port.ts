@@ -266,6 +266,11 @@ export interface Storage {
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer or have no majority.
    */
   incompleteCopies(): Promise<readonly string[]>;
+  /**
+   * Makes releases that don't support this cluster version refuse the storage when they start. The leader of a cluster calls it
+   * before it raises the version. Only engines that several nodes can share have it.
+   */
+  readonly requireClusterVersion?: (version: number) => Promise<void>;
   /** Finishes writes in flight, marks the stop as clean and releases the lock on the data. */
   close(): Promise<void>;
 }

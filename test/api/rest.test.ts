@@ -234,7 +234,7 @@ describe("the paths", () => {
     expect((cluster["partitions"] as Json[])[3]).toMatchObject({
       ...{ partition: 3, owner: node!["id"], open: true },
     });
-    for (const change of ["drain", "undrain", "lead"]) {
+    for (const change of ["drain", "undrain", "lead", "remove"]) {
       const path = `/api/v1/cluster/nodes/${String(node!["id"])}:${change}`;
       const refused = await call("POST", path);
       expect(refused).toMatchObject({ status: 409, json: { code: "CLUSTER_DISABLED" } });

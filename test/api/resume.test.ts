@@ -123,7 +123,7 @@ describe("a resumed subscription", () => {
         const whole = text
           .split("\n\n")
           .slice(0, -1)
-          .filter((event) => event.startsWith("id: "));
+          .filter((event) => event.startsWith("id: ") && event.includes("\ndata: "));
         if (whole.length >= count) return whole.slice(0, count);
       }
       throw new Error(`the stream ended: ${text}`);

@@ -491,7 +491,7 @@ test("these tests run every command that calls a server", () => {
   const backups = ["backup create", "backup verify", "backup restore"];
   const cluster = [
     ...["nodes", "partitions", "drain", "undrain"],
-    ...["rebalance", "transfer-leadership", "watch"],
+    ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
   ];
   const elsewhere = [
     ...["server", "storage", "agent init", "agent test", ...backups],

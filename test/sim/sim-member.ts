@@ -54,7 +54,7 @@ export class SimMember {
     const { node, swarm, random, coverage, connection, clock, scheduler, log } = ports;
     const config = {
       node: { id: node.id },
-      cluster: { mode: swarm.mode, standbys: swarm.standbys, zone: "" },
+      cluster: { mode: swarm.mode, standbys: swarm.standbys, zone: "", peers: "" },
       partitions: { count: swarm.partitions },
       storage: { directory: ports.directory, nats: { cluster: "default", durability: "durable" } },
       limits: swarm.limits,

@@ -67,6 +67,7 @@ test("nodes of two versions take partitions over from each other, and callers no
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
   // The partitions of this node continue from the new formats.
   await replace("a", "SIGKILL", LAUNCHER);
+  await expect(cluster.add("old", undefined, previous)).rejects.toThrow(/STORAGE_FORMAT_NEWER/);
 
   for (const agent of ["early", "late"])
     await askKeeper(wireOf("c"), `default/${agent}/gate`, "open");

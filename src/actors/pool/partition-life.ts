@@ -52,7 +52,12 @@ type Phase =
   | { readonly kind: "recovering"; readonly copy: Copy; readonly endTurn: () => void }
   | { readonly kind: "recovered" | "opening"; readonly copy: Copy; readonly refetch: () => void }
   | { readonly kind: "open"; readonly copy: Copy }
-  | { readonly kind: "closing"; readonly copy: Copy; readonly discarded: () => void };
+  | {
+      readonly kind: "closing";
+      readonly copy: Copy;
+      readonly wasOpen: boolean;
+      readonly discarded: () => void;
+    };
 
 const NEXT: Readonly<Record<Phase["kind"], readonly Phase["kind"][]>> = {
   closed: ["following", "claiming"],
@@ -129,6 +134,11 @@ export class PartitionLife {
   /** Whether the partition accepts messages. */
   get isOpen(): boolean {
     return this.#phase.kind === "open";
+  }
+
+  /** Whether frames of this node may still reach the log. The next owner waits for that to end. */
+  get isWriting(): boolean {
+    return this.#phase.kind === "closing" ? this.#phase.wasOpen : this.isOpen;
   }
 
   /** Whether the partition is open here, or on its way to that. */
@@ -390,7 +400,7 @@ export class PartitionLife {
       return;
     }
     const { promise, resolve: discarded }: PromiseWithResolvers<void> = Promise.withResolvers();
-    this.#enter({ kind: "closing", copy, discarded });
+    this.#enter({ kind: "closing", copy, wasOpen: kind === "open", discarded });
     copy.reader.stop(new PartitionContended(this.id));
     copy.worker.post({ kind: "close", partition: this.id });
     const handedOver = kind === "open" ? this.#ports.closing(this.id) : undefined;
@@ -403,7 +413,7 @@ export class PartitionLife {
   #enter(phase: Phase): void {
     const before = this.#phase;
     invariant(NEXT[before.kind].includes(phase.kind), `${phase.kind} follows ${before.kind}`);
-    const isReported = this.isOpen || this.isCaughtUp || phase.kind === "open";
+    const isReported = this.isWriting || this.isCaughtUp || phase.kind === "open";
     this.#phase = phase;
     if (before.kind === "recovering") before.endTurn();
     if (isReported) this.#ports.cluster().changed();

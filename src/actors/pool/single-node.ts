@@ -17,6 +17,8 @@ import type { WorkerPool } from "./worker-pool.ts";
 
 export interface SingleNodePorts {
   readonly partitions: number;
+  /** Value of the setting cluster.versionMax. */
+  readonly versionMax?: number | undefined;
   readonly own: PartitionCalls;
   readonly pool: WorkerPool;
   readonly appender: LogAppender;
@@ -43,7 +45,7 @@ export class SingleNode implements Cluster {
   async start(): Promise<void> {
     const { pool, blobs, storage, partitions } = this.#ports;
     blobs.foundAtStart(await storage.blobs.list());
-    pool.raiseClusterVersion(CLUSTER_VERSION);
+    pool.raiseClusterVersion(this.#ports.versionMax ?? CLUSTER_VERSION);
     const opened = pool.assign(Array.from({ length: partitions }, () => "owner"));
     await Promise.race([this.#lost.promise, opened]);
     pool.started();

@@ -125,7 +125,9 @@ export class WorkerPool implements HostedPartitions {
     const standbys = this.#lives.filter(({ isStandby }) => isStandby);
     const nowMs = clock.monotonicMs();
     return {
-      open: this.open.map((partition) => [partition, appender.newestFrame(partition) ?? 0]),
+      open: this.#lives
+        .filter(({ isWriting }) => isWriting)
+        .map(({ id }) => [id, appender.newestFrame(id) ?? 0]),
       caughtUp: standbys.filter(({ isCaughtUp }) => isCaughtUp).map(({ id }) => id),
       opened: this.#opened,
       standbyLagMs: Math.max(0, ...standbys.map(({ lagsSinceMs }) => nowMs - lagsSinceMs)),

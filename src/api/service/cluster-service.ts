@@ -109,7 +109,7 @@ async function statusOfSingleNode({ kernel, config }: ApiContext): Promise<Clust
         cutFrom: [],
       },
     ],
-    clusterVersion: CLUSTER_VERSION,
+    clusterVersion: config.current.cluster.versionMax ?? CLUSTER_VERSION,
     partitions: partitions.map(({ ready }) => {
       return { owner: id, isOpen: ready, nextOwner: undefined, standbys: [] };
     }),

@@ -1,5 +1,6 @@
 /** The settings below cluster: how several nodes form one server, and how their own nats-servers do. */
 import * as z from "zod";
+import { CLUSTER_VERSION, FIRST_CLUSTER_VERSION } from "../cluster-version.ts";
 import type { Finding } from "../errors.ts";
 import type { NatsConfig, StorageEngine } from "./config-nats.ts";
 import { itemsOf, filePath } from "./setting-types.ts";
@@ -66,6 +67,10 @@ export const clusterSchema = z
     standbys: z.int().min(0).max(STANDBYS_MAX).default(1).meta({
       description:
         "Number of nodes that follow the log of each partition, so that they can take it over at once. Must be the same on all nodes.",
+    }),
+    versionMax: z.int().min(FIRST_CLUSTER_VERSION).max(CLUSTER_VERSION).optional().meta({
+      description:
+        "Keeps the cluster version from rising above this value, so that you can still go back to the earlier release when all nodes are upgraded. One node is enough to hold it. Default: the newest version that this release supports.",
     }),
     zone: z
       .string()

@@ -7,9 +7,7 @@
  * still more time.
  */
 import type { PartitionFrames } from "../../actors/index.ts";
-import { CLUSTER_VERSION, FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import type { PlacementMember } from "../placement/plan.ts";
-import { WITNESS } from "../raft/voting.ts";
 import type { Electorate } from "./next-voters.ts";
 
 export const REPORT_MS = 150;
@@ -20,8 +18,6 @@ const SLOW_DEAD_MS_MAX = 4 * DEAD_MS;
 const SLOW_MS = 60_000;
 /** Time after which a voter that does not report is replaced. */
 const VOTER_ABSENCE_MS_MAX = 30_000;
-/** Time for which a dead node keeps the cluster version from being raised, because it may return with its old release. */
-const UPGRADE_MS_MAX = 600_000;
 /** Time after which a dead node is forgotten. */
 const FORGOTTEN_MS = 24 * 3_600_000;
 
@@ -35,7 +31,7 @@ export interface NodeReport {
    */
   readonly number?: number;
   readonly version: string;
-  /** The newest cluster version that the node supports. Releases without one report none of the next five fields. */
+  /** The newest cluster version that the node supports and allows. Releases without one report none of the next five fields. */
   readonly clusterVersionMax?: number;
   /** Why the node's partitions accept no messages. */
   readonly trouble?: string | undefined;
@@ -130,15 +126,6 @@ export class Members {
       slownessMs = Math.max(slownessMs, stallAllowanceMs(report.stallMs));
     }
     return slownessMs;
-  }
-
-  /** Returns the newest cluster version that all nodes support: those that have reported recently, and the expected ones. */
-  clusterVersionOf(expected: readonly string[], nowMs: number): number {
-    const isUnknown = expected.some((id) => id !== WITNESS && !this.members.has(id));
-    const versions = [...this.members.values()]
-      .filter(({ heardMs }) => nowMs - heardMs <= UPGRADE_MS_MAX)
-      .map(({ report }) => report.clusterVersionMax ?? FIRST_CLUSTER_VERSION);
-    return isUnknown ? FIRST_CLUSTER_VERSION : Math.min(CLUSTER_VERSION, ...versions);
   }
 
   /** Returns the newest reports of all nodes, sorted by id. */

@@ -53,7 +53,7 @@ export class OwnReport {
       processId,
       number: ++this.#number,
       version: VERSION,
-      clusterVersionMax: CLUSTER_VERSION,
+      clusterVersionMax: config.cluster.versionMax ?? CLUSTER_VERSION,
       wallMs: clock.wallMs(),
       zone: config.cluster.zone,
       isDraining: this.givesUpPartitions,

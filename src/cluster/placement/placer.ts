@@ -1,4 +1,6 @@
 /** Work of the leader: changes which node owns which partition when nodes come, go or are drained. */
+import { CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { itemsOf } from "../../base/config/setting-types.ts";
 import { ensureError } from "../../base/errors.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
 import type { Leadership } from "../leadership.ts";
@@ -6,6 +8,7 @@ import type { Members } from "../membership/members.ts";
 import type { NewestTable } from "./newest-table.ts";
 import { plan } from "./plan.ts";
 import { type StampedTable, writeTable } from "./table-record.ts";
+import { VersionRaise } from "./version-raise.ts";
 
 /** Time between two plans if no nodes come or go. */
 const PLAN_MS = 500;
@@ -29,6 +32,7 @@ export class Placer {
   readonly #members: Members;
   readonly #newest: NewestTable;
   readonly #ports: PlacerPorts;
+  readonly #raise: VersionRaise;
   #isPlanning = false;
   #planAtMs = 0;
   /** When this node last wrote a table. */
@@ -44,6 +48,7 @@ export class Placer {
     this.#members = members;
     this.#newest = newest;
     this.#ports = ports;
+    this.#raise = new VersionRaise(itemsOf(options.config.cluster.peers).length);
   }
 
   /** Makes the next plan due. Called when something has changed on which the placement depends. */
@@ -76,13 +81,20 @@ export class Placer {
         leader: self,
       });
       const isStamped = before.table?.term === term && before.table.leader === self;
-      const owners = before.table?.partitions.flatMap(({ owner }) => owner ?? []) ?? [];
-      const supported = this.#members.clusterVersionOf([...votingIds, ...owners], nowMs);
-      const isRaised = supported > this.#newest.clusterVersion;
-      if (planned === before.table && isStamped && !isRaised) return;
-      const clusterVersion = Math.max(supported, this.#newest.clusterVersion);
+      const { clusterVersion, awaited } = await this.#clusterVersion(votingIds, nowMs);
+      const isRaised = clusterVersion > this.#newest.clusterVersion;
+      const isSame =
+        planned === before.table && awaited.join() === (before.table.awaited ?? []).join();
+      if (isSame && isStamped && !isRaised) return;
       const version = (before.table?.version ?? 0) + 1;
-      const table: StampedTable = { ...planned, version, term, leader: self, clusterVersion };
+      const table: StampedTable = {
+        ...planned,
+        version,
+        term,
+        leader: self,
+        clusterVersion,
+        awaited,
+      };
       const held = await writeTable(storage, before, table);
       if (held === undefined) await this.#newest.read();
       else {
@@ -99,6 +111,24 @@ export class Placer {
       log.warn({ err: ensureError(error) }, "could not place the partitions");
     } finally {
       this.#isPlanning = false;
+    }
+  }
+
+  async #clusterVersion(
+    voters: readonly string[],
+    nowMs: number,
+  ): Promise<Required<Pick<StampedTable, "clusterVersion" | "awaited">>> {
+    const { storage, log } = this.#options;
+    const { table, clusterVersion } = this.#newest;
+    if (clusterVersion >= CLUSTER_VERSION) return { clusterVersion, awaited: [] };
+    const { version, awaited } = this.#raise.vote(this.#members.all(nowMs), voters, table, nowMs);
+    if (version <= clusterVersion) return { clusterVersion, awaited };
+    try {
+      await storage.requireClusterVersion?.(version);
+      return { clusterVersion: version, awaited };
+    } catch (error) {
+      log.warn({ err: ensureError(error) }, "could not raise the cluster version");
+      return { clusterVersion, awaited };
     }
   }
 

@@ -15,6 +15,8 @@ export interface StampedTable extends PlacementTable {
   readonly leader: string;
   /** See src/base/cluster-version.ts. Leaders of releases without a cluster version write none. */
   readonly clusterVersion?: number;
+  /** Nodes that keep the cluster version from being raised. */
+  readonly awaited?: readonly string[];
 }
 
 /** Returns what the table wants a node to do with each partition. */

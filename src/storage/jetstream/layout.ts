@@ -6,6 +6,7 @@
  *    was lost.
  * 3. The metadata of each stream contains the storage format and the number of partitions.
  */
+import { checkClusterVersion, FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import {
   lacksSpace,
@@ -33,7 +34,7 @@ export interface LayoutOptions {
   readonly bytesMax: number;
 }
 
-const FORMAT = 1;
+/** The value is the cluster version that a node must support. Only that of the record stream is ever raised. */
 const FORMAT_KEY = "caxton.format";
 export const PARTITIONS_KEY = "caxton.partitions";
 const UNLIMITED = -1;
@@ -57,6 +58,20 @@ export async function setUpLayout(api: JetStreamApi, options: LayoutOptions): Pr
   }
   for (const { info, config } of found.existing) await resize(api, info, config, options);
   return found.missing.length > 0;
+}
+
+/** See `Storage`. */
+export async function requireClusterVersion(
+  api: JetStreamApi,
+  recordStream: string,
+  version: number,
+): Promise<void> {
+  const { config } = await api.streamInfo(recordStream);
+  if (Number(config.metadata?.[FORMAT_KEY]) >= version) return;
+  await api.updateStream({
+    ...config,
+    metadata: { ...config.metadata, [FORMAT_KEY]: String(version) },
+  });
 }
 
 interface FoundStreams {
@@ -104,7 +119,7 @@ function wantedStreams(options: LayoutOptions): StreamConfig[] {
     deny_purge: false,
     // Makes the leader answer all reads. Followers might answer with outdated data.
     allow_direct: false,
-    metadata: { [FORMAT_KEY]: String(FORMAT), [PARTITIONS_KEY]: String(partitions) },
+    metadata: { [FORMAT_KEY]: String(FIRST_CLUSTER_VERSION), [PARTITIONS_KEY]: String(partitions) },
   };
   const logs = subjects.logStreams(partitions).map(({ stream, partitions: own }) => ({
     ...common,
@@ -152,10 +167,7 @@ function compare({ config }: StreamInfo, wanted: StreamConfig): void {
     const text = `Stream ${config.name} already exists, but Caxton did not create it.`;
     throw layoutError(text, "Set another storage.nats.cluster, or remove the stream.");
   }
-  if (Number(format) > FORMAT) {
-    const text = `Stream ${config.name} has format ${format}, this version reads ${FORMAT}.`;
-    throw new CaxtonError("STORAGE_FORMAT_NEWER", text);
-  }
+  checkClusterVersion(Number(format), `Stream ${config.name}`);
   const partitions = config.metadata?.[PARTITIONS_KEY];
   const wantedPartitions = wanted.metadata?.[PARTITIONS_KEY];
   if (partitions !== wantedPartitions) {

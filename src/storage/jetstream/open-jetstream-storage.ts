@@ -10,7 +10,7 @@ import { JetStreamBlobs } from "./blobs/blob-store.ts";
 import { startSweep } from "./blobs/blob-sweep.ts";
 import { JetStreamApi, JetStreamRefusal } from "./client/jetstream-api.ts";
 import { incompleteCopies } from "./incomplete-copies.ts";
-import { setUpLayout } from "./layout.ts";
+import { requireClusterVersion, setUpLayout } from "./layout.ts";
 import { startAddingReplicas, streamsOfCluster } from "./missing-replicas.ts";
 import { NatsLink } from "./client/nats-link.ts";
 import { type LogOptions, openLog } from "./log/open-log.ts";
@@ -155,6 +155,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
       const all = (await withTimeout(LISTING_MS_MAX, listing)) ?? streams;
       return incompleteCopies(api, all, adding.isDone() ? 0 : replicas);
     },
+    requireClusterVersion: (version) => requireClusterVersion(api, subjects.recordStream, version),
     close: () => (closing ??= close()),
   };
 }

@@ -157,6 +157,28 @@ test("the leader raises the cluster version only when no node of an older releas
   expect(versions()).toEqual(nodes.map(() => CLUSTER_VERSION));
 });
 
+test("a start of all nodes does not raise the version while an older one is still missing", async () => {
+  const before = ["a", "b", "c"].map((id) => cluster.start(id));
+  await otherRelease().run(SOON_MS);
+  for (const node of before) node.isRunning = false;
+
+  const [a] = await startAll();
+  await cluster.run(6 * SOON_MS);
+  expect(a.clusterVersion).toBe(1);
+
+  await cluster.run(60 * SOON_MS);
+  expect(a.clusterVersion).toBe(CLUSTER_VERSION);
+});
+
+test.each([
+  ["a node sets cluster.versionMax", { versionMax: 1 }],
+  ["a node of cluster.peers has not reported", { peers: "one,two,three,four" }],
+])("the version stays while %s", async (_, settings) => {
+  const nodes = ["a", "b", "c"].map((id) => cluster.start(id, settings));
+  await cluster.run(SOON_MS);
+  expect(nodes.map(({ clusterVersion }) => clusterVersion)).toEqual([1, 1, 1]);
+});
+
 test("refuses a node that is older than the cluster version", async () => {
   const [a] = await startAll();
   const old = otherRelease();

@@ -52,7 +52,7 @@ export class SmallCluster {
   private timers: { atMs: number; run: () => void; of: SmallNode }[] = [];
 
   /** Starts a node. It joins the cluster while `run` lets the time pass. */
-  start(id: string): SmallNode {
+  start(id: string, settings: Partial<Config["cluster"]> = {}): SmallNode {
     const open = new Set<number>();
     const flags = { isRunning: true, isCut: false, isDiskFull: false, hasFailed: false };
     const isUp = (): boolean => flags.isRunning && !flags.isCut;
@@ -98,7 +98,7 @@ export class SmallCluster {
     };
     const config = {
       node: { id },
-      cluster: { mode: this.mode, standbys: 1, zone: "" },
+      cluster: { mode: this.mode, standbys: 1, zone: "", peers: "", ...settings },
       partitions: { count: PARTITIONS },
       storage: {
         directory: join(this.directory, id),
