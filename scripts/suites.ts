@@ -126,7 +126,7 @@ const ALL: readonly Suite[] = [
 const breaking = (commit: string): string =>
   `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
 
-/** What `.ci/run` runs after `npm test`. */
+/** The suites that `.ci/run` runs after `npm test`. */
 const CI: readonly Suite[] = [
   // Installs earlier versions, and waits for servers much of the time.
   { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },

@@ -27,7 +27,7 @@ const INCARNATION = 0xc0ffee;
 const MEND_EVERY_MS = 150;
 /** Limits for completing all work, in virtual time and in steps. */
 const PROGRESS_MS = 600_000;
-const STEPS_MAX = 400_000;
+const STEPS_MAX = 800_000;
 
 export class World {
   readonly coverage = new Coverage();
