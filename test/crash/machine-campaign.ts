@@ -192,7 +192,7 @@ class MachineCampaign {
       await sleep(this.#random.below(QUIET_MS_SPAN));
       if (round.length === 0) round.push(...MACHINE_FAULTS);
       const fault = round.splice(this.#random.below(round.length), 1)[0]!;
-      const count = /two/.test(fault) ? 2 : /all/.test(fault) ? 3 : 1;
+      const count = /\btwo\b/.test(fault) ? 2 : /\ball\b/.test(fault) ? 3 : 1;
       const ids = this.#someMachines().slice(0, count);
       // Another server that lacks data would make this the loss of two disks.
       if (fault.includes("disk")) await this.#untilWhole();
