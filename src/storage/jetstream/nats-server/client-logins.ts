@@ -64,6 +64,7 @@ export class ClientLogins {
   /** Accounts of the own server that were free. */
   #free: string[] = [];
   #isStopped = false;
+  #nextConnection: PromiseWithResolvers<void> = Promise.withResolvers();
 
   /** Answers until it is stopped, also after restarts of the server. */
   constructor(plan: ServerPlan, options: LoginOptions) {
@@ -72,6 +73,12 @@ export class ClientLogins {
     this.started = new Promise(
       (resolve) => void this.#run(systemConnectionOf(plan, options), resolve),
     );
+  }
+
+  /** Resolves when clients can log in to the next process of the server. Called before that process starts. */
+  untilReconnected(): Promise<void> {
+    this.#nextConnection = Promise.withResolvers();
+    return this.#nextConnection.promise;
   }
 
   async stop(): Promise<void> {
@@ -105,7 +112,10 @@ export class ClientLogins {
         (id) => id !== own && lacksNode(connection, id),
       ),
     ]);
-    connection.flush().then(started, started);
+    void connection
+      .flush()
+      .then(this.#nextConnection.resolve, () => undefined)
+      .then(started);
     await answering;
   }
 

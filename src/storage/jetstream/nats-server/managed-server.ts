@@ -212,14 +212,15 @@ export class ManagedNatsServer implements DiskSpace {
 
   async #startAgain(): Promise<void> {
     this.#startedAt = performance.now();
+    const acceptsClients = this.#logins.untilReconnected();
     const process = await NatsProcess.start(this.#plan);
     this.#stopper.watch(process.pid);
     this.#process = process;
     this.#supervise();
     // Does not wait for the server to be ready, so that `stop` need not wait while the server reads its data.
-    void process.ready().then((isReady) => {
-      if (isReady) this.#options.log.warn({ port: this.port }, "restarted the node's nats-server");
-      return this.#killIfHanging(process);
+    void process.ready().then(() => this.#killIfHanging(process));
+    void acceptsClients.then(() => {
+      this.#options.log.warn({ port: this.port }, "restarted the node's nats-server");
     });
   }
 
