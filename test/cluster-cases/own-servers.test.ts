@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd } from "../support/server.ts";
 import { bytes, fixtureModule, manifest, refusal } from "../support/wire.ts";
-import { actorsOf, addToAll, clientOf, REPEATING, spreadOver } from "./clients.ts";
+import { actorsOf, addToAll, clientOf, PATIENTLY, REPEATING, spreadOver } from "./clients.ts";
 import { IDS, Machines } from "./machines.ts";
 
 const machines = new Machines();
@@ -45,8 +45,9 @@ test("a node restarts its nats-server after a crash", async () => {
   const crashed = machines.natsPid("b");
   process.kill(crashed, "SIGKILL");
   await addThrough(...IDS);
+  // A server that led no stream is missed by nothing.
+  await expect.poll(() => machines.natsPid("b"), PATIENTLY).not.toBe(crashed);
   await whole();
-  expect(machines.natsPid("b")).not.toBe(crashed);
 });
 
 test("nothing is stored while two machines are off, and the cluster continues when one is back", async () => {
