@@ -462,6 +462,19 @@ describe("refuses", () => {
     expect(JSON.parse(answer[1])).toMatchObject({ code: "REQUEST_TOO_LARGE" });
   });
 
+  test("a body above the limit, to a client that reads only after it has sent all", async () => {
+    const body = Buffer.alloc(16_000_000, 0x20);
+    const socket = connect(server.restPort, "127.0.0.1").pause();
+    const answer = new Promise<string>((resolve, reject) => {
+      socket.on("error", reject);
+      socket.write(
+        `POST /api/v1/agents/default/echo:suspend HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n`,
+      );
+      socket.write(body, () => resolve(text(socket)));
+    });
+    expect(await answer).toMatch(/^HTTP\/1.1 413 .*REQUEST_TOO_LARGE/s);
+  });
+
   test("a page of an origin that is not allowed", async () => {
     const origin = "https://evil.example";
     const answer = await call("GET", "/api/v1/version", undefined, { origin });

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { finished } from "node:stream";
 import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import {
   AGENT_ROUTE,
@@ -44,6 +45,8 @@ const DOCS_PAGE = new URL("./docs-page.html", import.meta.url);
 const RETRY_AFTER_STOP_MS = 1000;
 /** Maximum length of a path in an error message. */
 const PATH_LENGTH_MAX = 200;
+/** Time for a client to send the rest of a request that has been refused. */
+const LINGER_MS_MAX = 2000;
 
 /** Codes of errors with which a request is refused before its whole body has arrived. */
 const REFUSED_EARLY: ReadonlySet<string> = new Set([
@@ -283,8 +286,23 @@ export class RestHandler {
       ...this.#headersOf(record),
       ...headersOf(error, response.req.complete),
     });
-    response.end(json);
+    if (response.req.complete) response.end(json);
+    else endAfterRequest(response, json);
   }
+}
+
+/**
+ * Sends an answer at once, but ends it only when the rest of the request has been discarded, or after LINGER_MS_MAX. The end
+ * may close the connection, and a close with unread bytes resets it. A client that is still sending would miss the answer.
+ */
+function endAfterRequest(response: ServerResponse, body: Buffer): void {
+  const end = (): void => {
+    clearTimeout(timer);
+    response.end();
+  };
+  const timer = setTimeout(end, LINGER_MS_MAX);
+  response.write(body);
+  finished(response.req.resume(), end);
 }
 
 /** Returns the URL of a request. Throws if the URL is invalid, such as "//". */
