@@ -124,6 +124,9 @@ test("streams of the nodes' own servers get the replicas that a larger cluster n
     }>();
     return config.num_replicas;
   };
+  // While the third server is stopped, all streams are on the other two and can't get their last replica.
+  const third = servers.servers[0]!;
+  await third.kill("SIGTERM");
   const before = await openJetStream(connection, { cluster, partitions: 1 });
   await new PersistentWriter(before, 0).append(Buffer.from("frame"));
   const larger = { cluster, partitions: 1, replicas: 3, hasOwnServers: true };
@@ -131,8 +134,11 @@ test("streams of the nodes' own servers get the replicas that a larger cluster n
     const storage = await openJetStream(connection, larger);
     await expect.poll(() => replicasOf("LOG_0")).toBe(replicas);
     await expect.poll(() => replicasOf("RECORDS")).toBe(replicas);
-    // The last copy is named before it is among the replicas of any stream.
-    if (replicas === 2) await expect.poll(() => storage.incompleteCopies()).toHaveLength(1);
+    if (replicas === 2) {
+      // The last copy is named before it is among the replicas of any stream.
+      await expect.poll(() => storage.incompleteCopies()).toEqual(["of a new node"]);
+      await third.start();
+    }
     const current = (): Promise<boolean> => new CopyProgress(cluster).haveMajorities(api, NAMES);
     await expect.poll(current).toBe(true);
   }
