@@ -24,7 +24,10 @@ function runIn<T>(stores: Stores, code: () => T): T {
   }
 }
 
-/** Returns a function that runs code with the present values and for the present handler, whoever calls it. */
+/**
+ * Remembers the AsyncLocalStorage values and the handler that are current now. The returned function runs code with them,
+ * whoever calls it later.
+ */
 function captured(): Scope {
   const stores = current;
   const { chain = { owner: undefined } } = __caxton;
