@@ -12,6 +12,7 @@ import { OnlineBackup } from "./admin/online-backup.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
 import type { MessageOperations, NodeKernel } from "./contract/kernel.ts";
+import { AgentController } from "./deploy/agent-controller.ts";
 import { Deployer } from "./deploy/deployer.ts";
 import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { reconcile } from "./deploy/reconcile.ts";
@@ -62,17 +63,11 @@ export class LocalKernel implements RunningKernel {
     const blobSweep = new BlobSweep({ blobs: storage.blobs, partitions, log, agentBlobs });
     const { limits, snapshots } = config;
     const nowMs = (): number => systemClock.wallMs();
-    const deployer = new Deployer({
-      registry,
-      limits,
-      partitions,
-      builds,
-      nowMs,
-      faultPoint,
-      health,
-      announcer,
-    });
-    const agents = (this.agents = new AgentAdmin(registry, deployer, partitions, announcer, log));
+    const shared = { registry, partitions, announcer, nowMs, faultPoint, log };
+    const clusterVersion = (): number => pool.clusterVersion;
+    const controller = new AgentController({ ...shared, health, clusterVersion });
+    const deployer = new Deployer({ ...shared, controller, limits, builds });
+    const agents = (this.agents = new AgentAdmin({ ...shared, controller, deployer }));
     const checkpointMs = snapshots.intervalMs;
     this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, log });
     this.#slowTurns = new SlowTurns(log, systemClock);

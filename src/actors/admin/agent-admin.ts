@@ -1,10 +1,9 @@
-/**
- * The API's operations on agents. A change is written to the agent's record first, and then to the log of every
- * partition.
- */
+/** The API's operations on agents. */
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
-import type { AgentRecord, AgentRegistry } from "../deploy/agent-registry.ts";
+import type { AgentController } from "../deploy/agent-controller.ts";
+import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
+import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
 import type {
   AgentInfo,
@@ -20,22 +19,27 @@ import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
 
+export interface AgentAdminPorts {
+  readonly registry: AgentRegistry;
+  readonly deployer: Deployer;
+  readonly controller: AgentController;
+  readonly partitions: PartitionAccess;
+  readonly announcer: AgentAnnouncer;
+  readonly log: Logger;
+}
+
 export class AgentAdmin implements AgentOperations {
   private readonly registry: AgentRegistry;
   private readonly deployer: Deployer;
+  private readonly controller: AgentController;
   private readonly partitions: PartitionAccess;
   private readonly log: Logger;
   private readonly announcer: AgentAnnouncer;
 
-  constructor(
-    registry: AgentRegistry,
-    deployer: Deployer,
-    partitions: PartitionAccess,
-    announcer: AgentAnnouncer,
-    log: Logger,
-  ) {
+  constructor({ registry, deployer, controller, partitions, announcer, log }: AgentAdminPorts) {
     this.registry = registry;
     this.deployer = deployer;
+    this.controller = controller;
     this.partitions = partitions;
     this.log = log;
     this.announcer = announcer;
@@ -46,20 +50,23 @@ export class AgentAdmin implements AgentOperations {
    * after each deployment or deletion of an agent.
    */
   async removeUnused(): Promise<void> {
-    await this.deployer.removeUnused().catch((error: unknown) => {
+    await this.controller.removeUnused().catch((error: unknown) => {
       this.log.debug({ err: error }, "kept unused versions of agents until the next deployment");
     });
   }
 
   async deploy(request: DeployRequest): Promise<DeployResult> {
-    const { record, ...deployed } = await this.deployer.deploy(request);
+    const { record, shares, ...deployed } = await this.deployer.deploy(request);
     if (deployed.changed) void this.removeUnused();
     const { actorsWithOpenHandlers, actorsWithTimers } = deployed.impact;
     if (actorsWithOpenHandlers + actorsWithTimers > 0) {
       const counts = { agent: fullName(record), actorsWithOpenHandlers, actorsWithTimers };
       this.log.info(counts, "kept actors on the previous version until handlers and timers end");
     }
-    return { agent: await this.agentInfo(record), ...deployed };
+    return {
+      agent: describe(record, this.registry.revision(record.revision), shares),
+      ...deployed,
+    };
   }
 
   async list(namespace: string | undefined): Promise<AgentInfo[]> {
@@ -82,17 +89,11 @@ export class AgentAdmin implements AgentOperations {
   private async agentInfo(record: AgentRecord): Promise<AgentInfo> {
     // Reads the revision before the `await`, because the revision may be deleted during the `await`.
     const revision = this.registry.revision(record.revision);
-    const shares = (await this.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
-    return describe(record, revision, shares);
+    return describe(record, revision, await this.controller.sharesOf(fullName(record)));
   }
 
   async delete(namespace: string, name: string): Promise<void> {
-    await this.deployer.alone(async () => {
-      const agent = fullName(this.registry.get(namespace, name));
-      await this.registry.remove(namespace, name);
-      await this.partitions.controlAll({ kind: "remove", agent });
-      this.announcer.announceEphemeral();
-    });
+    await this.controller.alone(() => this.controller.remove(this.registry.get(namespace, name)));
     void this.removeUnused();
   }
 
@@ -116,17 +117,10 @@ export class AgentAdmin implements AgentOperations {
     reason: string | undefined,
     isSuspendedByNode = false,
   ): Promise<AgentInfo> {
-    return this.deployer.alone(async () => {
+    return this.controller.alone(async () => {
       const before = this.registry.get(namespace, name);
       const record = { ...before, status, reason, isSuspendedByNode };
-      const agent = fullName(record);
-      await this.registry.put(record);
-      await this.partitions.controlAll(
-        status === "running"
-          ? { kind: "resume", agent }
-          : { kind: "suspend", agent, reason: reason ?? "" },
-      );
-      return this.agentInfo(record);
+      return this.agentInfo(await this.controller.save(record, "status"));
     });
   }
 
@@ -194,8 +188,4 @@ function outdatedActors(shares: readonly AgentShareInfo[]): OutdatedActors[] {
     });
   }
   return [...groups.values()].sort((a, b) => b.actors - a.actors);
-}
-
-function fullName({ namespace, name }: Pick<AgentRecord, "namespace" | "name">): string {
-  return `${namespace}/${name}`;
 }

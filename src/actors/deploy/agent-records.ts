@@ -15,6 +15,32 @@ export interface AgentRecord extends LoggedAgent {
   readonly isSuspendedByNode?: boolean;
   readonly language: string;
   readonly moduleBytes: number;
+  /** The versions that the agent ran before, the one that it left last first. Their revisions are kept. */
+  readonly earlier?: readonly KeptVersion[];
+}
+
+/** A version that an agent's record lists besides the stable one. */
+export interface KeptVersion extends Pick<
+  AgentRecord,
+  "revision" | "deployedAtMs" | "language" | "moduleBytes"
+> {
+  /** Why the version was taken back, if it was. */
+  readonly rolledBack?: string;
+}
+
+/**
+ * Stands for a generation that begins with this write of the record. The generation is the number that the storage gives to
+ * the write, which is never used twice for a name.
+ */
+export const NEXT_GENERATION = 0;
+
+export function fullName({ namespace, name }: Pick<AgentRecord, "namespace" | "name">): string {
+  return `${namespace}/${name}`;
+}
+
+/** Returns the ids of all revisions that the record references. */
+export function revisionsOf({ revision, canary, earlier = [] }: AgentRecord): number[] {
+  return [revision, ...[...(canary ? [canary] : []), ...earlier].map((each) => each.revision)];
 }
 
 /** A revision as it is stored. It includes the data that is needed to create instances of the revision's module. */

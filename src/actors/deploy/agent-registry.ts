@@ -18,9 +18,12 @@ import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
 import {
   type AgentRecord,
+  fullName,
+  NEXT_GENERATION,
   readAgent,
   readRevision,
   type RevisionRecord,
+  revisionsOf,
   writeAgent,
   writeRevision,
 } from "./agent-records.ts";
@@ -83,10 +86,17 @@ export class AgentRegistry {
       known.delete(name);
       // Keeps a newer record that this node has written meanwhile.
       if (revision < (this.agents.get(name)?.revision ?? 0)) continue;
-      this.agents.set(name, { value: readAgent(value), revision });
+      this.hold(readAgent(value), revision);
     }
     for (const [name, held] of known) if (this.agents.get(name) === held) this.agents.delete(name);
     return added;
+  }
+
+  private hold(record: AgentRecord, revision: number): AgentRecord {
+    const value =
+      record.generation === NEXT_GENERATION ? { ...record, generation: revision } : record;
+    this.agents.set(fullName(record), { value, revision });
+    return value;
   }
 
   /** Loads the module of a revision. Returns false if another node has deleted the revision meanwhile. */
@@ -190,15 +200,16 @@ export class AgentRegistry {
       (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
     );
     // A deployment can't write the agent's record any more if a later one has.
-    const isSettled = ({ id, agent }: AgentRevision): boolean =>
-      !this.isShared ||
-      !marks.has(DEPLOYING_PREFIX + id) ||
-      id <= (this.agents.get(agent)?.value.revision ?? 0);
+    const isSettled = ({ id, agent }: AgentRevision): boolean => {
+      if (!this.isShared || !marks.has(DEPLOYING_PREFIX + id)) return true;
+      const record = this.agents.get(agent)?.value;
+      return record !== undefined && id <= Math.max(...revisionsOf(record));
+    };
     return new Set(known.filter(isSettled).map(({ id }) => id));
   }
 
   /**
-   * Deletes the settled revisions that no agent runs and no partition needs, and their modules. `referenced` has the ids of all
+   * Deletes the settled revisions that no agent lists and no partition needs, and their modules. `referenced` has the ids of all
    * revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
    *
    * A needed revision also protects the agent's other revisions with the same code, because the replay of an actor may
@@ -209,7 +220,7 @@ export class AgentRegistry {
     referenced: readonly number[],
   ): Promise<boolean> {
     const codeOf = (e: AgentRevision): string => `${e.agent} ${templateKeyOf(e)}`;
-    const used = [...referenced, ...this.all().map(({ revision }) => revision)];
+    const used = [...referenced, ...this.all().flatMap(revisionsOf)];
     const needed = new Set(used.map((id) => codeOf(this.revision(id))));
     // Keeps the newest revision, because earlier releases compute the next id from its id.
     const newest = Math.max(0, ...this.revisions.keys());
@@ -233,9 +244,9 @@ export class AgentRegistry {
     return true;
   }
 
-  /** Whether there are revisions that no agent runs any more, except the newest one, which is kept. */
+  /** Whether there are revisions that no agent lists any more, except the newest one, which is kept. */
   get hasReplaced(): boolean {
-    const used = new Set(this.all().map(({ revision }) => revision));
+    const used = new Set(this.all().flatMap(revisionsOf));
     return this.revisions.size > used.add(Math.max(0, ...this.revisions.keys())).size;
   }
 
@@ -274,7 +285,7 @@ export class AgentRegistry {
   ephemeral(): string[] {
     return this.all()
       .filter((a) => this.revision(a.revision).manifest.durability === "ephemeral")
-      .map((a) => `${a.namespace}/${a.name}`);
+      .map(fullName);
   }
 
   /** Stores a version of an agent durably as a new revision. The agent does not run it yet. `endDeployment` must follow. */
@@ -336,13 +347,13 @@ export class AgentRegistry {
   }
 
   /** Writes an agent's record. Throws AGENT_CONFLICT if the stored record has changed since this registry read it. */
-  async put(record: AgentRecord): Promise<void> {
-    const name = `${record.namespace}/${record.name}`;
+  async put(record: AgentRecord): Promise<AgentRecord> {
+    const name = fullName(record);
     const revision = this.agents.get(name)?.revision ?? 0;
     const key = AGENT_PREFIX + name;
     const written = await this.storage.records.put(key, writeAgent(record), revision);
     if (written.kind === "conflict") throw conflict(name);
-    this.agents.set(name, { value: record, revision: written.revision });
+    return this.hold(record, written.revision);
   }
 
   async remove(namespace: string, name: string): Promise<void> {

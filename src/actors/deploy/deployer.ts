@@ -6,7 +6,8 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
-import { reconcile } from "./reconcile.ts";
+import type { AgentController } from "./agent-controller.ts";
+import { fullName } from "./agent-records.ts";
 import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
 import type {
   DeployRequest,
@@ -17,7 +18,6 @@ import type {
 import { groupPartitionFindings } from "../agent/group-partitions.ts";
 import { SCRIPT_CALL_DEPTH_MAX, compileManifest } from "../agent/manifest.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
-import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
@@ -28,7 +28,7 @@ export interface DeployerPorts {
   readonly limits: NodeLimits;
   readonly partitions: PartitionAccess;
   readonly builds: { run(request: BuildRequest): Promise<BuildOutcome> };
-  readonly health: NodeHealth;
+  readonly controller: AgentController;
   readonly announcer: AgentAnnouncer;
   nowMs(): number;
   faultPoint(name: string): void;
@@ -39,11 +39,12 @@ export interface Deployed {
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
+  /** The agent in each partition, after the deployment. */
+  readonly shares: readonly AgentShareInfo[];
 }
 
 export class Deployer {
   private readonly ports: DeployerPorts;
-  private queue: Promise<unknown> = Promise.resolve();
   /** For each agent, the newest deployment in progress. The next deployment of the agent waits for it. */
   private readonly deploying = new Map<string, Promise<unknown>>();
 
@@ -53,7 +54,7 @@ export class Deployer {
 
   async deploy(request: DeployRequest): Promise<Deployed> {
     const manifest = this.compileManifest(request);
-    const agent = `${manifest.namespace}/${manifest.name}`;
+    const agent = fullName(manifest);
     const before = this.deploying.get(agent) ?? Promise.resolve();
     const deployed = before.then(() => this.run(request, manifest));
     const ended = deployed.catch(() => undefined);
@@ -63,37 +64,6 @@ export class Deployer {
     } finally {
       if (this.deploying.get(agent) === ended) this.deploying.delete(agent);
     }
-  }
-
-  /** Runs changes of agents one at a time. Rejects a change if the node can't make it durable. */
-  alone<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.queue.then(async () => {
-      this.checkWritable();
-      // The change builds on the changes of other nodes.
-      await this.ports.announcer.refresh();
-      return change();
-    });
-    this.queue = result.catch(() => undefined);
-    return result;
-  }
-
-  /**
-   * Deletes revisions and modules that neither an agent nor a recovery needs any more. The newest checkpoints still
-   * need the version that a deployment has just replaced, so only a later call deletes that version.
-   */
-  removeUnused(): Promise<void> {
-    return this.alone(async () => {
-      const { registry, partitions, announcer } = this.ports;
-      const settled = await registry.settledRevisions();
-      await announcer.refresh();
-      const referenced = await partitions.queryAll<number[]>("revisions");
-      if (await registry.removeUnused(settled, referenced.flat())) announcer.announceRemoval();
-    });
-  }
-
-  private checkWritable(): void {
-    const refusal = this.ports.health.changeRefusal();
-    if (refusal !== undefined) throw refusal;
   }
 
   private compileManifest({ manifest: text, source }: DeployRequest): AgentManifest {
@@ -110,10 +80,9 @@ export class Deployer {
   }
 
   private async run(request: DeployRequest, manifest: AgentManifest): Promise<Deployed> {
-    const { registry, limits, builds } = this.ports;
+    const { registry, limits, builds, controller } = this.ports;
     const { source } = request;
-    this.checkWritable();
-    await this.ports.announcer.refresh();
+    await controller.prepare();
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(before.revision).version;
     const outcome = await builds.run({ source, manifest, limits, deployedVersion });
@@ -121,9 +90,9 @@ export class Deployer {
       case "refused":
         throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
       case "unchanged":
-        return this.alone(() => this.finish(manifest, before!.revision));
+        return controller.alone(() => this.finish(manifest, before!.revision));
       case "built":
-        return this.alone(() => this.register(request, manifest, outcome));
+        return controller.alone(() => this.register(request, manifest, outcome));
     }
   }
 
@@ -131,11 +100,14 @@ export class Deployer {
    * Answers the repeat of a deployment. The first attempt may have ended after it wrote the agent's record. So this
    * writes the deployment to the partitions that lack it.
    */
-  private async finish({ namespace, name }: AgentManifest, revision: number): Promise<Deployed> {
-    const record = this.ports.registry.find(namespace, name);
-    if (record?.revision !== revision) throw conflict(`${namespace}/${name}`);
-    await this.reconcileAll(`${namespace}/${name}`);
-    return { record, changed: false, stages: [], impact: NO_IMPACT };
+  private async finish(manifest: AgentManifest, revision: number): Promise<Deployed> {
+    const { registry, controller } = this.ports;
+    const agent = fullName(manifest);
+    const record = registry.find(manifest.namespace, manifest.name);
+    if (record?.revision !== revision) throw conflict(agent);
+    await controller.reconcile(agent);
+    const shares = await controller.sharesOf(agent);
+    return { record, changed: false, stages: [], impact: impactOf([], []), shares };
   }
 
   private async register(
@@ -143,18 +115,20 @@ export class Deployer {
     manifest: AgentManifest,
     { version, original, code, stages }: BuildOutcome & { kind: "built" },
   ): Promise<Deployed> {
-    const { registry, partitions } = this.ports;
+    const { registry, controller } = this.ports;
     const { source } = request;
+    const agent = fullName(manifest);
     const before = registry.find(manifest.namespace, manifest.name);
-    await this.checkMemory(manifest, code, before, request.resetMemory);
-    // Partitions may still have the actors of a deleted agent. A new agent with its name must not get them.
-    if (before === undefined) await this.reconcileAll(`${manifest.namespace}/${manifest.name}`);
+    // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
+    await controller.reconcile(agent);
+    const existing = await controller.sharesOf(agent);
+    if (!request.resetMemory) this.checkMemory(agent, code, existing);
     const language = source.kind === "source" ? source.language : "wasm";
     const revision = await registry.addVersion({ version, manifest, original, code });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");
-    const record: AgentRecord = {
+    const next: AgentRecord = {
       namespace: manifest.namespace,
       name: manifest.name,
       revision: revision.id,
@@ -166,46 +140,18 @@ export class Deployer {
       language,
       moduleBytes: original.length,
     };
-    await registry.put(record);
-    this.ports.faultPoint("deploy.after-record");
-    this.ports.announcer.announceEphemeral();
-    const open = request.resetMemory ? await this.sharesOf(revision.agent) : [];
-    await partitions.controlAll({
-      kind: "deploy",
-      agent: revision.agent,
-      revision: revision.id,
-      resetMemory: request.resetMemory,
-      atMs: record.deployedAtMs,
-    });
-    if (before?.isSuspendedByNode === true) {
-      await partitions.controlAll({ kind: "resume", agent: revision.agent });
-    }
+    const record = await controller.retarget(next, "deploy");
     await registry.endDeployment(revision.id);
-    const shares = await this.sharesOf(revision.agent);
-    const outdated = shares.flatMap((share) => share.outdated);
-    const count = (reason: OutdatedReason): number =>
-      sum(outdated.filter((group) => group.reason === reason).map(({ actors }) => actors));
-    const impact = {
-      actorsWithOpenHandlers: count("open-handler"),
-      actorsWithTimers: count("timers"),
-      messagesEnded: sum(open.map(({ openHandlers }) => openHandlers)),
-    };
-    return { record, changed: true, stages, impact };
+    const shares = await controller.sharesOf(agent);
+    const impact = impactOf(request.resetMemory ? existing : [], shares);
+    return { record, changed: true, stages, impact, shares };
   }
 
   /** Refuses code that can't take over the memory of existing actors, so that no memory is lost by accident. */
-  private async checkMemory(
-    manifest: AgentManifest,
-    code: DeployedCode,
-    before: AgentRecord | undefined,
-    resetMemory: boolean,
-  ): Promise<void> {
-    if (before === undefined || resetMemory) return;
+  private checkMemory(agent: string, code: DeployedCode, shares: readonly AgentShareInfo[]): void {
     const { registry } = this.ports;
-    const agent = `${manifest.namespace}/${manifest.name}`;
     const missing = new Set<string>();
     let count = 0;
-    const shares = await this.sharesOf(agent);
     for (const [revision, actors] of shares.flatMap((share) => share.actorsByRevision)) {
       const isExported = registry.exportsState(revision);
       if ((code.importsState && isExported) || registry.startsFrom(revision, code)) continue;
@@ -220,25 +166,22 @@ export class Deployer {
       `The memory of ${actors} of ${agent} would be lost: ${[...missing].join(", and ")}.`,
     );
   }
-
-  private async reconcileAll(agent: string): Promise<void> {
-    const { registry, partitions } = this.ports;
-    await Promise.all(
-      partitions.ids.map((partition) => reconcile(registry, partition, partitions, agent)),
-    );
-  }
-
-  private async sharesOf(agent: string): Promise<AgentShareInfo[]> {
-    const shares = (await this.ports.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
-    return shares.filter((share) => share.name === agent);
-  }
 }
 
-const NO_IMPACT: DeployImpact = {
-  actorsWithOpenHandlers: 0,
-  actorsWithTimers: 0,
-  messagesEnded: 0,
-};
+/** `reset` has the shares whose memory the deployment has deleted, as they were before. */
+function impactOf(
+  reset: readonly AgentShareInfo[],
+  after: readonly AgentShareInfo[],
+): DeployImpact {
+  const outdated = after.flatMap((share) => share.outdated);
+  const count = (reason: OutdatedReason): number =>
+    sum(outdated.filter((group) => group.reason === reason).map(({ actors }) => actors));
+  return {
+    actorsWithOpenHandlers: count("open-handler"),
+    actorsWithTimers: count("timers"),
+    messagesEnded: sum(reset.map(({ openHandlers }) => openHandlers)),
+  };
+}
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);

@@ -1,11 +1,12 @@
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import { missingEntries } from "./agent-entries.ts";
+import { fullName } from "./agent-records.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
 /**
- * Writes the changes of agents to a partition that their records have and the partition's log lacks. A failure has interrupted
- * such changes, so no client got a confirmation for them. `only` limits this to one agent.
+ * Writes the changes of agents to a partition that their records have and the partition's log lacks. No change of an agent
+ * reaches a partition in another way. `only` limits this to one agent.
  */
 export async function reconcile(
   registry: Pick<AgentRegistry, "all">,
@@ -15,7 +16,7 @@ export async function reconcile(
 ): Promise<void> {
   const found = await calls.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief: true });
   const shares = new Map(found.map((share) => [share.name, share]));
-  const records = new Map(registry.all().map((each) => [`${each.namespace}/${each.name}`, each]));
+  const records = new Map(registry.all().map((each) => [fullName(each), each]));
   const agents = only === undefined ? new Set([...records.keys(), ...shares.keys()]) : [only];
   const controls = [...agents].flatMap((agent) => {
     const record = records.get(agent);

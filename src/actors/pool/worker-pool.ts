@@ -6,6 +6,7 @@
  *   workers/worker-storage.ts   appends, reads and stores for them
  */
 import { InFlight } from "../../base/collections/in-flight.ts";
+import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LogSpace } from "../log/log-space.ts";
 import type { LogEnd } from "../log/lost-log-ends.ts";
@@ -50,6 +51,7 @@ export class WorkerPool implements HostedPartitions {
   readonly #requests = new InFlight<{ partition: number } & PromiseWithResolvers<unknown>>();
   readonly #listeners = new Set<PartitionsListener>();
   #opened = 0;
+  clusterVersion = FIRST_CLUSTER_VERSION;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
@@ -151,6 +153,7 @@ export class WorkerPool implements HostedPartitions {
   }
 
   raiseClusterVersion(version: number): void {
+    this.clusterVersion = version;
     this.threads.set({ kind: "cluster-version", version });
   }
 

@@ -1,0 +1,107 @@
+/**
+ * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
+ * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
+ */
+import type { AgentShareInfo } from "../partition/queries.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import type { NodeHealth } from "../pool/health/node-health.ts";
+import type { AgentAnnouncer } from "./agent-announcer.ts";
+import { type AgentRecord, fullName, NEXT_GENERATION } from "./agent-records.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+import { reconcile } from "./reconcile.ts";
+
+/** The first cluster version in which the actors of an agent can have different targets. */
+export const SIDE_BY_SIDE_CLUSTER_VERSION = 3;
+
+export interface AgentControllerPorts {
+  readonly registry: AgentRegistry;
+  readonly partitions: PartitionAccess;
+  readonly health: NodeHealth;
+  readonly announcer: AgentAnnouncer;
+  clusterVersion(): number;
+  faultPoint(name: string): void;
+}
+
+export class AgentController {
+  readonly #ports: AgentControllerPorts;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(ports: AgentControllerPorts) {
+    this.#ports = ports;
+  }
+
+  get clusterVersion(): number {
+    return this.#ports.clusterVersion();
+  }
+
+  /** Runs changes of agents one at a time. Rejects a change if the node can't make it durable. */
+  alone<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(async () => {
+      await this.prepare();
+      return change();
+    });
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Rejects if the node can't make a change durable. Reads the changes of other nodes, on which the next change builds. */
+  async prepare(): Promise<void> {
+    const refusal = this.#ports.health.changeRefusal();
+    if (refusal !== undefined) throw refusal;
+    await this.#ports.announcer.refresh();
+  }
+
+  /** Writes a record, and resolves with the stored one when all partitions follow it. `change` names the fault point. */
+  async save(record: AgentRecord, change: string): Promise<AgentRecord> {
+    const { registry, announcer } = this.#ports;
+    const stored = await registry.put(record);
+    this.#ports.faultPoint(`${change}.after-record`);
+    announcer.announceEphemeral();
+    await this.reconcile(fullName(record));
+    return stored;
+  }
+
+  /** Like `save`, for a record that changes which revisions the actors run. It begins a new generation. */
+  retarget(record: AgentRecord, change: string): Promise<AgentRecord> {
+    // This node may not have heard yet that the cluster version has risen.
+    const hasGenerations =
+      this.clusterVersion >= SIDE_BY_SIDE_CLUSTER_VERSION ||
+      this.#ports.registry.find(record.namespace, record.name)?.generation !== undefined;
+    return this.save(hasGenerations ? { ...record, generation: NEXT_GENERATION } : record, change);
+  }
+
+  async remove(record: AgentRecord): Promise<void> {
+    await this.#ports.registry.remove(record.namespace, record.name);
+    await this.reconcile(fullName(record));
+    this.#ports.announcer.announceEphemeral();
+  }
+
+  /** Resolves when all partitions follow the agent's record, or have deleted the agent if it has none. */
+  async reconcile(agent: string): Promise<void> {
+    const { registry, partitions } = this.#ports;
+    await Promise.all(partitions.ids.map((id) => reconcile(registry, id, partitions, agent)));
+  }
+
+  /** Returns what each partition has of the agent. `isBrief` leaves out the counts that need a pass over all actors. */
+  async sharesOf(agent: string, isBrief = false): Promise<AgentShareInfo[]> {
+    const { partitions } = this.#ports;
+    const found = partitions.ids.map((partition) =>
+      partitions.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief }),
+    );
+    return (await Promise.all(found)).flat().filter(({ name }) => name === agent);
+  }
+
+  /**
+   * Deletes revisions and modules that neither an agent nor a recovery needs any more. The newest checkpoints still
+   * need the version that a deployment has just replaced, so only a later call deletes that version.
+   */
+  removeUnused(): Promise<void> {
+    return this.alone(async () => {
+      const { registry, partitions, announcer } = this.#ports;
+      const settled = await registry.settledRevisions();
+      await announcer.refresh();
+      const referenced = await partitions.queryAll<number[]>("revisions");
+      if (await registry.removeUnused(settled, referenced.flat())) announcer.announceRemoval();
+    });
+  }
+}
