@@ -20,7 +20,9 @@ export interface SourceOptions {
 type Source = NonNullable<DeployAgentRequest["source"]>;
 
 const MANIFEST_FILE = "agent.yaml";
-const OTHER_MANIFEST_FILE = "agent.yml";
+export const MANIFEST_FILES: readonly string[] = [MANIFEST_FILE, "agent.yml"];
+/** Extensions of the files that can be deployed alone. */
+export const CODE_EXTENSIONS = [".wasm", ".ts", ".js", ".py"] as const;
 const SOURCE_FOLDER = "assembly";
 
 export async function readAgent(
@@ -38,7 +40,7 @@ export async function readAgent(
 }
 
 function manifestOf(folder: string): string {
-  for (const name of [MANIFEST_FILE, OTHER_MANIFEST_FILE]) {
+  for (const name of MANIFEST_FILES) {
     const file = join(folder, name);
     if (statSync(file, { throwIfNoEntry: false }) !== undefined) return file;
   }
@@ -67,21 +69,36 @@ async function fileSource(file: string, { lang = "ts" }: SourceOptions): Promise
   }
 }
 
-async function folderSource(folder: string): Promise<Source> {
+interface FolderCode {
+  readonly modules: readonly string[];
+  /** Files in AssemblyScript. */
+  readonly sources: readonly string[];
+  readonly entry: string | undefined;
+  readonly pythonEntry: string | undefined;
+  /** A description of each kind of code that the folder has. */
+  readonly kinds: readonly string[];
+}
+
+export function codeIn(folder: string): FolderCode {
   const modules = filesIn(folder).filter((file) => file.endsWith(".wasm"));
   const sources = filesIn(join(folder, SOURCE_FOLDER), true).filter((file) => file.endsWith(".ts"));
   const entry = typeScriptEntry(folder);
   const pythonEntry = pythonEntryIn(folder);
-  const [module, another] = modules;
-  if (another !== undefined) {
-    throw new UsageError(`${folder} has several modules: ${modules.join(", ")}.`, "Keep one.");
-  }
   const kinds = [
-    ...(module === undefined ? [] : [module]),
+    ...modules,
     ...(sources.length > 0 ? [`sources in ${SOURCE_FOLDER}/`] : []),
     ...(entry === undefined ? [] : [entry]),
     ...(pythonEntry === undefined ? [] : [pythonEntry]),
   ];
+  return { modules, sources, entry, pythonEntry, kinds };
+}
+
+async function folderSource(folder: string): Promise<Source> {
+  const { modules, sources, entry, pythonEntry, kinds } = codeIn(folder);
+  const [module, another] = modules;
+  if (another !== undefined) {
+    throw new UsageError(`${folder} has several modules: ${modules.join(", ")}.`, "Keep one.");
+  }
   if (kinds.length > 1) {
     throw new UsageError(
       `${folder} has both ${kinds.join(" and ")}.`,
@@ -162,7 +179,8 @@ function renamed(manifest: string, { name, namespace }: SourceOptions): string {
   return String(document);
 }
 
-function reading<T>(path: string, read: () => T): T {
+/** Runs `read`, and turns its failure into a UsageError that names the path. */
+export function reading<T>(path: string, read: () => T): T {
   try {
     return read();
   } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * Implements `agent deploy --watch`: deploys again when a changed file changes the deployment request.
+ * Implements `--watch` of `agent deploy` and `apply`: deploys again when a changed file changes the request.
  *
  * Owns the last request.
  * 1. Deployments run one at a time. If a file changes during a deployment, another deployment follows.
@@ -10,7 +10,6 @@ import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { ensureError } from "../src/base/errors.ts";
-import type { DeployAgentRequest } from "../src/gen/caxton/v1/agent.ts";
 import { CaxtonError } from "../sdk/client-ts/index.ts";
 import { UsageError } from "./usage-error.ts";
 import { note } from "./output.ts";
@@ -23,13 +22,13 @@ const QUIET_MS = 150;
 /** Paths that are not watched: packages and hidden folders. They may be large, and tools write to them. */
 const IGNORED = /(^|[\\/])(node_modules|\.[^\\/]+)$/;
 
-export async function redeployOnChange(
+export async function redeployOnChange<Request>(
   path: string,
-  read: () => Promise<DeployAgentRequest>,
-  deploy: (request: DeployAgentRequest) => Promise<void>,
+  read: () => Promise<Request>,
+  deploy: (request: Request) => Promise<void>,
 ): Promise<never> {
   const changes = new Changes(path);
-  let last: DeployAgentRequest | undefined;
+  let last: Request | undefined;
   for (;;) {
     try {
       const request = await read();
