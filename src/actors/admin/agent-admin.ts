@@ -120,7 +120,7 @@ export class AgentAdmin implements AgentOperations {
     return this.controller.alone(async () => {
       const before = this.registry.get(namespace, name);
       const record = { ...before, status, reason, isSuspendedByNode };
-      return this.agentInfo(await this.controller.save(record, "status"));
+      return this.agentInfo(await this.controller.save(before, record, "status"));
     });
   }
 

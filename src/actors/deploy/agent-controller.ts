@@ -7,7 +7,7 @@ import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import { type AgentRecord, fullName, NEXT_GENERATION } from "./agent-records.ts";
-import type { AgentRegistry } from "./agent-registry.ts";
+import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { reconcile } from "./reconcile.ts";
 
 /** The first cluster version in which the actors of an agent can have different targets. */
@@ -51,9 +51,18 @@ export class AgentController {
     await this.#ports.announcer.refresh();
   }
 
-  /** Writes a record, and resolves with the stored one when all partitions follow it. `change` names the fault point. */
-  async save(record: AgentRecord, change: string): Promise<AgentRecord> {
+  /**
+   * Replaces the record `before`, and resolves with the stored one when all partitions follow it. Rejects with AGENT_CONFLICT
+   * if the agent has changed since the caller read `before`. `change` names the fault point.
+   */
+  async save(
+    before: AgentRecord | undefined,
+    record: AgentRecord,
+    change: string,
+  ): Promise<AgentRecord> {
     const { registry, announcer } = this.#ports;
+    // The storage only compares with what the registry has read last, which may be newer than `before`.
+    if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
     const stored = await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
     announcer.announceEphemeral();
@@ -62,12 +71,18 @@ export class AgentController {
   }
 
   /** Like `save`, for a record that changes which revisions the actors run. It begins a new generation. */
-  retarget(record: AgentRecord, change: string): Promise<AgentRecord> {
-    // This node may not have heard yet that the cluster version has risen.
-    const hasGenerations =
-      this.clusterVersion >= SIDE_BY_SIDE_CLUSTER_VERSION ||
-      this.#ports.registry.find(record.namespace, record.name)?.generation !== undefined;
-    return this.save(hasGenerations ? { ...record, generation: NEXT_GENERATION } : record, change);
+  retarget(
+    before: AgentRecord | undefined,
+    record: AgentRecord,
+    change: string,
+  ): Promise<AgentRecord> {
+    const next = this.hasGenerations(before) ? { ...record, generation: NEXT_GENERATION } : record;
+    return this.save(before, next, change);
+  }
+
+  /** Whether all nodes can run versions side by side. A record may show that before this node has heard it. */
+  hasGenerations(record: AgentRecord | undefined): boolean {
+    return this.clusterVersion >= SIDE_BY_SIDE_CLUSTER_VERSION || record?.generation !== undefined;
   }
 
   async remove(record: AgentRecord): Promise<void> {

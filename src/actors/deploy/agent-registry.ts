@@ -84,8 +84,8 @@ export class AgentRegistry {
     for (const { key, value, revision } of agents) {
       const name = key.slice(AGENT_PREFIX.length);
       known.delete(name);
-      // Keeps a newer record that this node has written meanwhile.
-      if (revision < (this.agents.get(name)?.revision ?? 0)) continue;
+      // Keeps a newer record that this node has written meanwhile. An unchanged record stays the same object.
+      if (revision <= (this.agents.get(name)?.revision ?? 0)) continue;
       this.hold(readAgent(value), revision);
     }
     for (const [name, held] of known) if (this.agents.get(name) === held) this.agents.delete(name);

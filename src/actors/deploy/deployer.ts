@@ -140,7 +140,7 @@ export class Deployer {
       language,
       moduleBytes: original.length,
     };
-    const record = await controller.retarget(next, "deploy");
+    const record = await controller.retarget(before, next, "deploy");
     await registry.endDeployment(revision.id);
     const shares = await controller.sharesOf(agent);
     const impact = impactOf(request.resetMemory ? existing : [], shares);
