@@ -35,6 +35,16 @@ const COLUMNS: readonly Column<Actor>[] = [
   { title: "REASON", value: (actor) => actor.reason, wide: true },
 ];
 
+/** Facts that most actors don't have. */
+const VERSION_FACTS: readonly Column<Actor>[] = [
+  { title: "PINNED", value: (actor) => (actor.pinned ? "yes" : "") },
+  { title: "UPGRADE-FAILED", value: (actor) => actor.upgradeFailure },
+  {
+    title: "RESTORABLE-UNTIL",
+    value: ({ restorableUntilMs: ms }) => (ms === 0 ? "" : new Date(ms).toISOString()),
+  },
+];
+
 interface ActorListOptions {
   readonly namespace: string;
   readonly agent: string;
@@ -79,7 +89,10 @@ function addAddressCommands(command: Command): void {
     .action((address: string, _: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
         const { actor } = await client.actors.getActor({ address });
-        printer.facts(actor!, COLUMNS);
+        printer.facts(actor!, [
+          ...COLUMNS,
+          ...VERSION_FACTS.filter(({ value }) => value(actor!) !== ""),
+        ]);
       }),
     );
   command

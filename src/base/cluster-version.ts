@@ -4,12 +4,13 @@
  *
  * 1: the formats of releases that had no cluster version
  * 2: frame 5 and checkpoint 8
+ * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
  */
 import { CaxtonError } from "./errors.ts";
 
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 2;
+export const CLUSTER_VERSION = 3;
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {

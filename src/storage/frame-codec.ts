@@ -107,6 +107,9 @@ export interface UpgradeFields {
   readonly seed: number;
   /** Number of the new agent revision. */
   readonly revision: number;
+  /** A large state is split over several entries. These are its bytes in the earlier and in the later entries. */
+  readonly offset: number;
+  readonly bytesLeft: number;
 }
 
 /**
@@ -327,6 +330,8 @@ export class FrameWriter {
     this.view.setFloat64(at, fields.nowMs, true);
     this.view.setUint32(at + 8, fields.seed, true);
     this.view.setUint32(at + 12, fields.revision, true);
+    this.view.setUint32(at + 16, fields.offset, true);
+    this.view.setUint32(at + 20, fields.bytesLeft, true);
     const stateAt = at + TURN_FIXED_BYTES + address.length;
     address.copy(this.bytes, at + TURN_FIXED_BYTES);
     state.copy(this.bytes, stateAt);

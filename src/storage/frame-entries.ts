@@ -246,6 +246,8 @@ function readUpgrade(view: DataView, body: number): UpgradeFields {
     nowMs: view.getFloat64(body, true),
     seed: view.getUint32(body + 8, true),
     revision: view.getUint32(body + 12, true),
+    offset: view.getUint32(body + 16, true),
+    bytesLeft: view.getUint32(body + 20, true),
   };
 }
 

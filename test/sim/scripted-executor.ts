@@ -25,6 +25,7 @@ import type {
   ReplayTurn,
   TurnExecutor,
   UpgradeOutcome,
+  RehearsalOutcome,
   ReplayBase,
 } from "../../src/actors/partition/turns/turn-batch.ts";
 import { envelopeFlags } from "../../src/actors/message/envelope.ts";
@@ -97,7 +98,7 @@ export class ScriptedExecutor implements TurnExecutor {
         this.ports.coverage.hit("batch cut short");
         return;
       }
-      if (batch.ring.freeBytes < actor.agent.revision.manifest.limits.effectsBytesMax) return;
+      if (batch.ring.freeBytes < actor.revision.manifest.limits.effectsBytesMax) return;
       if (actor.stoppedInBatch === batch.number || batch.counters[i]!.freeBytes <= 0) {
         this.ports.coverage.hit("turn skipped");
         batch.status[i] = TURN_SKIPPED;
@@ -144,7 +145,7 @@ export class ScriptedExecutor implements TurnExecutor {
     turn.idPrefix = counter.idPrefix;
     turn.sendNo = counter.nextSendNo;
     try {
-      turn.begin(actor, batch.messages[i]!, batch.handlers[i], actor.agent.revision);
+      turn.begin(actor, batch.messages[i]!, batch.handlers[i], actor.revision);
       const live = liveOf(actor);
       live.undo = undefined;
       if (actor.guardedTurns > 0) {
@@ -286,6 +287,10 @@ export class ScriptedExecutor implements TurnExecutor {
     }
     actor.live = new ScriptedMemory(imported(state));
     return { kind: "done", state };
+  }
+
+  rehearse(): RehearsalOutcome {
+    return { kind: "done", report: undefined };
   }
 
   mapTrace(_revision: AgentRevision, text: string): string {

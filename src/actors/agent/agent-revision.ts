@@ -1,3 +1,4 @@
+import type { Descendant } from "./lineage.ts";
 import type { AgentManifest } from "./manifest.ts";
 
 /**
@@ -5,7 +6,7 @@ import type { AgentManifest } from "./manifest.ts";
  * the id of its revision, and a replay runs the turn with the same revision. A revision is kept as long as a partition
  * references it.
  */
-export interface AgentRevision {
+export interface AgentRevision extends Descendant {
   readonly id: number;
   /** Name of the agent, in the form `namespace/name`. */
   readonly agent: string;
@@ -29,12 +30,35 @@ export interface AgentRevision {
    * their turns must give the same bytes as before.
    */
   readonly carriesTrace?: boolean;
+  /** Whether the code has its own functions that export and import an actor's state. */
+  readonly exportsState?: boolean;
+  readonly importsState?: boolean;
+  /** Set if the code is that of an earlier revision with other limits. See `memoryKeyOf`. */
+  readonly memoryKey?: string | undefined;
 }
 
-/**
- * Returns a key that identifies the initial memory of instances. If two revisions have the same key, each can continue
- * with the memory of the other's actors.
- */
+/** Returns a key that identifies the module of a revision together with the initial memory of its instances. */
 export function templateKeyOf(revision: AgentRevision): string {
   return revision.templateSha256 ?? revision.moduleSha256;
+}
+
+/** Returns a key that is equal for revisions of which each can continue with the memory of the other's actors. */
+export function memoryKeyOf(revision: AgentRevision): string {
+  return revision.memoryKey ?? templateKeyOf(revision);
+}
+
+export function hasSameMemory(a: AgentRevision, b: AgentRevision): boolean {
+  return memoryKeyOf(a) === memoryKeyOf(b);
+}
+
+type CodeFacts = Pick<AgentRevision, "guestKind" | "exportsState" | "importsState" | "migrations">;
+
+/**
+ * Returns how an actor's state gets from one code to the other, or undefined if there is no way. Only code whose runtime
+ * carries variables has a list of migrations.
+ */
+export function wayBetween(from: CodeFacts, to: CodeFacts): "hooks" | "variables" | undefined {
+  if (from.exportsState === true && to.importsState === true) return "hooks";
+  const haveRuntime = from.migrations !== undefined && to.migrations !== undefined;
+  return haveRuntime && from.guestKind === to.guestKind ? "variables" : undefined;
 }

@@ -13,6 +13,7 @@ import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.t
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
 import { isTopicPattern } from "./topics.ts";
+import { type UpgradeSettings, upgradeSchema } from "./upgrade-settings.ts";
 
 /** A valid manifest with all defaults filled in. The object is frozen. */
 export interface AgentManifest {
@@ -28,10 +29,7 @@ export interface AgentManifest {
   readonly attemptsMax: number;
   readonly backoff: { readonly initialMs: number; readonly maxMs: number; readonly factor: number };
   readonly supervision: Supervision;
-  /**
-   * `drainMs` is the maximum time that an upgrade waits for open handlers and timers. Undefined if there is no limit.
-   */
-  readonly upgrade: { readonly drainMs?: number | undefined };
+  readonly upgrade: UpgradeSettings;
   /** Texts by name, which the agent reads with `config_get`. */
   readonly config: Readonly<Record<string, string>>;
   /** Switches by name, which the agent reads with `flag_get`. */
@@ -103,7 +101,6 @@ const FUEL_PER_MESSAGE = 5_000_000_000;
 const FUEL_PER_MS = 5_000_000;
 
 const MIB = 1024 * 1024;
-const YEAR_MS = 365 * 86_400_000;
 const DAY_MS = 86_400_000;
 const CONFIG_LENGTH_MAX = 64 * 1024;
 /** Maximum length of an actor's key in characters. The check of the whole address also limits the bytes. */
@@ -195,16 +192,6 @@ const backoffSchema = z
     maxMs: count(1, DAY_MS, 10_000, "Longest delay. At least initialMs."),
     factor: z.number().min(1).max(10).default(2).meta({
       description: "Each delay is the previous one times this factor.",
-    }),
-  })
-  .prefault({});
-
-const upgradeSchema = z
-  .strictObject({
-    drainMs: z.int().min(0).max(YEAR_MS).optional().meta({
-      description:
-        "After a deployment, how long an actor may keep the previous version while it has open handlers, timers or other unfinished work. Messages whose handlers are still open then become dead letters, and other work is dropped and logged.",
-      defaultText: "no limit",
     }),
   })
   .prefault({});

@@ -159,6 +159,7 @@ export type OutdatedReason =
   | "open-handler"
   | "timers"
   | "upgrade-failed"
+  | "pinned"
   | "quarantined"
   | "suspended";
 
@@ -200,6 +201,12 @@ export interface ActorInfo {
   readonly reason?: string;
   /** Agent version that the actor runs. After a deployment, this is an older version until the actor is upgraded. */
   readonly version: string;
+  /** Nodes of earlier releases lack this field. */
+  readonly isPinned?: boolean;
+  /** Reason why the actor could not be upgraded, if its upgrade has failed. */
+  readonly upgradeFailure?: string | undefined;
+  /** Time until which a rollback can restore the state that the actor had before its last upgrade. */
+  readonly restorableUntilMs?: number | undefined;
   /** Number of turns that were committed since the actor was created. */
   readonly turns: number;
   readonly mailboxMessages: number;

@@ -11,7 +11,7 @@ import { createHash } from "node:crypto";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
-import { templateKeyOf } from "../agent/agent-revision.ts";
+import { memoryKeyOf, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { Control } from "../partition/control.ts";
@@ -44,6 +44,8 @@ interface StoredAgent {
   readonly revision: number;
 }
 
+type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
+
 export interface NewVersion {
   /** SHA-256 hash of `original` and `manifest`. */
   readonly version: string;
@@ -56,7 +58,7 @@ export class AgentRegistry {
   private readonly storage: Storage;
   private readonly agents = new Map<string, StoredAgent>();
   private readonly revisions = new Map<number, RevisionRecord>();
-  private readonly compiled = new Map<string, WebAssembly.Module>();
+  private readonly compiled = new Map<string, CompiledModule>();
   /** Loaded modules. The key is the result of templateKeyOf. */
   private readonly modules = new Map<string, LoadedModule>();
 
@@ -116,7 +118,7 @@ export class AgentRegistry {
       record;
     const key = templateKeyOf(record);
     if (this.modules.has(key)) return;
-    const module = await this.compiledModule(moduleSha256);
+    const { module, bytes } = await this.compiledModule(moduleSha256);
     const template =
       templateSha256 === undefined
         ? undefined
@@ -125,21 +127,24 @@ export class AgentRegistry {
       sourceMapSha256 === undefined
         ? undefined
         : Buffer.from(await this.blob(sourceMapSha256)).toString();
-    this.modules.set(key, { module, guestKind, globals, replayOnly, template, sourceMap });
+    this.modules.set(key, { module, bytes, guestKind, globals, replayOnly, template, sourceMap });
   }
 
   /**
    * Returns the compiled module with this hash, from a cache if possible. Several agents can share a module: agents in
    * TypeScript run in the same interpreter and differ only in their initial memory.
    */
-  private async compiledModule(sha256: string): Promise<WebAssembly.Module> {
-    let module = this.compiled.get(sha256);
-    if (module === undefined) {
+  private async compiledModule(sha256: string): Promise<CompiledModule> {
+    let compiled = this.compiled.get(sha256);
+    if (compiled === undefined) {
+      const stored = await this.blob(sha256);
+      const bytes = new Uint8Array(new SharedArrayBuffer(stored.length));
+      bytes.set(stored);
       // Compiles the module on other threads, because a large module takes seconds.
-      module = await WebAssembly.compile(Uint8Array.from(await this.blob(sha256)));
-      this.compiled.set(sha256, module);
+      compiled = { module: await WebAssembly.compile(Uint8Array.from(stored)), bytes };
+      this.compiled.set(sha256, compiled);
     }
-    return module;
+    return compiled;
   }
 
   private async blob(sha256: string): Promise<Uint8Array> {
@@ -219,7 +224,7 @@ export class AgentRegistry {
     settled: ReadonlySet<number>,
     referenced: readonly number[],
   ): Promise<boolean> {
-    const codeOf = (e: AgentRevision): string => `${e.agent} ${templateKeyOf(e)}`;
+    const codeOf = (e: AgentRevision): string => `${e.agent} ${memoryKeyOf(e)}`;
     const used = [...referenced, ...this.all().flatMap(revisionsOf)];
     const needed = new Set(used.map((id) => codeOf(this.revision(id))));
     // Keeps the newest revision, because earlier releases compute the next id from its id.
@@ -309,6 +314,7 @@ export class AgentRegistry {
       exportsState,
       importsState,
       importsTimers,
+      migrations: code.migrations,
       manifest,
       replayOnly: module.info.replayOnly,
       carriesTrace: true,

@@ -4,61 +4,38 @@
  */
 import { checkClusterVersion } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { IDLE, rootOf } from "./state/actor.ts";
-import type { Actor, RootMessage } from "./state/actor.ts";
-import { AgentShare } from "./state/agent-share.ts";
+import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
-import { changeSchedule, deployedSchedules } from "./apply-schedule.ts";
+import { changeVersion, deploy } from "./apply-deploy.ts";
+import { changeSchedule } from "./apply-schedule.ts";
+import { type ControlFollowUp, emptyFollowUp, resetActor } from "./control-follow-up.ts";
+import { dropRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
-import type { Delivery, PartitionState } from "./state/partition-state.ts";
-
-/**
- * Work that remains after a control entry has changed the state. Live processing does all of this work. Recovery only
- * registers the deliveries, because the results of the other work are in later log entries.
- */
-export interface ControlFollowUp {
-  /** Actors whose live memory must be dropped. */
-  readonly dropped: Actor[];
-  readonly wake: Actor[];
-  /** Actors that have become unavailable, because they are quarantined or their agent is suspended. */
-  readonly unavailable: Actor[];
-  /** Actors to upgrade when their open handlers and timers have ended, or at the upgrade deadline of their agent. */
-  readonly draining: Actor[];
-  readonly deliveries: Delivery[];
-  /** Actors whose open handlers were all ended by the host. The code of these actors must be notified. */
-  readonly cancelled: Actor[];
-  /** Failures to send to actors in place of the replies that they wait for. */
-  readonly failures: { sender: string; root: RootMessage; code: string; reason: string }[];
-  /** Message of a schedule that runs. */
-  scheduled: Buffer | undefined;
-}
+import type { PartitionState } from "./state/partition-state.ts";
 
 export function applyControl(
   state: PartitionState,
   control: Control,
   revision: (id: number) => AgentRevision,
 ): ControlFollowUp {
-  const follow: ControlFollowUp = {
-    dropped: [],
-    wake: [],
-    unavailable: [],
-    draining: [],
-    deliveries: [],
-    cancelled: [],
-    failures: [],
-    scheduled: undefined,
-  };
+  const follow = emptyFollowUp();
   switch (control.kind) {
     case "deploy":
-      deploy(state, control, revision(control.revision), follow);
+      deploy(state, control, revision, follow);
+      break;
+    case "pin":
+    case "unpin":
+    case "upgrade-failed":
+    case "restore":
+      changeVersion(state, control, revision, follow);
       break;
     case "remove":
       remove(state, control.agent, follow);
@@ -155,62 +132,6 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
   follow.wake.push(...share.actors);
 }
 
-/**
- * Codes of quarantines that end when the agent is deployed again, because the new code may not have the fault that
- * caused the quarantine.
- */
-const MENDED_BY_CODE: ReadonlySet<string> = new Set(["UPGRADE_FAILED", "PROCESS_CRASH"]);
-
-function deploy(
-  state: PartitionState,
-  { agent: name, resetMemory, atMs = 0 }: Extract<Control, { kind: "deploy" }>,
-  revision: AgentRevision,
-  follow: ControlFollowUp,
-): void {
-  state.revisions.add(revision.id);
-  const share = state.agents.get(name);
-  const schedules = deployedSchedules(share, revision.manifest.schedules, atMs);
-  if (share === undefined) {
-    const created = new AgentShare(name, revision);
-    created.schedules = schedules;
-    state.agents.set(name, created);
-    return;
-  }
-  share.schedules = schedules;
-  share.revision = revision;
-  share.drainUntilMs = state.servedMs + (revision.manifest.upgrade.drainMs ?? Infinity);
-  for (const actor of share.actors) {
-    if (actor.phase.kind === "quarantined" && MENDED_BY_CODE.has(actor.phase.code)) {
-      actor.phase = IDLE;
-      follow.wake.push(actor);
-    }
-    if (templateKeyOf(actor.revision) === templateKeyOf(revision)) {
-      actor.revision = revision;
-      if (!resetMemory) continue;
-    }
-    if (resetMemory || share.isEphemeral || !actor.hasMemory) {
-      resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
-    } else if (actor.isBusy) {
-      follow.draining.push(actor);
-    }
-  }
-}
-
-function resetActor(
-  state: PartitionState,
-  actor: Actor,
-  reason: string,
-  follow: ControlFollowUp,
-): void {
-  const failure = { code: "AGENT_FAILED", reason };
-  for (const { handler } of failHandlers(state, actor, failure, state.time.lastNowMs)) {
-    follow.failures.push({ sender: actor.address, root: handler.root, ...failure });
-  }
-  state.resetMemory(actor);
-  follow.dropped.push(actor);
-  follow.wake.push(actor);
-}
-
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {
   const share = state.agents.get(name);
   if (share === undefined) return;
@@ -219,6 +140,7 @@ function remove(state: PartitionState, name: string, follow: ControlFollowUp): v
   const letters: { readonly sender: string; readonly message: PendingMessage }[] = [];
   for (const actor of share.actors) {
     const sender = actor.address;
+    dropRestorePoint(actor);
     const handlers = [...actor.handlers.values()];
     letters.push(...state.removeActor(actor).map((message) => ({ sender, message })));
     for (const { root, replied } of handlers) {
@@ -241,7 +163,7 @@ function remove(state: PartitionState, name: string, follow: ControlFollowUp): v
 
 function changeActor(
   state: PartitionState,
-  control: Extract<Control, { actor: string }>,
+  control: Extract<Control, { kind: "end-handlers" | "hold" | "release" | "reset" }>,
   follow: ControlFollowUp,
 ): void {
   const actor = state.actorByAddress(control.actor);
@@ -261,9 +183,12 @@ function changeActor(
     case "release":
       if (actor.phase.kind === "quarantined") actor.phase = IDLE;
       actor.restartTimesMs = [];
+      actor.failedUpgrade = undefined;
       follow.wake.push(actor);
       return;
     case "reset":
+      if (actor.pin?.isByManifest === true) actor.pin = undefined;
+      dropRestorePoint(actor);
       resetActor(state, actor, "the actor was reset", follow);
       return;
   }

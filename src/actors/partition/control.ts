@@ -3,8 +3,16 @@ export type Control =
   | {
       readonly kind: "deploy";
       readonly agent: string;
+      /** The stable revision. Actors run it unless they are pinned or in the canary. */
       readonly revision: number;
+      /** Only acts if the stable revision changes. */
       readonly resetMemory: boolean;
+      /** Rises with each change of the agent's versions. This field and the next two need cluster version 3. */
+      readonly generation?: number | undefined;
+      /** The revision for a share of the keys. */
+      readonly canary?: { readonly revision: number; readonly percent: number } | undefined;
+      /** Gives actors their state from before their upgrade to a newer revision than this one. */
+      readonly restore?: true | undefined;
       /** Time of the deployment. New schedules begin then. Entries of older versions lack it. */
       readonly atMs?: number;
     }
@@ -30,6 +38,18 @@ export type Control =
       readonly reason: string;
     }
   | { readonly kind: "release"; readonly actor: string }
+  /** Keeps the actor on a revision, by default on its present one. This kind and the next three need cluster version 3. */
+  | { readonly kind: "pin"; readonly actor: string; readonly revision?: number | undefined }
+  | { readonly kind: "unpin"; readonly actor: string }
+  /** Keeps the actor on its revision until it gets another target than `revision`, or is released. */
+  | {
+      readonly kind: "upgrade-failed";
+      readonly actor: string;
+      readonly revision: number;
+      readonly reason: string;
+    }
+  /** Gives the actor the state of its restore point (see state/restore-point.ts). */
+  | { readonly kind: "restore"; readonly actor: string }
   /**
    * Written when the wall clock was set to another time. This entry changes no state. Its frame records the new wall
    * clock, from which the next start computes how long no node ran.

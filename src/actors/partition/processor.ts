@@ -36,6 +36,8 @@ import type { PartitionIdentity, PartitionState } from "./state/partition-state.
 import { CrashSuspects } from "./crash-suspects.ts";
 import type { SuspectLock } from "./crash-suspects.ts";
 import { Turns } from "./turns/turns.ts";
+import { Rehearsals } from "./turns/rehearsals.ts";
+import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
@@ -65,6 +67,7 @@ export class PartitionProcessor {
   readonly mail: Mail;
   readonly turns: Turns;
   readonly upgrades: Upgrades;
+  readonly rehearsals: Rehearsals;
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();
@@ -96,6 +99,7 @@ export class PartitionProcessor {
     this.pressure = new BackPressure(ports.mailboxLevels, this.clock);
     this.crashSuspects = new CrashSuspects(this, ports.suspects);
     this.upgrades = new Upgrades(this);
+    this.rehearsals = new Rehearsals(this);
     this.turns = new Turns(this);
     this.recovered = this.totals();
   }
@@ -135,7 +139,7 @@ export class PartitionProcessor {
     this.ports.mailboxLevels.clear(this.id);
     if (!wasClean) this.crashSuspects.suspectPending();
     for (const actor of this.state.actors) {
-      if (actor.isOutdated && actor.isBusy) this.upgrades.drain(actor);
+      this.upgrades.review(actor);
       // The previous process may have crashed after the turn that left the handler open, and before it ended the handler.
       this.turns.endStuck(actor);
       if (actor.phase.kind === "backoff") this.backoff.push(actor.phase.retryAtMs, actor);
@@ -246,7 +250,16 @@ export class PartitionProcessor {
       this.turns.wake(actor);
       return;
     }
-    this.quarantine(actor, result.code, result.reason);
+    const owner = this.state.actorByAddress(actor.address);
+    if (owner?.restorePoint?.saved !== actor) {
+      this.quarantine(actor, result.code, result.reason);
+      return;
+    }
+    dropRestorePoint(owner);
+    this.ports.logError(
+      actor.address,
+      `dropped the state from before the upgrade: ${result.code}: ${result.reason}`,
+    );
   }
 
   // --- Control ------------------------------------------------------------------------------------------
@@ -289,7 +302,7 @@ export class PartitionProcessor {
         this.mail.failures.sendFailure(sender, root, code, reason);
       }
       for (const delivery of follow.deliveries) this.mail.delivered(delivery);
-      for (const actor of follow.draining) this.upgrades.drain(actor);
+      for (const actor of follow.outdated) this.upgrades.review(actor);
       for (const actor of follow.wake) this.turns.wake(actor);
       if (follow.scheduled !== undefined) this.mail.acceptScheduled(follow.scheduled);
       this.mail.failures.disposeUndelivered();
@@ -313,8 +326,15 @@ export class PartitionProcessor {
    */
   private isApplied(control: Control): boolean {
     if (control.kind === "cluster-version") return control.version <= this.state.clusterVersion;
+    if (control.kind === "restore") {
+      const actor = this.state.actorByAddress(control.actor);
+      return actor === undefined || !mustRestore(actor);
+    }
     if (control.kind !== "deploy") return false;
-    return this.state.agents.get(control.agent)?.revision.id === control.revision;
+    const share = this.state.agents.get(control.agent);
+    if (share === undefined) return false;
+    if (control.generation !== undefined) return control.generation <= share.generation;
+    return share.revision.id === control.revision;
   }
 }
 

@@ -22,6 +22,7 @@ import { hasUnfinishedRun } from "./apply-schedule.ts";
 import type { Actor } from "./state/actor.ts";
 import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
+import type { UsageCounts } from "./state/usage.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 
@@ -73,6 +74,13 @@ type Question =
   | { readonly kind: "dead-letter"; readonly partition: number; readonly seq: number }
   /** Requests an `AgentShareInfo` for each agent. `isBrief` leaves out the counts that need a pass over all actors. */
   | { readonly kind: "agents"; readonly partition: number; readonly isBrief?: boolean }
+  /** Requests a `RehearsedActor` for each actor that was tried with the revision (see turns/rehearsals.ts). */
+  | {
+      readonly kind: "rehearse";
+      readonly partition: number;
+      readonly revision: number;
+      readonly actorsMax: number;
+    }
   /** Requests a `ScheduleShare` for each schedule whose actor is in the partition. */
   | { readonly kind: "schedules"; readonly partition: number }
   /** Requests the ids of the agent revisions that a recovery of the partition would need. */
@@ -92,6 +100,11 @@ export interface AgentShareInfo {
   readonly actors: number;
   /** Counts the actors that have memory, by the agent revision that the memory belongs to. */
   readonly actorsByRevision: readonly (readonly [revision: number, actors: number])[];
+  /** Counts the pinned actors among these. Nodes of earlier releases lack this field, `generation` and `usage`. */
+  readonly pinnedByRevision?: readonly (readonly [revision: number, actors: number])[];
+  readonly generation?: number;
+  /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
+  readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
   readonly openHandlers: number;
   readonly outdated: readonly OutdatedActors[];
   readonly messagesHandled: number;
@@ -131,7 +144,7 @@ function keyOf(storedKey: string): string {
 
 export function answerQuery(
   processor: PartitionProcessor,
-  query: Exclude<Query, { kind: "blobs" }>,
+  query: Exclude<Query, { kind: "blobs" | "rehearse" }>,
 ): unknown {
   const { state } = processor;
   switch (query.kind) {
@@ -207,6 +220,9 @@ function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
     status: statusOf(actor),
     ...(phase.kind === "quarantined" && { reason: `${phase.code}: ${phase.reason}` }),
     version: actor.revision.version,
+    isPinned: actor.pin !== undefined,
+    upgradeFailure: actor.failedUpgrade,
+    restorableUntilMs: actor.restorePoint?.untilMs,
     turns: actor.turnsTotal,
     mailboxMessages: actor.pendingMessages,
     stateKeys: actor.state.size,
@@ -248,6 +264,8 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     messagesFailed: share.messagesFailed,
     suspended: share.suspended,
     revision: share.revision.id,
+    generation: share.generation,
+    usage: structuredClone(share.usage),
     turnMetrics: share.metrics?.values,
   }));
 }
@@ -269,7 +287,7 @@ function scheduleShares({ id, state }: PartitionProcessor): ScheduleShare[] {
 
 type ActorCounts = Pick<
   AgentShareInfo,
-  "actorsByRevision" | "openHandlers" | "outdated" | "memoryBytes"
+  "actorsByRevision" | "pinnedByRevision" | "openHandlers" | "outdated" | "memoryBytes"
 >;
 
 interface OutdatedGroup {
@@ -285,6 +303,7 @@ interface OutdatedGroup {
  */
 function countActors(actors: Iterable<Actor>): ActorCounts {
   const byRevision = new Map<number, number>();
+  const pinned = new Map<number, number>();
   const outdated: OutdatedGroup[] = [];
   let [openHandlers, memoryBytes] = [0, 0];
   for (const actor of actors) {
@@ -292,7 +311,8 @@ function countActors(actors: Iterable<Actor>): ActorCounts {
     openHandlers += actor.handlers.size;
     memoryBytes += actor.live?.memoryBytes ?? 0;
     if (actor.hasMemory) byRevision.set(id, (byRevision.get(id) ?? 0) + 1);
-    if (!actor.isOutdated) continue;
+    if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + 1);
+    if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) continue;
     const reason = outdatedReason(actor);
     let group = outdated.find((g) => g.version === version && g.reason === reason);
     if (group === undefined) {
@@ -302,7 +322,13 @@ function countActors(actors: Iterable<Actor>): ActorCounts {
     group.actors++;
     if (group.examples.length < OUTDATED_EXAMPLES_MAX) group.examples.push(actor.address);
   }
-  return { actorsByRevision: [...byRevision], openHandlers, outdated, memoryBytes };
+  return {
+    actorsByRevision: [...byRevision],
+    pinnedByRevision: [...pinned],
+    openHandlers,
+    outdated,
+    memoryBytes,
+  };
 }
 
 function outdatedReason(actor: Actor): OutdatedReason {
@@ -310,6 +336,8 @@ function outdatedReason(actor: Actor): OutdatedReason {
   if (phase.kind === "quarantined") {
     return phase.code === "UPGRADE_FAILED" ? "upgrade-failed" : "quarantined";
   }
+  if (actor.failedUpgrade !== undefined) return "upgrade-failed";
+  if (!actor.isOutdated) return "pinned";
   if (actor.isBusy) return actor.handlers.size > 0 ? "open-handler" : "timers";
   return agent.suspended === undefined ? "idle" : "suspended";
 }

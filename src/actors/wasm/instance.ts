@@ -9,9 +9,12 @@ import type { DeltaEncoder, GlobalValue, MemoryDelta, MemoryImage } from "./memo
 import type { GuestMemory } from "./host/turn-context.ts";
 import { HOST_EXPORT, globalSetter } from "./rewrite/host-exports.ts";
 
-const PAGE_BYTES = 65536;
+export const PAGE_BYTES = 65536;
 
 export class WasmInstance implements LiveMemory, GuestMemory {
+  readonly loaded: LoadedModule;
+  /** Revision whose module the instance is known to have. It spares a look-up in each turn. */
+  checkedRevision = 0;
   bytes: Buffer;
   /** A copy of the memory before the latest turn. It exists only if a turn of the actor has failed recently. */
   undo: MemoryImage | undefined;
@@ -36,12 +39,11 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   /** Undefined for modules that the release 4974169 has rewritten: their host calls cost no fuel. */
   readonly spend: ((fuel: number) => void) | undefined;
 
-  constructor(
-    loaded: Pick<LoadedModule, "module" | "guestKind" | "globals">,
-    imports: WebAssembly.Imports,
-  ) {
+  /** `module` differs from that of `loaded` if the instance has another memory limit. */
+  constructor(loaded: LoadedModule, imports: WebAssembly.Imports, module = loaded.module) {
+    this.loaded = loaded;
     this.globals = loaded.globals;
-    this.exports = new WebAssembly.Instance(loaded.module, imports).exports;
+    this.exports = new WebAssembly.Instance(module, imports).exports;
     this.memory = this.exports[HOST_EXPORT.memory] as WebAssembly.Memory;
     this.begin = this.exports[HOST_EXPORT.begin] as (fuel: bigint) => void;
     this.fuelLeft = this.exports[HOST_EXPORT.fuel] as () => number;

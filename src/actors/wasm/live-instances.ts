@@ -22,8 +22,6 @@ export interface LiveInstanceBounds {
 }
 
 export interface LiveInstancePorts {
-  /** Returns the module of the actor's instances. */
-  module(actor: Actor): LoadedModule;
   /** Called before an actor is evicted from memory. */
   leaving(actor: Actor): void;
 }
@@ -77,7 +75,7 @@ export class LiveInstances {
     const { memoryBytes } = instance;
     if (instance.place < 0) {
       if (this.garbageBytes > this.bounds.bytesMax * GARBAGE_SHARE) this.collectGarbage();
-      const loaded = this.ports.module(actor);
+      const { loaded } = instance;
       instance.place = this.actors.push(actor) - 1;
       instance.countedBytes = instanceBytes(loaded);
       instance.countedMemoryBytes = loaded.template?.memoryBytes ?? memoryBytes;
@@ -185,7 +183,7 @@ export class LiveInstances {
     }
     this.ports.leaving(actor);
     this.drop(actor);
-    const loaded = this.ports.module(actor);
+    const { loaded } = instance;
     if (isPooled(loaded) && this.pool.give(loaded, instance)) {
       this.garbageBytes -= instance.countedBytes;
     }

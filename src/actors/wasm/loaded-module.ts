@@ -5,22 +5,42 @@
 import type { GuestKind } from "./guest-adapters.ts";
 import { writeDelta } from "./memory-delta.ts";
 import type { MemoryDelta, MemoryImage } from "./memory-delta.ts";
+import { withMemoryLimit } from "./rewrite/memory-limit.ts";
 import { HOST_EXPORT } from "./rewrite/host-exports.ts";
 
 export interface LoadedModule {
   readonly module: WebAssembly.Module;
+  /** The bytes of the module, in shared memory. Needed to compile it with another memory limit. */
+  readonly bytes?: Uint8Array | undefined;
   readonly guestKind: GuestKind;
   /** Export names of the mutable globals. */
   readonly globals: readonly string[];
   /** True if an actor's memory can be restored only by replay and not from an image. */
-  readonly replayOnly: boolean;
+  readonly replayOnly?: boolean;
   /**
    * The difference between the memory of a new instance and the memory of an initialised one. Undefined for modules
    * with `replayOnly`, because each of their instances runs the initialisation.
    */
-  readonly template: MemoryDelta | undefined;
+  readonly template?: MemoryDelta | undefined;
   /** The source map from the program to its author's files; undefined for a module without a program. */
-  readonly sourceMap: string | undefined;
+  readonly sourceMap?: string | undefined;
+}
+
+/** Modules with a higher memory limit, by the original module and the limit. */
+const larger = new WeakMap<LoadedModule, Map<number, WebAssembly.Module>>();
+
+/** Returns the module with the memory limit `pagesMax` instead of `before`. The result is cached per thread. */
+export function largerModule(
+  loaded: LoadedModule,
+  before: number,
+  pagesMax: number,
+): WebAssembly.Module {
+  const byPages = larger.get(loaded) ?? new Map<number, WebAssembly.Module>();
+  const module =
+    byPages.get(pagesMax) ??
+    new WebAssembly.Module(withMemoryLimit(loaded.bytes!, before, pagesMax));
+  larger.set(loaded, byPages.set(pagesMax, module));
+  return module;
 }
 
 const images = new WeakMap<MemoryDelta, MemoryImage>();

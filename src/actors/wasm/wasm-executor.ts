@@ -8,10 +8,10 @@
  * 3. After a failed turn, the actor's memory is restored from a copy that was made before the turn, or by replay.
  */
 import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
-import type { UpgradeFields } from "../../storage/frame-codec.ts";
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
-import { templateKeyOf } from "../agent/agent-revision.ts";
+import type { VariablesReport } from "../contract/upgrades.ts";
+import { hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
 import { PendingMessage } from "../partition/state/pending-message.ts";
@@ -37,21 +37,24 @@ import type {
   TurnExecutor,
   TurnFailure,
   UpgradeOutcome,
+  UpgradeRequest,
+  RehearsalOutcome,
   ReplayBase,
 } from "../partition/turns/turn-batch.ts";
 import { GUEST_ADAPTERS, mapTrace } from "./guest-adapters.ts";
 import type { GuestKind } from "./guest-adapters.ts";
-import { encodeEnvelope, envelopeFlags } from "../message/envelope.ts";
+import { envelopeFlags } from "../message/envelope.ts";
 import { digestInFrame2 } from "../message/older-effects.ts";
 import { explainFailure, isFinal } from "./explain-failure.ts";
 import { HostTrap, TurnContext } from "./host/turn-context.ts";
-import { WasmInstance } from "./instance.ts";
-import { templateImage } from "./loaded-module.ts";
+import { PAGE_BYTES, WasmInstance } from "./instance.ts";
+import { largerModule, templateImage } from "./loaded-module.ts";
 import type { LoadedModule } from "./loaded-module.ts";
 import { DeltaEncoder, decodeDelta } from "./memory-delta.ts";
 import type { MemoryImage } from "./memory-delta.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
-import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
+import { describeLoss } from "./upgrade-form.ts";
+import { Upgrader } from "./upgrader.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
 
@@ -99,6 +102,7 @@ export class WasmExecutor implements TurnExecutor {
   private readonly imports = new Map<GuestKind, WebAssembly.Imports>();
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
+  private readonly upgrader: Upgrader;
   private readonly encoder = new DeltaEncoder();
   private readonly longTurnThread: LongTurnThread | undefined;
   /** Fuel of the last turn. The next turn usually gets the same, and a conversion to a bigint is slow. */
@@ -109,13 +113,17 @@ export class WasmExecutor implements TurnExecutor {
     this.clock = clock;
     this.host = host;
     this.liveInstances = new LiveInstances(options.liveInstances, {
-      module: (actor) => host.module(templateKeyOf(actor.revision)),
       leaving: (actor) => {
         host.leaving(actor);
       },
     });
     this.turn = new TurnContext(batch.ring, batch.logs, options.askChainMax);
     this.turn.eventKey = options.eventKey;
+    this.upgrader = new Upgrader(this.turn, {
+      revision: (id) => host.revision(id),
+      instantiate: (revision, pages) => this.instantiate(revision, pages),
+      mapTrace: (revision, text) => this.mapTrace(revision, text),
+    });
     this.longTurnThread = options.longTurnThread;
     for (const [kind, adapter] of Object.entries(GUEST_ADAPTERS)) {
       this.imports.set(kind as GuestKind, adapter.imports(this.turn));
@@ -140,7 +148,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   mapTrace(revision: AgentRevision, text: string): string {
-    const { guestKind, sourceMap } = this.host.module(templateKeyOf(revision));
+    const { guestKind, sourceMap } = this.moduleOf(revision);
     return sourceMap === undefined ? text : mapTrace(guestKind, text, sourceMap);
   }
 
@@ -205,7 +213,7 @@ export class WasmExecutor implements TurnExecutor {
     const logLines = batch.logs.length;
     const fuel = this.batchFuel(actor, revision);
     try {
-      const instance = (actor.live as WasmInstance | undefined) ?? this.create(actor, revision);
+      const instance = this.instanceOf(actor, revision);
       turn.nowMs = batch.nowMs;
       turn.random.reseed(batch.seeds[i]!);
       turn.begin(actor, message, batch.handlers[i], revision);
@@ -234,7 +242,7 @@ export class WasmExecutor implements TurnExecutor {
   runLong(turn: LongTurn, ended: (result: LongTurnResult) => void): boolean {
     // The memory of actors that can only be replayed can't be copied to another thread.
     if (this.longTurnThread === undefined || turn.revision.replayOnly) return false;
-    const module = this.host.module(templateKeyOf(turn.revision));
+    const module = this.moduleOf(turn.revision);
     const memory = (turn.actor.live as WasmInstance | undefined)?.image();
     this.longTurnThread.run(turn, module, memory, (result) => {
       ended(result);
@@ -271,33 +279,55 @@ export class WasmExecutor implements TurnExecutor {
 
   /** Frees space before an actor gets memory. Returns false if no other actor can be evicted. */
   private makeSpace(revision: AgentRevision): boolean {
-    return this.liveInstances.makeSpace(this.host.module(templateKeyOf(revision)));
+    return this.liveInstances.makeSpace(this.moduleOf(revision));
+  }
+
+  /** Returns the actor's instance for a turn of this revision. */
+  private instanceOf(actor: Actor, revision: AgentRevision): WasmInstance {
+    const live = actor.live as WasmInstance | undefined;
+    if (live === undefined) return this.create(actor, revision);
+    if (live.checkedRevision === revision.id || revision.replayOnly) return live;
+    // The same code with other limits has another module.
+    if (live.loaded !== this.moduleOf(revision)) this.recreate(actor, revision, live.image());
+    const instance = actor.live as WasmInstance;
+    instance.checkedRevision = revision.id;
+    return instance;
   }
 
   private create(actor: Actor, revision: AgentRevision): WasmInstance {
-    const loaded = this.host.module(templateKeyOf(revision));
-    let instance = this.fresh(loaded);
-    if (instance === undefined) {
-      instance = this.instantiate(loaded);
-      this.turn.beginInitialisation(instance);
-      instance.initialize(fuelOf(revision));
-    }
+    // Memory that can't be copied must be replayed with the actor's present limits from the start.
+    const isEarlier = revision.replayOnly && hasSameMemory(revision, actor.revision);
+    const instance = this.initialised(isEarlier ? actor.revision : revision);
     actor.live = instance;
     this.liveInstances.add(actor);
     return instance;
   }
 
-  /** Returns an initialised instance without running guest code; undefined if the module has no template. */
-  private fresh(loaded: LoadedModule): WasmInstance | undefined {
-    const spare = this.liveInstances.take(loaded);
-    if (spare !== undefined || loaded.template === undefined) return spare;
-    const instance = this.instantiate(loaded);
-    instance.advance(loaded.template);
+  private initialised(revision: AgentRevision, memoryBytes = 0): WasmInstance {
+    const loaded = this.moduleOf(revision);
+    const pages = Math.max(memoryBytes, loaded.template?.memoryBytes ?? 0) / PAGE_BYTES;
+    const fits = pages <= revision.manifest.limits.memoryPagesMax;
+    const spare = fits ? this.liveInstances.take(loaded) : undefined;
+    if (spare !== undefined) return spare;
+    const instance = this.instantiate(revision, pages);
+    if (loaded.template === undefined) {
+      this.turn.beginInitialisation(instance);
+      instance.initialize(BigInt(revision.manifest.limits.fuelPerMessage));
+    } else instance.advance(loaded.template);
     return instance;
   }
 
-  private instantiate(loaded: LoadedModule): WasmInstance {
-    return new WasmInstance(loaded, this.imports.get(loaded.guestKind)!);
+  /** The instance can have `pages` of memory even if the limit is lower: an actor may be older than the limit. */
+  private instantiate(revision: AgentRevision, pages: number): WasmInstance {
+    const loaded = this.moduleOf(revision);
+    const { memoryPagesMax } = revision.manifest.limits;
+    const module =
+      pages > memoryPagesMax ? largerModule(loaded, memoryPagesMax, pages) : loaded.module;
+    return new WasmInstance(loaded, this.imports.get(loaded.guestKind)!, module);
+  }
+
+  private moduleOf(revision: AgentRevision): LoadedModule {
+    return this.host.module(templateKeyOf(revision));
   }
 
   private guard(actor: Actor, instance: WasmInstance, revision: AgentRevision): void {
@@ -335,8 +365,12 @@ export class WasmExecutor implements TurnExecutor {
   /** Gives the actor the memory of the image. */
   private restore(actor: Actor, image: MemoryImage): void {
     if ((actor.live as WasmInstance | undefined)?.resetTo(image) === true) return;
+    this.recreate(actor, actor.revision, image);
+  }
+
+  private recreate(actor: Actor, revision: AgentRevision, image: MemoryImage): void {
     this.liveInstances.drop(actor);
-    const restored = this.instantiate(this.host.module(templateKeyOf(actor.revision)));
+    const restored = this.instantiate(revision, image.pages.length / PAGE_BYTES);
     restored.restore(image);
     actor.live = restored;
     this.liveInstances.add(actor);
@@ -364,12 +398,11 @@ export class WasmExecutor implements TurnExecutor {
       idPrefix,
     });
     if (base === undefined) return;
-    const key = templateKeyOf(this.host.revision(base.revision));
-    const loaded = this.host.module(key);
-    this.liveInstances.makeSpace(loaded);
-    const delta = decodeDelta(base.memory, key);
-    // Creates an instance without running guest code, because a rewritten module has no start function.
-    const instance = this.fresh(loaded)!;
+    const revision = this.host.revision(base.revision);
+    this.makeSpace(revision);
+    const delta = decodeDelta(base.memory, templateKeyOf(revision));
+    // Runs no guest code, because only modules with a template have images.
+    const instance = this.initialised(revision, delta.memoryBytes);
     instance.advance(delta);
     actor.live = instance;
     this.liveInstances.add(actor);
@@ -388,7 +421,7 @@ export class WasmExecutor implements TurnExecutor {
     turn.replayState = replay.state;
     if (actor.live === undefined) this.makeSpace(revision);
     try {
-      const instance = (actor.live as WasmInstance | undefined) ?? this.create(actor, revision);
+      const instance = this.instanceOf(actor, revision);
       turn.nowMs = replayed.nowMs;
       turn.random.reseed(replayed.seed);
       turn.begin(actor, message, replayedHandler(handlers, message), revision, handlers);
@@ -418,74 +451,46 @@ export class WasmExecutor implements TurnExecutor {
     cancelHandlers(this.replays.get(actor)!.handlers, cancel, 0);
   }
 
-  upgrade(actor: Actor, fields: UpgradeFields): UpgradeOutcome {
+  upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome {
     this.turn.replayState = undefined;
+    // The image becomes the actor's restore point, or restores its memory after a failure.
+    this.host.leaving(actor);
+    let state: Buffer | undefined;
     try {
-      const state = this.exportState(actor, fields);
-      this.importState(actor, { ...fields, state });
-      return { kind: "done", state };
+      state = this.upgrader.export(actor, request, false);
+      const { lost = [] } = this.importState(actor, { ...request, state }) ?? {};
+      if (lost.length === 0) return { kind: "done", state };
+      throw new HostTrap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
     } catch (thrown) {
-      const { code, reason } = this.explain(actor, thrown);
       this.liveInstances.drop(actor);
-      // The old version exports the state, and the new one imports it.
-      const shown = this.mapTrace(this.turn.revision, reason);
-      return { kind: "failed", code: "UPGRADE_FAILED", reason: `${code}: ${shown}` };
+      return this.upgrader.failure(thrown, state === undefined);
     }
   }
 
-  private exportState(actor: Actor, fields: UpgradeFields): Buffer {
-    const instance = actor.live as WasmInstance;
-    this.beginControlTurn(actor, instance, fields, actor.revision);
-    const exported = instance.adapter.exportState();
-    const most = actor.revision.manifest.limits.effectsBytesMax;
-    if (exported === undefined) throw new HostTrap("UPGRADE_FAILED", "it exports no state");
-    if (exported.length > most) {
-      const bytes = String(exported.length);
-      throw new HostTrap("EFFECTS_TOO_LARGE", `its state has ${bytes} of ${String(most)} bytes`);
+  rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
+    this.turn.replayState = undefined;
+    const { memoryBytes } = actor.live!;
+    let state: Buffer | undefined;
+    try {
+      state = this.upgrader.export(actor, request, true);
+      const instance = this.initialised(this.host.revision(request.revision));
+      return { kind: "done", report: this.upgrader.import(instance, actor, { ...request, state }) };
+    } catch (thrown) {
+      return this.upgrader.failure(thrown, state === undefined);
+    } finally {
+      // Memory that can't be copied was exported in place.
+      if (actor.revision.replayOnly) this.liveInstances.drop(actor);
+      this.dropped(2 * memoryBytes);
     }
-    this.checkNoEffects();
-    const [from, to] = [actor.revision, this.host.revision(fields.revision)].map(
-      (revision) => this.host.module(templateKeyOf(revision)).guestKind,
-    );
-    const isOlder = from === "quickjs-first-runtime" && (to === "quickjs" || to === "python");
-    return isOlder ? stateForLaterRuntime(exported) : Buffer.from(exported);
   }
 
-  private importState(actor: Actor, imported: ReplayImport): void {
+  private importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
     const revision = this.host.revision(imported.revision);
     this.liveInstances.drop(actor);
     this.makeSpace(revision);
-    const instance = this.create(actor, revision);
-    this.beginControlTurn(actor, instance, imported, revision);
-    if (!instance.adapter.importState(imported.state)) {
-      throw new HostTrap("UPGRADE_FAILED", "the new version does not take the state");
-    }
-    this.checkNoEffects();
-  }
-
-  private beginControlTurn(
-    actor: Actor,
-    instance: WasmInstance,
-    { nowMs, seed }: { readonly nowMs: number; readonly seed: number },
-    revision: AgentRevision,
-  ): void {
-    const { turn, batch } = this;
-    const { address } = actor;
-    const fields = { flags: 0, id: "", sender: address, receiver: address };
-    const own = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
-    const message = new PendingMessage(0, 0, own, 0, own.length, -1, 0);
-    batch.ring.cursor = 0;
-    turn.nowMs = nowMs;
-    turn.random.reseed(seed);
-    turn.begin(actor, message, undefined, revision);
-    turn.memory = instance;
-    instance.isUsed = true;
-    instance.begin(fuelOf(revision));
-  }
-
-  private checkNoEffects(): void {
-    if (this.batch.ring.cursor === 0) return;
-    throw new HostTrap("HOST_CALL_INVALID", "export and import of state may have no effects");
+    const report = this.upgrader.import(this.create(actor, revision), actor, imported);
+    this.liveInstances.add(actor);
+    return report;
   }
 
   replayImport(actor: Actor, imported: ReplayImport): ReplayResult {
@@ -494,8 +499,9 @@ export class WasmExecutor implements TurnExecutor {
       this.importState(actor, imported);
       return OK;
     } catch (thrown) {
-      const { code, reason } = this.explain(actor, thrown);
-      return diverged(`the import of its state fails in replay: ${code}: ${reason}`);
+      return diverged(
+        `its upgrade fails in replay: ${this.upgrader.failure(thrown, false).reason}`,
+      );
     } finally {
       this.turn.replayState = undefined;
     }
@@ -525,10 +531,6 @@ export class WasmExecutor implements TurnExecutor {
   relieve(): void {
     this.liveInstances.relieve();
   }
-}
-
-function fuelOf({ manifest }: AgentRevision): bigint {
-  return BigInt(manifest.limits.fuelPerMessage);
 }
 
 function diverged(reason: string): ReplayResult {

@@ -87,7 +87,7 @@ export function hostPartition(
     },
   };
   const packIdentity = { partition: id, incarnation, epoch: processor.frames.epoch };
-  const images = new ActorImages(state.images, packIdentity, ports.partition.executor, blobs);
+  const images = new ActorImages(state, packIdentity, ports.partition.executor, blobs);
   const checkpointer = new Checkpointer(processor, images, snapshots, recovered, {
     ...blobs,
     nowMs: () => ports.partition.clock.monotonicMs(),

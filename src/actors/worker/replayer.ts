@@ -57,6 +57,8 @@ export interface ReplayPorts {
 
 interface RunningJob extends ReplayJob {
   readonly startMs: number;
+  /** Parts of an exported state that were read, until the last one follows. */
+  stateParts: Buffer[];
 }
 
 interface Restored {
@@ -73,8 +75,8 @@ interface Chunk {
   readonly numbers: Float64Array;
   readonly to: number;
   /**
-   * Log entries of the turns. Each entry is followed by the message that the turn handled. Only the first entry can be
-   * an upgrade, which is followed by the exported state.
+   * Log entries of the turns. Each entry is followed by the message that the turn handled. Only the first entries can be
+   * those of an upgrade. Each of them is followed by a part of the exported state.
    */
   readonly pieces: readonly Buffer[];
   /** Index in `pieces` of the next log entry to run. */
@@ -171,7 +173,8 @@ export class Replayer {
       if (parked === undefined && job === undefined) break;
       this.running++;
       parked?.goOn();
-      if (job !== undefined) this.start({ ...job, startMs: this.ports.monotonicMs() });
+      if (job !== undefined)
+        this.start({ ...job, startMs: this.ports.monotonicMs(), stateParts: [] });
     }
     this.isStarting = false;
   }
@@ -183,10 +186,8 @@ export class Replayer {
     else if (image === undefined) this.replay(job, undefined, actor.turns.numbers());
     else {
       images.read(image.ref, (bytes) => {
-        // The image was copied to another blob meanwhile, and the blob with the old copy was deleted.
-        const isElsewhere = bytes === undefined && actor.newestImage !== image;
-        // Starts again if the image was moved, or if the actor was reset or removed meanwhile.
-        if (isElsewhere || actor.phase.kind !== "recovering" || !actor.hasMemory) {
+        // Starts again if the image was moved to another blob, or if the actor was reset, restored or removed meanwhile.
+        if (actor.newestImage !== image || actor.phase.kind !== "recovering") {
           this.start(job);
           return;
         }
@@ -251,7 +252,7 @@ export class Replayer {
   private run(chunk: Chunk, endMs: number): void {
     const { job, pieces, numbers, to } = chunk;
     while (chunk.at < pieces.length) {
-      const result = this.runEntry(job.actor, pieces[chunk.at]!, pieces[chunk.at + 1]!);
+      const result = this.runEntry(job, pieces[chunk.at]!, pieces[chunk.at + 1]!);
       if (result.kind !== "ok") {
         this.finish(job, result);
         return;
@@ -268,15 +269,23 @@ export class Replayer {
     this.readChunk(job, numbers, to);
   }
 
-  private runEntry(actor: Actor, entry: Buffer, content: Buffer): ReplayResult {
+  private runEntry(job: RunningJob, entry: Buffer, content: Buffer): ReplayResult {
+    const { actor } = job;
     const { executor } = this.ports;
     if (isDeadLetter(entry)) {
       executor.replayCancel(actor, content);
       return { kind: "ok" };
     }
     const upgrade = readUpgradeEntry(entry);
-    if (upgrade !== undefined) return executor.replayImport(actor, { ...upgrade, state: content });
-    return executor.replay(actor, turnOf(entry, content));
+    if (upgrade === undefined) return executor.replay(actor, turnOf(entry, content));
+    if (upgrade.offset === 0) job.stateParts = [];
+    // Copies the part, because its frame may be dropped before the next part is read.
+    job.stateParts.push(Buffer.from(content));
+    if (upgrade.bytesLeft > 0) return OK;
+    return executor.replayImport(actor, {
+      ...upgrade,
+      state: Buffer.concat(job.stateParts.splice(0)),
+    });
   }
 
   /**

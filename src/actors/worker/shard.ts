@@ -288,6 +288,12 @@ export class Shard {
 
   private query(requestId: number, query: Query): void {
     const { processor, checkpointer } = this.partition(query.partition);
+    if (query.kind === "rehearse") {
+      processor.rehearsals.start(this.revision(query.revision), query.actorsMax, (results) => {
+        this.answer(requestId, results);
+      });
+      return;
+    }
     const value = query.kind === "blobs" ? checkpointer.blobs : answerQuery(processor, query);
     processor.frames.afterCommit(() => {
       this.answer(requestId, value);
@@ -426,7 +432,7 @@ export class Shard {
     this.closing.set(id, partition);
     partition.catchUp.close();
     for (const written of partition.processor.frames.unsaved) this.shares.saved(written);
-    for (const actor of partition.processor.state.actors) actor.phase = IDLE;
+    for (const actor of partition.processor.state.actors.withSaved()) actor.phase = IDLE;
     this.replayer.close(id);
   }
 
@@ -434,7 +440,7 @@ export class Shard {
     for (const [id, { processor }] of this.closing) {
       if (this.replayer.isUsing(id)) continue;
       this.closing.delete(id);
-      for (const actor of processor.state.actors) this.executor.drop(actor);
+      for (const actor of processor.state.actors.withSaved()) this.executor.drop(actor);
       this.partitionPorts.suspects.release(id);
       this.partitionPorts.mailboxLevels.clear(id);
       this.ports.post({ kind: "closed", partition: id }, []);
@@ -499,6 +505,7 @@ export class Shard {
     let hasWork = this.replayer.hasWork;
     for (const { processor, images, checkpointer, stream, phase } of this.partitions.values()) {
       if (phase !== "recovered" && phase !== "opening") checkpointer.step();
+      if (processor.rehearsals.step()) hasWork = true;
       for (const actor of processor.turns.takeReplays()) {
         this.replayer.request({ processor, images, actor });
       }

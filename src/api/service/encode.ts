@@ -69,6 +69,7 @@ export function encodeAgent(agent: AgentInfo): Agent {
 
 const OUTDATED_REASON: Readonly<Record<KernelOutdatedReason, OutdatedReason>> = {
   idle: OutdatedReason.IDLE,
+  pinned: OutdatedReason.PINNED,
   "open-handler": OutdatedReason.OPEN_HANDLER,
   timers: OutdatedReason.TIMERS,
   "upgrade-failed": OutdatedReason.UPGRADE_FAILED,
@@ -159,8 +160,15 @@ const ACTOR_STATUS: Readonly<Record<KernelActorStatus, ActorStatus>> = {
 };
 
 export function encodeActor(actor: ActorInfo): Actor {
-  const { address, status, reason = "" } = actor;
-  return { ...actor, address: plainAddress(address), status: ACTOR_STATUS[status], reason };
+  const { address, status, reason = "", upgradeFailure = "", restorableUntilMs = 0 } = actor;
+  const versions = { pinned: actor.isPinned === true, upgradeFailure, restorableUntilMs };
+  return {
+    ...actor,
+    ...versions,
+    address: plainAddress(address),
+    status: ACTOR_STATUS[status],
+    reason,
+  };
 }
 
 export function decodeActorStatus(status: ActorStatus): KernelActorStatus | undefined {

@@ -76,7 +76,13 @@ const HEADER = {
   checkpointFrameNo: 2 ** 33,
 };
 
-const UPGRADE = { nowMs: 1_700_000_000_200.5, seed: 0xcafebabe, revision: 13 };
+const UPGRADE = {
+  nowMs: 1_700_000_000_200.5,
+  seed: 0xcafebabe,
+  revision: 13,
+  offset: 0,
+  bytesLeft: 0,
+};
 
 const CHECKPOINT = { stateFrameNo: 2 ** 33 - 1, sha256: "0123456789abcdef".repeat(4) };
 

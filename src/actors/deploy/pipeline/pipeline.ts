@@ -42,6 +42,8 @@ export interface DeployedCode {
   readonly importsState: boolean;
   /** True if the code exports `importTimers`, which takes over the timers that the previous version has set. */
   readonly importsTimers: boolean;
+  /** Names of the migrations, in order. Undefined unless the code has a runtime that carries variables. */
+  readonly migrations?: readonly string[] | undefined;
   /** Source map from the program to the author's files; undefined if the agent has no program for an interpreter. */
   readonly sourceMap: string | undefined;
 }
@@ -147,6 +149,7 @@ export function deployPipeline(
       sourceMap: program?.sourceMap,
       exportsState: EXPORTING.some((name) => exported.includes(name)),
       importsState: IMPORTING.some((name) => exported.includes(name)),
+      migrations: seen.migrations,
       importsTimers: exported.includes("importTimers"),
     },
   };
@@ -205,6 +208,7 @@ const STEP_TEXTS = {
   program: "The program's top level failed",
   alloc: "caxton_alloc failed",
   health: "The health check failed",
+  migrations: "The list of migrations is not valid",
 } as const;
 
 function sandboxFindings(

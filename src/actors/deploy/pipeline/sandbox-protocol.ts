@@ -18,7 +18,14 @@ export interface SandboxRequest {
   readonly callDepthMax: number;
 }
 
-export type SandboxStep = "compile" | "instantiate" | "initialize" | "program" | "alloc" | "health";
+export type SandboxStep =
+  | "compile"
+  | "instantiate"
+  | "initialize"
+  | "program"
+  | "alloc"
+  | "health"
+  | "migrations";
 
 export interface SandboxFailure {
   readonly step: SandboxStep;
@@ -40,6 +47,8 @@ export interface SandboxObservation {
   readonly complaint?: string | undefined;
   /** Names that the program exports, if the interpreter knows them. */
   readonly exports?: readonly string[] | undefined;
+  /** Names of the program's migrations. */
+  readonly migrations?: readonly string[] | undefined;
   readonly memoryBytes?: number;
 }
 

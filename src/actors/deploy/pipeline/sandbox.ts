@@ -9,6 +9,7 @@ import { START_FUEL } from "../../wasm/host/guest-adapter.ts";
 import { WasmInstance } from "../../wasm/instance.ts";
 import { deltaOf } from "../../wasm/memory-delta.ts";
 import type { MemoryDelta } from "../../wasm/memory-delta.ts";
+import { DESCRIBE, parseDescription } from "../../wasm/upgrade-form.ts";
 import { sandboxHost } from "./sandbox-imports.ts";
 import type { SandboxHost } from "./sandbox-imports.ts";
 import {
@@ -92,7 +93,10 @@ class Sandbox {
       instance.begin(this.fuel);
       seen = { ...seen, complaint: this.step("health", () => instance.adapter.complaint?.()) };
       const exports = instance.adapter.exports?.();
-      return { ...seen, exports, memoryBytes: instance.memoryBytes };
+      seen = { ...seen, exports, memoryBytes: instance.memoryBytes };
+      if (program === undefined) return seen;
+      instance.begin(this.fuel);
+      return { ...seen, migrations: this.step("migrations", () => migrationsOf(instance)) };
     } catch (error) {
       if (error instanceof StepFailed) return { ...seen, failure: error.failure };
       throw error;
@@ -133,11 +137,11 @@ class Sandbox {
     try {
       return work();
     } catch (error) {
-      throw new StepFailed({ step: name, ...this.explain(ensureError(error)) });
+      throw new StepFailed({ step: name, ...this.explain(name, ensureError(error)) });
     }
   }
 
-  private explain(error: Error): Omit<SandboxFailure, "step"> {
+  private explain(step: SandboxStep, error: Error): Omit<SandboxFailure, "step"> {
     const { request, instance } = this;
     if (instance !== undefined && instance.fuelLeft() < 0) {
       const limit = `limits.${request.fuelLimit}`;
@@ -156,6 +160,7 @@ class Sandbox {
       const hint = "Import less, or raise limits.memoryPagesMax in the manifest.";
       return { reason: "it used all its memory", hint };
     }
+    if (step === "migrations") return { reason: error.message, hint: "See docs/releases.md." };
     if (request.program !== undefined) {
       const isSyntax = /^(Syntax|Indentation|Tab)Error:/.test(error.message);
       const hint = "The top level runs once, at deployment: without a message, state or effects.";
@@ -166,6 +171,16 @@ class Sandbox {
       hint: "Run the module's initialisation on your machine; without a message it must succeed.",
     };
   }
+}
+
+function migrationsOf({ adapter }: WasmInstance): readonly string[] | undefined {
+  let answer: Buffer | undefined;
+  try {
+    answer = adapter.exportState(DESCRIBE);
+  } catch (error) {
+    if (/migration/i.test(String(error))) throw error;
+  }
+  return answer?.toString("latin1", 0, 1) === "{" ? parseDescription(answer) : undefined;
 }
 
 /**

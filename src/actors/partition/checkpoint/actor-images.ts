@@ -15,6 +15,7 @@ import { writeActorImage } from "./actor-image.ts";
 import { decompressed, dictionariesOf, type PackRange } from "../state/image-compression.ts";
 import { PACK_BYTES_MAX } from "../state/image-packs.ts";
 import type { ImagePacks, ImageRef, Pack, PackIdentity } from "../state/image-packs.ts";
+import type { PartitionState } from "../state/partition-state.ts";
 
 export interface BlobPart {
   readonly sha256: string;
@@ -34,12 +35,15 @@ export interface BlobPorts {
   fetch(part: BlobPart, done: (bytes: Buffer | undefined) => void): void;
 }
 
+type ImageState = Pick<PartitionState, "images" | "actorByAddress">;
+
 interface Taken {
-  readonly actor: Actor;
+  readonly address: string;
   readonly image: ActorImage;
 }
 
 export class ActorImages {
+  private readonly state: ImageState;
   private readonly packs: ImagePacks;
   private readonly identity: PackIdentity;
   private readonly executor: TurnExecutor;
@@ -47,8 +51,9 @@ export class ActorImages {
   /** Images in the pack that is being filled, with their actors. */
   private taken: Taken[] = [];
 
-  constructor(packs: ImagePacks, identity: PackIdentity, executor: TurnExecutor, ports: BlobPorts) {
-    this.packs = packs;
+  constructor(state: ImageState, identity: PackIdentity, executor: TurnExecutor, ports: BlobPorts) {
+    this.state = state;
+    this.packs = state.images;
     this.identity = identity;
     this.executor = executor;
     this.ports = ports;
@@ -72,7 +77,7 @@ export class ActorImages {
   private add(actor: Actor, newestTurn: number, write: (writer: BinaryWriter) => void): void {
     const image = { ref: this.packs.add(write, actor.revision.id, this.identity), newestTurn };
     actor.newImage = image;
-    this.taken.push({ actor, image });
+    this.taken.push({ address: actor.address, image });
     if (this.packs.fillingBytes >= PACK_BYTES_MAX) this.flush();
   }
 
@@ -84,8 +89,11 @@ export class ActorImages {
     this.taken = [];
     this.ports.store(sealed.content, (sha256) => {
       const pack = sealed.stored(sha256);
-      for (const { actor, image } of taken) {
-        if (actor.newImage !== image) continue;
+      for (const { address, image } of taken) {
+        // An upgrade or a rollback may have moved the image between the actor and its restore point.
+        const found = this.state.actorByAddress(address);
+        const actor = found?.newImage === image ? found : found?.restorePoint?.saved;
+        if (actor?.newImage !== image) continue;
         actor.newImage = undefined;
         actor.image = { ...image, ref: { ...image.ref, pack } };
         actor.turns.rebase(image.newestTurn);

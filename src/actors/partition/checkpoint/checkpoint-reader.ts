@@ -6,7 +6,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { IDLE } from "../state/actor.ts";
-import type { Actor, ActorPhase } from "../state/actor.ts";
+import type { Actor, ActorPhase, PendingTimer } from "../state/actor.ts";
 import { readHandlers, readState } from "./actor-image.ts";
 import { AgentShare, type ScheduleProgress } from "../state/agent-share.ts";
 import {
@@ -29,7 +29,7 @@ import { NO_TURN } from "../state/turn-index.ts";
 
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
- * short requests, and version 7 has no cluster version.
+ * short requests, version 7 has no cluster version, and version 8 has no rollouts, pins and restore points.
  */
 export const VERSION_MIN = 4;
 
@@ -128,6 +128,14 @@ class CheckpointReader {
       ];
       share.schedules = new Map(reader.list(readOne));
     }
+    if (this.version >= 9) {
+      share.generation = reader.f64();
+      share.canary = this.optional(() => ({
+        revision: this.readRevision(),
+        percent: reader.f64(),
+      }));
+      share.restoreAtMs = this.optional(() => reader.f64());
+    }
     state.agents.set(name, share);
     return share;
   }
@@ -141,6 +149,21 @@ class CheckpointReader {
     actor.turnsTotal = reader.f64();
     actor.restartsTotal = reader.f64();
     actor.restartTimesMs = reader.list(() => reader.f64());
+    this.memory(actor, packs);
+    for (const handler of readHandlers(reader).values()) actor.open(handler);
+    reader.list(() => {
+      state.restore(actor, actor.inbox, this.message());
+    });
+    reader.list(() => {
+      state.restore(actor, actor.answers, this.message());
+    });
+    for (const timer of this.timers(actor)) state.setTimer(timer);
+    if (this.version >= 9) this.versions(actor, packs);
+    return actor;
+  }
+
+  private memory(actor: Actor, packs: readonly Pack[]): void {
+    const { reader, state } = this;
     actor.image = this.optional(() => {
       const ref = { pack: packs[reader.u32()]!, offset: reader.u32(), length: reader.u32() };
       return { ref, newestTurn: NO_TURN };
@@ -150,23 +173,31 @@ class CheckpointReader {
     reader.list(() => {
       actor.turns.add(reader.f64(), reader.f64(), reader.u32());
     });
-    for (const handler of readHandlers(reader).values()) actor.open(handler);
-    reader.list(() => {
-      state.restore(actor, actor.inbox, this.message());
+  }
+
+  private timers(actor: Actor): PendingTimer[] {
+    const { reader } = this;
+    return reader.list(() => {
+      const [id, rootSeq] = [reader.u64(), reader.f64()];
+      const [dueMs, everyMs] = [reader.f64(), reader.f64()];
+      return { id, actor, rootSeq, dueMs, everyMs, payload: Buffer.from(reader.block()) };
     });
-    reader.list(() => {
-      state.restore(actor, actor.answers, this.message());
+  }
+
+  private versions(actor: Actor, packs: readonly Pack[]): void {
+    const { reader, state } = this;
+    actor.pin = this.optional(() => ({
+      revision: this.readRevision(),
+      isByManifest: reader.u8() === 1,
+    }));
+    actor.failedUpgrade = this.optional(() => reader.utf8());
+    actor.restorePoint = this.optional(() => {
+      const [replacedBy, untilMs] = [reader.u32(), reader.f64()];
+      const saved = state.actors.createSaved(actor, this.readRevision());
+      this.memory(saved, packs);
+      for (const timer of this.timers(saved)) saved.timers.set(timer.id, timer);
+      return { saved, replacedBy, untilMs };
     });
-    reader.list(() => {
-      const [id, rootSeq, dueMs, everyMs] = [
-        reader.u64(),
-        reader.f64(),
-        reader.f64(),
-        reader.f64(),
-      ];
-      state.setTimer({ id, actor, rootSeq, dueMs, everyMs, payload: Buffer.from(reader.block()) });
-    });
-    return actor;
   }
 
   private phase(): ActorPhase {

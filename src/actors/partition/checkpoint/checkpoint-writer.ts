@@ -16,8 +16,8 @@ import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-/** Written from cluster version 2 on. Before that, a checkpoint is version 7 if it has short requests, and otherwise 6. */
-export const CHECKPOINT_VERSION = 8;
+/** Cluster version 2 writes version 8. Cluster version 1 writes 7 if there are short requests, and otherwise 6. */
+export const CHECKPOINT_VERSION = 9;
 
 const PHASE_FREE = 0;
 export const PHASE_BACKOFF = 1;
@@ -61,7 +61,7 @@ class CheckpointWriter {
     const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
     if (state.clusterVersion >= 2) {
-      writer.u32(CHECKPOINT_VERSION);
+      writer.u32(state.clusterVersion === 2 ? 8 : CHECKPOINT_VERSION);
       writer.u32(state.clusterVersion);
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
@@ -70,7 +70,10 @@ class CheckpointWriter {
     writer.f64(log.lastFrameNo);
     writer.u32(log.lastCrc);
     writer.u32(log.epoch);
-    for (const actor of actors) this.survey(actor);
+    for (const actor of actors) {
+      this.survey(actor);
+      if (actor.restorePoint !== undefined) this.survey(actor.restorePoint.saved);
+    }
     for (const outbox of state.outboxes.values()) this.surveyOutbox(outbox);
     this.counters();
     const packs = [...this.packs.keys()];
@@ -91,12 +94,14 @@ class CheckpointWriter {
         writer.f64(lastRunMs);
         writer.u8(isPaused ? 1 : 0);
       });
+      if (state.clusterVersion >= 3) this.rollout(share);
     });
     const agentIndex = new Map(agents.map((share, i) => [share, i]));
     const packIndex = new Map(packs.map((pack, i) => [pack, i]));
     writer.list(actors, (actor) => {
       writer.u32(agentIndex.get(actor.agent)!);
       this.actor(actor, packIndex);
+      if (state.clusterVersion >= 3) this.versions(actor, packIndex);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));
     writer.list(
@@ -117,7 +122,33 @@ class CheckpointWriter {
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
   }
 
-  private revision({ revision: { id } }: AgentShare | Actor): void {
+  private rollout({ generation, canary, restoreAtMs }: AgentShare): void {
+    const { writer } = this;
+    writer.f64(generation);
+    this.optional(canary, (some) => {
+      this.revision(some);
+      writer.f64(some.percent);
+    });
+    this.optional(restoreAtMs, (atMs) => writer.f64(atMs));
+  }
+
+  private versions(actor: Actor, packIndex: ReadonlyMap<Pack, number>): void {
+    const { writer } = this;
+    this.optional(actor.pin, (pin) => {
+      this.revision(pin);
+      writer.u8(pin.isByManifest ? 1 : 0);
+    });
+    this.optional(actor.failedUpgrade, (reason) => writer.utf8(reason));
+    this.optional(actor.restorePoint, ({ saved, replacedBy, untilMs }) => {
+      writer.u32(replacedBy);
+      writer.f64(untilMs);
+      this.revision(saved);
+      this.memory(saved, packIndex);
+      this.timers(saved);
+    });
+  }
+
+  private revision({ revision: { id } }: Pick<Actor, "revision">): void {
     this.revisions.add(id);
     this.writer.u32(id);
   }
@@ -188,6 +219,15 @@ class CheckpointWriter {
     writer.f64(actor.turnsTotal);
     writer.f64(actor.restartsTotal);
     writer.list(actor.restartTimesMs, (at) => writer.f64(at));
+    this.memory(actor, packIndex);
+    writeHandlers(writer, actor.handlers.values());
+    writer.list(actor.inbox, (message) => this.message(message));
+    writer.list(actor.answers, (message) => this.message(message));
+    this.timers(actor);
+  }
+
+  private memory(actor: Actor, packIndex: ReadonlyMap<Pack, number>): void {
+    const { writer } = this;
     this.optional(actor.image, ({ ref }) => {
       writer.u32(packIndex.get(ref.pack)!);
       writer.u32(ref.offset);
@@ -201,9 +241,10 @@ class CheckpointWriter {
       writer.f64(message);
       writer.u32(messageBytes);
     });
-    writeHandlers(writer, actor.handlers.values());
-    writer.list(actor.inbox, (message) => this.message(message));
-    writer.list(actor.answers, (message) => this.message(message));
+  }
+
+  private timers(actor: Actor): void {
+    const { writer } = this;
     writer.list(actor.timers.values(), (timer) => {
       writer.u64(timer.id);
       writer.f64(timer.rootSeq);

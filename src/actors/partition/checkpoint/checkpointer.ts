@@ -17,6 +17,8 @@ import { writeCheckpoint } from "./checkpoint-writer.ts";
 import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Pack } from "../state/image-packs.ts";
+import type { PartitionClock } from "../state/partition-clock.ts";
+import { dropRestorePoint, mustRestore } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PartitionProcessor, RecoveredPartition } from "../processor.ts";
 
@@ -70,6 +72,7 @@ interface References {
 export class Checkpointer {
   private readonly state: PartitionState;
   private readonly frames: FramePipeline;
+  private readonly clock: PartitionClock;
   private readonly images: ActorImages;
   private readonly config: SnapshotConfig;
   private readonly ports: CheckpointPorts;
@@ -87,7 +90,7 @@ export class Checkpointer {
   checkpoints = 0;
 
   constructor(
-    { state, frames }: PartitionProcessor,
+    { state, frames, clock }: PartitionProcessor,
     images: ActorImages,
     config: SnapshotConfig,
     recovered: RecoveredPartition,
@@ -95,6 +98,7 @@ export class Checkpointer {
   ) {
     this.state = state;
     this.frames = frames;
+    this.clock = clock;
     this.images = images;
     this.config = config;
     this.ports = ports;
@@ -186,7 +190,8 @@ export class Checkpointer {
     const dirty: Actor[] = [];
     const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
     this.phase = phase;
-    for (const actor of this.state.actors) {
+    for (const actor of this.state.actors.withSaved()) {
+      if (this.hasExpiredPoint(actor)) dropRestorePoint(actor);
       if (actor.agent.isEphemeral) continue;
       if (actor.isDirty) {
         if (actor.live !== undefined) dirty.push(actor);
@@ -199,6 +204,13 @@ export class Checkpointer {
       }
     }
     this.takeImages(phase);
+  }
+
+  private hasExpiredPoint(actor: Actor): boolean {
+    const { restorePoint } = actor;
+    return (
+      restorePoint !== undefined && restorePoint.untilMs < this.clock.nowMs() && !mustRestore(actor)
+    );
   }
 
   /**

@@ -48,7 +48,7 @@ import { applyEffects } from "../turns/turn-effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, receiverHash } from "../../message/envelope.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
-import { logPosition } from "../state/turn-index.ts";
+import { type IndexedTurn, logPosition } from "../state/turn-index.ts";
 
 interface Located {
   readonly actor: Actor | undefined;
@@ -60,6 +60,8 @@ export class PartitionRecovery implements EntryVisitor {
   private readonly revision: (id: number) => AgentRevision;
   private readonly located = new Map<number, Located>();
   private ofFrame: PendingMessage[] = [];
+  /** Entries of the newest upgrade. A crash may have cut it short. */
+  private upgradeParts: IndexedTurn[] = [];
   private lastFrameNo = 0;
   private lastCrc = 0;
   private epoch = 0;
@@ -256,7 +258,7 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   upgrade(
-    { revision, nowMs }: UpgradeFields,
+    { revision, nowMs, offset, bytesLeft }: UpgradeFields,
     address: string,
     _frame: Buffer,
     entry: number,
@@ -264,10 +266,18 @@ export class PartitionRecovery implements EntryVisitor {
     to: number,
   ): void {
     const { state } = this;
+    if (offset === 0) this.upgradeParts = [];
+    const part = {
+      turn: this.position(entry),
+      message: this.position(from),
+      messageBytes: to - from,
+    };
+    this.upgradeParts.push(part);
+    if (bytesLeft > 0) return;
     const actor = state.actorByAddress(address);
     invariant(actor !== undefined, "an upgraded actor exists");
-    const place = [this.position(entry), this.position(from), to - from] as const;
+    const keptAtMs = actor.handlers.size > 0 ? undefined : nowMs;
     failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
-    state.upgraded(actor, this.revision(revision), ...place);
+    state.upgraded(actor, this.revision(revision), this.upgradeParts, keptAtMs);
   }
 }

@@ -1,4 +1,5 @@
 /** Table of a partition's actors. Finds an actor by the bytes of its address, without decoding the address to text. */
+import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { Actor } from "./actor.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { TurnLog } from "./turn-index.ts";
@@ -28,6 +29,22 @@ export class ActorTable {
     agent.actors.add(actor);
     this.count++;
     return actor;
+  }
+
+  /** Creates the actor of a restore point. It is not in the table, and is never upgraded. */
+  createSaved({ address, hash, agent }: Actor, revision: AgentRevision): Actor {
+    const saved = new Actor(address, hash, agent, this.turnLog);
+    saved.revision = revision;
+    saved.pin = { revision, isByManifest: false };
+    return saved;
+  }
+
+  /** Returns the actors, and those of their restore points. */
+  *withSaved(): IterableIterator<Actor> {
+    for (const actor of this) {
+      yield actor;
+      if (actor.restorePoint !== undefined) yield actor.restorePoint.saved;
+    }
   }
 
   /**

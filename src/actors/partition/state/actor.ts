@@ -7,6 +7,7 @@ import { AT_CORRELATION, envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import type { PendingMessage } from "./pending-message.ts";
+import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 
@@ -148,11 +149,13 @@ export class Actor {
   /** Next actor whose address has the same hash. */
   nextSameHash: Actor | undefined = undefined;
 
-  /**
-   * Agent revision that the actor runs. This is the agent's newest revision, or an older one until the actor is
-   * upgraded.
-   */
+  /** Agent revision that the actor runs. This is its `target`, or another one until the actor is upgraded. */
   revision: AgentRevision;
+  /** Revision that the actor runs whatever is deployed. A manifest sets it with `spec.upgrade.existingActors`. */
+  pin: { readonly revision: AgentRevision; readonly isByManifest: boolean } | undefined = undefined;
+  /** Reason why the upgrade to the present target has failed. It is not tried again. */
+  failedUpgrade: string | undefined = undefined;
+  restorePoint: RestorePoint | undefined = undefined;
   phase: ActorPhase = IDLE;
   /**
    * Open handlers by the `seq` of the message that began them. There is at most one open handler unless the agent is
@@ -172,7 +175,7 @@ export class Actor {
 
   live: LiveMemory | undefined = undefined;
   /** Turns since the durable image was taken, or all turns if the actor has no durable image. */
-  readonly turns: TurnIndex;
+  turns: TurnIndex;
   /** Newest durable image of the actor's memory. */
   image: ActorImage | undefined = undefined;
   /** Image that is newer than `image`, but whose blob is not durable yet. */
@@ -242,7 +245,7 @@ export class Actor {
     this.turns = new TurnIndex(turnLog);
     this.hash = hash;
     this.agent = agent;
-    this.revision = agent.revision;
+    this.revision = agent.assignedTo(this);
   }
 
   get addressBytes(): Buffer {
@@ -299,7 +302,7 @@ export class Actor {
     return guestKind === "python" || guestKind.startsWith("quickjs");
   }
 
-  /** Whether the actor has work that the newest version of its agent could not continue, also if no handler awaits it. */
+  /** Whether the actor has work that its target could not continue, also if no handler awaits it. */
   get isBusy(): boolean {
     if (this.handlers.size > 0) return true;
     if (this.hasPromises && this.asks.size > 0) return true;
@@ -315,13 +318,33 @@ export class Actor {
 
   /** Whether only the actor's present version can handle a timer. The timeout of a signal alone is no work. */
   private needsTimer(id: bigint, rootSeq: number): boolean {
-    if (rootSeq === 0) return this.agent.revision.importsTimers !== true;
+    if (rootSeq === 0) return this.target.importsTimers !== true;
     return this.revision.guestKind === "python" || (this.hasPromises && id >= SLEEP_TIMER_ID_MIN);
   }
 
-  /** Whether the actor runs an older version of its agent. */
+  /** Revision that the actor should run. */
+  get target(): AgentRevision {
+    return this.pin?.revision ?? this.agent.assignedTo(this);
+  }
+
   get isOutdated(): boolean {
-    return this.revision.id !== this.agent.revision.id;
+    return this.revision.id !== this.target.id;
+  }
+
+  /** Forgets the changes of the running batch. They are applied now, or their turns have failed. */
+  dropDrafts(): void {
+    this.stateDraft = undefined;
+    this.stateDraftBytes = 0;
+    this.asksDraft = 0;
+    this.timersDraft = 0;
+  }
+
+  /** Exchanges the turns and images from which the memory of two actors is restored. */
+  swapMemory(other: Actor): void {
+    [this.turns, other.turns] = [other.turns, this.turns];
+    [this.image, other.image] = [other.image, this.image];
+    [this.newImage, other.newImage] = [other.newImage, this.newImage];
+    [this.baseState, other.baseState] = [other.baseState, this.baseState];
   }
 
   /** Forgets the turns and images from which the actor's memory could be restored. */

@@ -1,6 +1,8 @@
 import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { isInCanary } from "../../agent/canary.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { Actor } from "./actor.ts";
+import { Usage } from "./usage.ts";
 
 /**
  * Progress of a schedule. Every partition has it, but only the one with the schedule's actor runs the schedule. It changes in
@@ -17,11 +19,16 @@ export interface ScheduleProgress {
 /** The part of an agent that is in one partition: the agent's actors there, and their use of the agent's limits. */
 export class AgentShare {
   readonly name: string;
-  /**
-   * Newest revision of the agent. Actors whose memory belongs to an older revision continue with the older revision
-   * until they are upgraded.
-   */
+  /** Stable revision of the agent. Actors whose memory belongs to another revision keep that until they are upgraded. */
   revision: AgentRevision;
+  /** Revision that a rollout gives to a share of the keys. */
+  canary: { readonly revision: AgentRevision; readonly percent: number } | undefined = undefined;
+  /** Generation of the newest deployment. */
+  generation = 0;
+  /** Time of the newest deployment, if it was a rollback that restores actors. */
+  restoreAtMs: number | undefined = undefined;
+  /** Counted during a rollout, since the newest deployment or since this node took over the partition. */
+  usage = { stable: new Usage(), canary: new Usage() };
   /**
    * Deadline after which actors are upgraded even if they have open handlers. Measured with the partition's `servedMs`
    * clock.
@@ -43,6 +50,24 @@ export class AgentShare {
   constructor(name: string, revision: AgentRevision) {
     this.name = name;
     this.revision = revision;
+  }
+
+  /** Returns the revision for an actor that is not pinned. */
+  assignedTo({ hash }: Pick<Actor, "hash">): AgentRevision {
+    const { canary } = this;
+    if (canary === undefined) return this.revision;
+    return isInCanary(hash, canary.revision.id, canary.percent) ? canary.revision : this.revision;
+  }
+
+  /** Returns the counts of a revision, or undefined if no rollout compares it. */
+  usageOf(revision: number): Usage | undefined {
+    if (this.canary === undefined) return undefined;
+    if (revision === this.canary.revision.id) return this.usage.canary;
+    return revision === this.revision.id ? this.usage.stable : undefined;
+  }
+
+  resetUsage(): void {
+    this.usage = { stable: new Usage(), canary: new Usage() };
   }
 
   /**

@@ -49,6 +49,8 @@ import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
+import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
+import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 
@@ -540,24 +542,27 @@ export class PartitionState {
     }
     actor.baseState = actor.state.size === 0 ? undefined : new Map(actor.state);
     if (actor.phase.kind === "quarantined") actor.phase = IDLE;
-    actor.revision = actor.agent.revision;
+    actor.failedUpgrade = undefined;
+    actor.revision = actor.target;
   }
 
   /**
-   * Changes the actor's revision after an upgrade. Later replays of the actor start with the log entry of this upgrade.
-   * `entry` is the log position of the entry. `state` and `bytes` are the log position and the length of the exported
-   * state.
+   * Changes the actor's revision after an upgrade. Later replays of the actor start with the log entries of this upgrade.
+   * `parts` has their positions, and those of the parts of the exported state. With `keptAtMs`, the old memory becomes the
+   * actor's restore point.
    */
   upgraded(
     actor: Actor,
     revision: AgentRevision,
-    entry: number,
-    state: number,
-    bytes: number,
+    parts: readonly IndexedTurn[],
+    keptAtMs: number | undefined,
   ): void {
+    if (keptAtMs === undefined) dropRestorePoint(actor);
+    else keepRestorePoint(this, actor, revision, keptAtMs);
     this.resetMemory(actor);
     actor.revision = revision;
-    actor.turns.add(entry, state, bytes);
+    for (const { turn, message, messageBytes } of parts)
+      actor.turns.add(turn, message, messageBytes);
   }
 
   /**

@@ -8,7 +8,7 @@
  */
 import type { ErrorCode } from "../../../base/errors.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
-import type { UpgradeFields } from "../../../storage/frame-codec.ts";
+import type { VariablesReport } from "../../contract/upgrades.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
@@ -265,9 +265,25 @@ export interface ReplayImport {
   readonly state: Buffer;
 }
 
-export type UpgradeOutcome =
-  | { readonly kind: "done"; readonly state: Buffer }
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly reason: string };
+export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
+  /** True while nodes of earlier releases may replay the upgrade. They know only small states from `exportState`. */
+  readonly isLimited: boolean;
+}
+
+export interface UpgradeFailure {
+  readonly kind: "failed";
+  readonly code: ErrorCode;
+  readonly reason: string;
+  /** Whether the old code has failed, and not the new one. */
+  readonly isInExport?: boolean;
+}
+
+export type UpgradeOutcome = { readonly kind: "done"; readonly state: Buffer } | UpgradeFailure;
+
+/** Compiled code gives no report. */
+export type RehearsalOutcome =
+  | { readonly kind: "done"; readonly report: VariablesReport | undefined }
+  | UpgradeFailure;
 
 export type ReplayResult =
   | {
@@ -303,10 +319,12 @@ export interface TurnExecutor {
   /** Imports the exported state of an upgrade again, as part of a replay. */
   replayImport(actor: Actor, imported: ReplayImport): ReplayResult;
   /**
-   * Upgrades an actor. The present version of its agent exports the state, and the revision in `fields` imports this
+   * Upgrades an actor. The present version of its agent exports the state, and the requested revision imports this
    * state. After a failure, the actor has no live memory.
    */
-  upgrade(actor: Actor, fields: UpgradeFields): UpgradeOutcome;
+  upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome;
+  /** Upgrades a copy of an actor whose memory is live. The actor does not change. */
+  rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome;
   /** Maps stack traces in a text to the author's files. */
   mapTrace(revision: AgentRevision, text: string): string;
   /** Ends the replay of an actor. */

@@ -1,6 +1,7 @@
 /** The parts of a partition's processor (processor.ts) that the files in this folder use. */
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeededRandom } from "../../../base/random.ts";
+import type { Control } from "../control.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
 import type { Actor } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
@@ -13,8 +14,10 @@ export interface TurnHost extends MailHost {
   readonly mail: Mail;
   readonly pressure: BackPressure;
   readonly upgrades: Upgrades;
+  readonly turns: MailHost["turns"] & { requestReplay(actor: Actor): void };
   readonly crashSuspects: CrashGuard;
   readonly ports: TurnPorts;
+  control(control: Control): void;
   backOff(actor: Actor, retryAtMs: number): void;
   quarantine(actor: Actor, code: string, reason: string): void;
   endHandlers(actor: Actor, code: ErrorCode, reason: string): void;

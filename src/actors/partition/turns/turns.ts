@@ -39,6 +39,8 @@ import type { PartitionState } from "../state/partition-state.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
 import type { TurnHost } from "./turn-host.ts";
+import { mustRestore } from "../state/restore-point.ts";
+import { countFailure, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 
 /** Maximum number of messages that an actor handles before the next actor runs. */
@@ -128,7 +130,10 @@ export class Turns {
     while (looks-- > 0 && this.planned < PLANNED_PER_BATCH_MAX && !batch.isFull) {
       const actor = this.ready.take(limitMs);
       if (actor === undefined) break;
-      this.planActor(batch, actor);
+      if (!this.planActor(batch, actor)) continue;
+      // An upgrade takes as long as many turns, and its entries may fill the frame.
+      const tookMs = this.host.clock.elapsedMs() - this.beganMs;
+      if (tookMs > batch.sliceMs || this.frames.hasWaiting) break;
     }
     // Sets these values after the planning, because an upgrade during the planning may have sent messages and written
     // entries.
@@ -136,39 +141,47 @@ export class Turns {
     this.counter.freeBytes = this.frames.writer.freeBytes - TURN_OVERHEAD_BYTES;
   }
 
-  private planActor(batch: TurnBatch, actor: Actor): void {
+  /** Returns true if it has upgraded the actor instead of planning its turns. */
+  private planActor(batch: TurnBatch, actor: Actor): boolean {
+    const { upgrades, pressure } = this.host;
     actor.isQueued = false;
-    if (actor.phase.kind !== "ready") return;
+    if (actor.phase.kind !== "ready") return false;
     const next = actor.next();
-    const mustUpgrade = this.host.upgrades.isDue(actor);
+    const mustUpgrade = upgrades.isDue(actor);
     const hasWork = next !== undefined || mustUpgrade || actor.shortRequests > 0;
     if (actor.agent.suspended !== undefined || !hasWork) {
       actor.phase = IDLE;
-      return;
+      return false;
     }
-    const retryAtMs = this.host.pressure.waitsUntil(actor);
+    const retryAtMs = pressure.waitsUntil(actor);
     if (retryAtMs !== undefined) {
       actor.phase = { kind: "backoff", retryAtMs };
       this.host.backOff(actor, retryAtMs);
-      return;
-    }
-    // Restores the actor's memory before a crash marker for the message is written. A crash during the replay then does
-    // not count against this message.
-    if (actor.live === undefined && actor.hasMemory) {
-      actor.phase = RECOVERING;
-      this.needReplay.push(actor);
-      return;
-    }
-    if (actor.shortRequests > 0) {
+    } else if (mustUpgrade && mustRestore(actor)) {
+      actor.phase = IDLE;
+      upgrades.restore(actor);
+    } else if (actor.live === undefined && actor.hasMemory) {
+      // Restores the actor's memory before a crash marker for the message is written. A crash during the replay then does
+      // not count against this message.
+      this.requestReplay(actor);
+    } else if (actor.shortRequests > 0) {
       actor.phase = IDLE;
       this.mail.http.failShortRequests(actor);
-      return;
-    }
-    if (mustUpgrade || next === undefined) {
+    } else if (mustUpgrade || next === undefined) {
       actor.phase = IDLE;
-      this.host.upgrades.run(actor);
-      return;
-    }
+      upgrades.run(actor);
+      return true;
+    } else this.planTurns(batch, actor, next);
+    return false;
+  }
+
+  /** Has the memory of an actor rebuilt. The actor handles no messages meanwhile. */
+  requestReplay(actor: Actor): void {
+    actor.phase = RECOVERING;
+    this.needReplay.push(actor);
+  }
+
+  private planTurns(batch: TurnBatch, actor: Actor, next: PendingMessage): void {
     if (!this.host.crashSuspects.isCleared(actor, next)) {
       actor.phase = IDLE;
       return;
@@ -217,6 +230,7 @@ export class Turns {
       shares.charge(agent.name, batch.tookMs[i]!, batch.fuel[i]!, writtenBytes, written);
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
+      countTurn(batch, i);
       const { accepted } = batch.messages[i]!;
       if (status === TURN_FAILED) metrics.countFailure();
       else if (accepted !== undefined) metrics.countLatency(wallMs - accepted.wallMs);
@@ -225,10 +239,7 @@ export class Turns {
     }
     for (let i = from; i < to; i++) {
       const actor = batch.actors[i]!;
-      actor.stateDraft = undefined;
-      actor.stateDraftBytes = 0;
-      actor.asksDraft = 0;
-      actor.timersDraft = 0;
+      actor.dropDrafts();
       if (actor.phase !== READY || actor.settledInBatch === batch.number) continue;
       actor.settledInBatch = batch.number;
       actor.phase = IDLE;
@@ -348,8 +359,8 @@ export class Turns {
     if (applied.sends > 0) {
       this.host.pressure.sent(actor, bytes, from, to);
     }
-    for (const broken of applied.broken) this.notifyAsker(actor, broken);
-    if (!open) this.notifyAsker(actor, endHandler(state, actor, handler));
+    for (const broken of applied.broken) this.reportBroken(actor, broken);
+    if (!open) this.reportBroken(actor, endHandler(state, actor, handler));
     this.endStuck(actor);
     return applied;
   }
@@ -365,6 +376,12 @@ export class Turns {
   private lostMemory(actor: Actor): void {
     if (!actor.agent.isEphemeral || actor.handlers.size === 0) return;
     this.host.endHandlers(actor, "AGENT_FAILED", "the actor's memory was lost when a turn failed");
+  }
+
+  /** Called for a handler that has ended without its reply, although the turn has not failed. */
+  private reportBroken(actor: Actor, broken: BrokenPromise | undefined): void {
+    if (broken !== undefined) countFailure(actor, broken.code);
+    this.notifyAsker(actor, broken);
   }
 
   private notifyAsker(actor: Actor, broken: BrokenPromise | undefined): void {

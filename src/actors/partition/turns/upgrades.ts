@@ -1,18 +1,24 @@
 /**
- * Upgrades actors to the newest version of their agent. The old code exports the actor's state, and the new code
- * imports this state. The exported state is written to the log, because later replays of the actor start from it.
+ * Brings actors to their target revision. The old code exports the actor's state, and the new code imports this state.
+ * The exported state is written to the log, because later replays of the actor start from it.
  *
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
  *    deadline has passed. Work that ends then is reported.
- * 2. If the new code can't import the state, the actor is quarantined and keeps its old memory.
+ * 2. If the upgrade fails, the actor continues with its old version and its old memory.
+ * 3. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
-import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
+import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
+import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { Actor } from "../state/actor.ts";
+import { shortReason } from "../state/availability.ts";
+import { mustRestore } from "../state/restore-point.ts";
+import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { ALL_HANDLERS, failHandlers } from "./open-handlers.ts";
 import type { HandlerFailure } from "./open-handlers.ts";
+import type { UpgradeRequest } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 /** Failure of the handlers that are still open when their actor is upgraded. */
@@ -35,61 +41,102 @@ export class Upgrades {
   }
 
   /**
-   * Schedules the upgrade of the actor for the deadline of its agent. At that time, the actor is upgraded even if
-   * handlers are open.
+   * Called when the actor may have got another target, and when the partition takes up work. Schedules the upgrade of a busy
+   * actor for the deadline of its agent. An idle actor is upgraded before its next message, but restored at once.
    */
-  drain(actor: Actor): void {
+  review(actor: Actor): void {
     const { drainUntilMs } = actor.agent;
-    if (drainUntilMs !== Infinity) this.draining.push(drainUntilMs, actor);
+    if (mustRestore(actor)) {
+      if (actor.phase.kind === "quarantined") this.restore(actor);
+      else this.host.turns.wake(actor);
+    } else if (!actor.isOutdated) return;
+    if (drainUntilMs !== Infinity && actor.isBusy) this.draining.push(drainUntilMs, actor);
   }
 
   tick(): void {
     while (this.draining.minKey <= this.host.clock.servedMs()) {
       const actor = this.draining.pop()!;
-      if (actor.isOutdated) this.host.turns.wake(actor);
+      if (this.isDue(actor)) this.host.turns.wake(actor);
     }
   }
 
-  /** Whether the actor must be upgraded before its next turn. */
+  /** Whether the actor must be upgraded or restored before its next turn. */
   isDue(actor: Actor): boolean {
-    if (!actor.isOutdated) return false;
+    const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
+    if (!mustUpgrade && !mustRestore(actor)) return false;
     return !actor.isBusy || actor.agent.drainUntilMs <= this.host.clock.servedMs();
   }
 
-  /** Upgrades an actor whose memory is live. Writes the log entry of the upgrade when a frame has space for it. */
+  restore({ address }: Actor): void {
+    this.host.control({ kind: "restore", actor: address });
+  }
+
+  /** Returns the data for an upgrade that happens now. */
+  requestFor({ id }: AgentRevision): UpgradeRequest {
+    const { state, clock, ports } = this.host;
+    const isLimited = state.clusterVersion < 3;
+    return { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id, isLimited };
+  }
+
+  /** Upgrades an actor whose memory is live. Writes the log entries of the upgrade when frames have space for them. */
   run(actor: Actor): void {
-    const { state, frames, mail, turns, clock, ports } = this.host;
-    const { executor, random } = ports;
-    const { revision } = actor.agent;
-    const fields = {
-      nowMs: clock.nowMs(),
-      seed: random.nextUint32(),
-      revision: revision.id,
-    };
-    const outcome = executor.upgrade(actor, fields);
+    const { ports, frames } = this.host;
+    const { target, addressBytes } = actor;
+    const request = this.requestFor(target);
+    const outcome = ports.executor.upgrade(actor, request);
     if (outcome.kind === "failed") {
-      this.host.quarantine(actor, outcome.code, outcome.reason);
+      this.fail(actor, request, outcome.reason);
       return;
     }
     ports.upgraded();
-    const { state: exported } = outcome;
-    const { addressBytes } = actor;
+    const { state } = outcome;
+    const overhead = TURN_OVERHEAD_BYTES + addressBytes.length + SMALL_ENTRY_BYTES;
+    const partBytes = frames.writer.entriesBytesMax - overhead;
+    const parts: IndexedTurn[] = [];
     actor.unwritten++;
-    const need = TURN_OVERHEAD_BYTES + addressBytes.length + exported.length + SMALL_ENTRY_BYTES;
-    frames.whenSpace(need, () => {
-      actor.unwritten--;
-      const written = frames.writer.upgrade(fields, addressBytes, exported);
-      const positions = [frames.position(written.entry), frames.position(written.state)] as const;
-      const broken = failHandlers(state, actor, UPGRADE_FAILURE, fields.nowMs);
-      if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
-      state.upgraded(actor, revision, ...positions, exported.length);
-      for (const { handler, code, reason } of broken) {
-        mail.failures.sendFailure(actor.address, handler.root, code, reason);
-      }
-      // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
-      if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
-      turns.wake(actor);
-    });
+    // No other entry of the partition, and so no checkpoint, comes between entries that wait for space together.
+    for (let offset = 0; offset === 0 || offset < state.length; offset += partBytes) {
+      const part = state.subarray(offset, offset + partBytes);
+      const fields = { ...request, offset, bytesLeft: state.length - offset - part.length };
+      frames.whenSpace(overhead + part.length, () => {
+        const written = frames.writer.upgrade(fields, addressBytes, part);
+        const [turn, message] = [frames.position(written.entry), frames.position(written.state)];
+        parts.push({ turn, message, messageBytes: part.length });
+        if (fields.bytesLeft === 0) this.finish(actor, target, fields, parts);
+      });
+    }
+  }
+
+  private finish(
+    actor: Actor,
+    revision: AgentRevision,
+    { nowMs }: UpgradeFields,
+    parts: readonly IndexedTurn[],
+  ): void {
+    const { state, mail, turns, ports } = this.host;
+    actor.unwritten--;
+    const hadHandlers = actor.handlers.size > 0;
+    const broken = failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
+    if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
+    state.upgraded(actor, revision, parts, hadHandlers ? undefined : nowMs);
+    for (const { handler, code, reason } of broken) {
+      mail.failures.sendFailure(actor.address, handler.root, code, reason);
+    }
+    // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
+    if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
+    turns.wake(actor);
+  }
+
+  private fail(actor: Actor, { revision, isLimited }: UpgradeRequest, reason: string): void {
+    const { host } = this;
+    if (isLimited) {
+      host.quarantine(actor, "UPGRADE_FAILED", reason);
+      return;
+    }
+    actor.agent.usageOf(revision)?.countFailedUpgrade();
+    const { address } = actor;
+    host.ports.logError(address, `kept the actor on its version: UPGRADE_FAILED: ${reason}`);
+    host.control({ kind: "upgrade-failed", actor: address, revision, reason: shortReason(reason) });
   }
 }
 

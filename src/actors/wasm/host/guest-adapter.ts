@@ -14,13 +14,15 @@ export interface GuestAdapter {
   deliver(bytes: Buffer, offset: number, length: number): number;
   /**
    * Exports the actor's state for an upgrade to another version. Returns undefined if the guest has no function that
-   * exports the state.
+   * exports the state. Only the runtimes that carry variables take a `request` (see ../upgrade-form.ts).
    */
-  exportState(): Buffer | undefined;
+  exportState(request?: Buffer): Buffer | undefined;
   /**
    * Imports the actor's state from another version. Returns false if the guest has no function that imports the state.
    */
   importState(state: Buffer): boolean;
+  /** Has a runtime that carries variables import the state in `TurnContext.carried`. Returns its report. */
+  importCarried?(request: Buffer): Buffer;
   /** Compiles a program for `prepare`. Only interpreters have this method. The instance can't be used afterwards. */
   compile?(program: Uint8Array): Uint8Array;
   /** Loads a compiled program into a newly initialised instance. */

@@ -18,6 +18,11 @@ const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 const FAIL_TEXT_BYTES_MAX = 8192;
 
 /** Host calls for events, timers and failures, and for the actor's configuration, flags and address. */
+/** A runtime reads an exported state in parts, because the state and the data made from it may not fit its memory together. */
+const CARRIED_PART_BYTES = 65_536;
+/** Python reads the parts as this setting: nodes of earlier releases could not link an interpreter with a new import. */
+const CARRIED_NAME = "\0carried";
+
 export class HostCalls {
   private readonly turn: TurnContext;
 
@@ -91,13 +96,23 @@ export class HostCalls {
     trap(code, turn.memory.bytes.toString("utf8", start, end));
   }
 
-  config(key: number, keyLen: number): Buffer | undefined {
+  config(key: number, keyLen: number, bufferLen = 0): Buffer | undefined {
     const { turn } = this;
     turn.requireMessage("config_get");
     const start = turn.range(key, keyLen, "config_get");
     const name = turn.memory.bytes.toString("utf8", start, start + (keyLen >>> 0));
+    if (turn.carried !== undefined && name === CARRIED_NAME) return this.carried(bufferLen);
     const { config } = turn.revision.manifest;
     return Object.hasOwn(config, name) ? Buffer.from(config[name]!) : undefined;
+  }
+
+  /** Returns the next part of the state that is being imported, which is empty at the end. Skips it if it `fits`. */
+  carried(fits = Infinity): Buffer {
+    const { turn } = this;
+    if (turn.carried === undefined) trap("HOST_CALL_INVALID", "no state is being imported");
+    const part = turn.carried.subarray(0, CARRIED_PART_BYTES);
+    if (part.length <= fits) turn.carried = turn.carried.subarray(part.length);
+    return part;
   }
 
   flag(key: number, keyLen: number): number {
@@ -173,7 +188,7 @@ export function caxtonImports(turn: TurnContext) {
       return turn.random.nextFloat();
     },
     config_get: (k: number, kl: number, b: number, bl: number) =>
-      turn.give(calls.config(k, kl), b, bl, "config_get"),
+      turn.give(calls.config(k, kl, bl >>> 0), b, bl, "config_get"),
     flag_get: (k: number, kl: number) => calls.flag(k, kl),
     self: (b: number, bl: number) => turn.give(calls.self(), b, bl, "self"),
     refuse: (ptr: number, len: number) => calls.fail("AGENT_REFUSED", ptr, len),

@@ -116,6 +116,8 @@ export class TurnContext {
    * skips limits that depend on data which is not replayed.
    */
   replayState: Map<string, Buffer> | undefined;
+  /** The part of an exported state that the importing runtime has not read yet. Undefined outside of an import. */
+  carried: Buffer | undefined;
   /** False while a module is initialised. The module then belongs to no actor and can't use state or effects. */
   hasMessage = false;
   private logLinesLeft = LOG_LINES_PER_TURN_MAX;

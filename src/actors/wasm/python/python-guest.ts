@@ -56,15 +56,20 @@ export class PythonGuest implements GuestAdapter {
     return Number(this.call(CALL.deliver, bytes.subarray(offset, offset + length)));
   }
 
-  exportState(): Buffer | undefined {
+  exportState(request: Buffer = NOTHING): Buffer | undefined {
     this.start();
-    const result = this.call(CALL.exportState, NOTHING);
+    const result = this.call(CALL.exportState, request);
     return result === NONE ? undefined : this.bytesOf(result);
   }
 
   importState(state: Buffer): boolean {
     this.start();
     return this.call(CALL.importState, state) !== 0n;
+  }
+
+  importCarried(request: Buffer): Buffer {
+    this.start();
+    return this.bytesOf(this.call(CALL.importState, request));
   }
 
   private call(number: number, argument: Uint8Array): bigint {

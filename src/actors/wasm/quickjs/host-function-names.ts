@@ -34,6 +34,7 @@ export const HOST_FUNCTION_NAMES = [
   "endHandler",
   "eventPath",
   "write",
+  "carried",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

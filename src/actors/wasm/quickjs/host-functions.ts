@@ -149,6 +149,7 @@ function stateFunctions(caxton: CaxtonImports) {
 }
 
 function surroundings(turn: TurnContext, caxton: CaxtonImports) {
+  const calls = new HostCalls(turn);
   return {
     log: (guest, [level, text]) =>
       withText(guest, text!, (at, length) => {
@@ -165,6 +166,7 @@ function surroundings(turn: TurnContext, caxton: CaxtonImports) {
       withText(guest, name!, (at, length) =>
         guest.calls.qjs_new_number(caxton.flag_get(at, length)),
       ),
+    carried: (guest) => guest.bytesValue(calls.carried()),
     self: (guest) => {
       turn.requireMessage("self");
       return guest.stringValue(turn.actor.addressBytes);

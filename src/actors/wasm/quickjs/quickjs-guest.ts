@@ -120,8 +120,16 @@ export class QuickJsGuest implements GuestAdapter {
     }
   }
 
-  exportState(): Buffer | undefined {
-    const value = this.run(AT_EXPORT_STATE);
+  exportState(request?: Buffer): Buffer | undefined {
+    return this.takeBytes(this.run(AT_EXPORT_STATE, request && this.bytesValue(request)));
+  }
+
+  importCarried(request: Buffer): Buffer {
+    return this.takeBytes(this.run(AT_IMPORT_STATE, this.bytesValue(request))) ?? Buffer.alloc(0);
+  }
+
+  /** Returns a copy of the bytes of a value, and frees the value. */
+  private takeBytes(value: number): Buffer | undefined {
     const isThere = this.calls.qjs_is_undefined(value) === 0;
     const state = isThere ? Buffer.from(this.bytesOf(value)) : undefined;
     this.calls.qjs_free_value(value);

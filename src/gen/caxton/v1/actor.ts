@@ -131,6 +131,12 @@ export interface Actor {
   frame: number;
   /** Agent version that it runs: older than the newest until the actor is upgraded. */
   version: string;
+  /** Whether it keeps its version when another one is deployed. */
+  pinned: boolean;
+  /** Why its upgrade has failed, so that it still runs its old version. Empty if none has. */
+  upgradeFailure: string;
+  /** Until when a rollback can restore the state that it had before its last upgrade. 0 if that state is not kept. */
+  restorableUntilMs: number;
 }
 
 export interface ListActorsRequest {
@@ -189,6 +195,9 @@ function createBaseActor(): Actor {
     memoryBytes: 0,
     frame: 0,
     version: "",
+    pinned: false,
+    upgradeFailure: "",
+    restorableUntilMs: 0,
   };
 }
 
@@ -235,6 +244,15 @@ export const Actor: MessageFns<Actor> = {
     }
     if (message.version !== "") {
       writer.uint32(114).string(message.version);
+    }
+    if (message.pinned !== false) {
+      writer.uint32(120).bool(message.pinned);
+    }
+    if (message.upgradeFailure !== "") {
+      writer.uint32(130).string(message.upgradeFailure);
+    }
+    if (message.restorableUntilMs !== 0) {
+      writer.uint32(136).int64(message.restorableUntilMs);
     }
     return writer;
   },
@@ -364,6 +382,30 @@ export const Actor: MessageFns<Actor> = {
             message.version = reader.string();
             continue;
           }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.pinned = reader.bool();
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.upgradeFailure = reader.string();
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.restorableUntilMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -395,6 +437,9 @@ export const Actor: MessageFns<Actor> = {
     message.memoryBytes = object.memoryBytes ?? 0;
     message.frame = object.frame ?? 0;
     message.version = object.version ?? "";
+    message.pinned = object.pinned ?? false;
+    message.upgradeFailure = object.upgradeFailure ?? "";
+    message.restorableUntilMs = object.restorableUntilMs ?? 0;
     return message;
   },
 };

@@ -141,12 +141,14 @@ export const OutdatedReason = {
   OPEN_HANDLER: "OUTDATED_REASON_OPEN_HANDLER",
   /** TIMERS - The older version has timers that the newest one does not import, or sleeps, asks or events that no handler awaits. */
   TIMERS: "OUTDATED_REASON_TIMERS",
-  /** UPGRADE_FAILED - The upgrade failed; the actor is quarantined with its old memory. */
+  /** UPGRADE_FAILED - The upgrade failed; the actor continues with the older version. */
   UPGRADE_FAILED: "OUTDATED_REASON_UPGRADE_FAILED",
   /** QUARANTINED - The actor is quarantined for another reason. */
   QUARANTINED: "OUTDATED_REASON_QUARANTINED",
   /** SUSPENDED - The agent is suspended; the actor is upgraded when the agent is resumed. */
   SUSPENDED: "OUTDATED_REASON_SUSPENDED",
+  /** PINNED - The actor is pinned to this version. */
+  PINNED: "OUTDATED_REASON_PINNED",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
 
@@ -160,6 +162,7 @@ export namespace OutdatedReason {
   export type UPGRADE_FAILED = typeof OutdatedReason.UPGRADE_FAILED;
   export type QUARANTINED = typeof OutdatedReason.QUARANTINED;
   export type SUSPENDED = typeof OutdatedReason.SUSPENDED;
+  export type PINNED = typeof OutdatedReason.PINNED;
   export type UNRECOGNIZED = typeof OutdatedReason.UNRECOGNIZED;
 }
 
@@ -186,6 +189,9 @@ export function outdatedReasonFromJSON(object: any): OutdatedReason {
     case 6:
     case "OUTDATED_REASON_SUSPENDED":
       return OutdatedReason.SUSPENDED;
+    case 7:
+    case "OUTDATED_REASON_PINNED":
+      return OutdatedReason.PINNED;
     case -1:
     case "UNRECOGNIZED":
     default:
@@ -209,6 +215,8 @@ export function outdatedReasonToNumber(object: OutdatedReason): number {
       return 5;
     case OutdatedReason.SUSPENDED:
       return 6;
+    case OutdatedReason.PINNED:
+      return 7;
     case OutdatedReason.UNRECOGNIZED:
     default:
       return -1;

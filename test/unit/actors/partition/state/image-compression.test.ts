@@ -16,11 +16,16 @@ function stored(actors: readonly string[]) {
   const { content, stored } = packs.seal()!;
   const blob = Buffer.from(content);
   const pack = stored("sha256");
-  const reader = new ActorImages(packs, IDENTITY, {} as TurnExecutor, {
-    store: () => undefined,
-    canStore: () => true,
-    fetch: ({ offset, length }, done) => done(blob.subarray(offset, offset + length)),
-  });
+  const reader = new ActorImages(
+    { images: packs, actorByAddress: () => undefined },
+    IDENTITY,
+    {} as TurnExecutor,
+    {
+      store: () => undefined,
+      canStore: () => true,
+      fetch: ({ offset, length }, done) => done(blob.subarray(offset, offset + length)),
+    },
+  );
   /** Returns the number of images that can't be read as they were. */
   const damaged = (): number => {
     let count = 0;

@@ -1,0 +1,66 @@
+/**
+ * Remembers the renamed and dropped variables of all versions that led to a revision. An actor that has slept through
+ * several versions needs the changes of each, and a rollback needs them in reverse.
+ */
+import type { UpgradeSettings } from "./upgrade-settings.ts";
+
+/** The lines of `spec.upgrade` that were new in one deployment. */
+export interface LineageStep {
+  /** Identifies the step. */
+  readonly id: string;
+  readonly rename: readonly (readonly [from: string, to: string])[];
+  readonly drop: readonly string[];
+  /** Number of migrations that the version before the step had. These use the old names. */
+  readonly migrationsBefore: number;
+}
+
+/** The parts of a revision that this file reads. */
+export interface Descendant {
+  readonly id: number;
+  readonly manifest: { readonly upgrade: UpgradeSettings };
+  readonly lineage?: readonly LineageStep[] | undefined;
+  /** Names of the code's migrations, in order. */
+  readonly migrations?: readonly string[] | undefined;
+}
+
+/** Instructions for the runtime that imports an actor's variables. */
+export interface VariableChanges {
+  readonly renames: readonly { from: string; to: string; beforeMigration: number }[];
+  readonly drop: readonly string[];
+  readonly isRollback: boolean;
+}
+
+/** Returns the lineage of a version that is deployed over `before`. */
+export function lineageAfter(
+  before: Descendant,
+  version: string,
+  { rename = {}, drop = [] }: UpgradeSettings,
+): readonly LineageStep[] {
+  const { lineage = [], manifest, migrations = [] } = before;
+  const { rename: renamed = {}, drop: dropped = [] } = manifest.upgrade;
+  const step: LineageStep = {
+    id: `${before.id} ${version}`,
+    rename: Object.entries(rename).filter(([from, to]) => renamed[from] !== to),
+    drop: drop.filter((name) => !dropped.includes(name)),
+    migrationsBefore: migrations.length,
+  };
+  return step.rename.length + step.drop.length === 0 ? lineage : [...lineage, step];
+}
+
+/** Undoes the steps that only `from` has, and then takes those that only `to` has. */
+export function changesBetween(from: Descendant, to: Descendant): VariableChanges {
+  const only = (one: Descendant, other: Descendant): LineageStep[] =>
+    (one.lineage ?? []).filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true);
+  const undone = only(from, to)
+    .toReversed()
+    .flatMap(({ rename }) => rename.map(([to, from]) => ({ from, to, beforeMigration: 0 })));
+  const steps = only(to, from);
+  const taken = steps.flatMap(({ rename, migrationsBefore: beforeMigration }) =>
+    rename.map(([from, to]) => ({ from, to, beforeMigration })),
+  );
+  const isRollback = to.id < from.id;
+  // A line that stays in the manifest drops its variable in each deployment, but a rollback must lose nothing.
+  const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
+  const drop = new Set([...steps.flatMap((step) => step.drop), ...listed]);
+  return { renames: [...undone, ...taken], drop: [...drop], isRollback };
+}

@@ -1,0 +1,36 @@
+/** Results of upgrades, as the runtimes of agents and the kernel report them. */
+
+/** Data that an upgrade would lose. */
+export interface LostData {
+  /** Name of the variable, or of the class. */
+  readonly name: string;
+  /**
+   * - `gone`: the new code has no such variable.
+   * - `class`: the new code has no such class.
+   * - `value`: the variable holds something that can't be carried, such as a promise.
+   */
+  readonly reason: "gone" | "class" | "value";
+  readonly detail?: string | undefined;
+}
+
+/** Says what happens to the variables of actors. All lists have names. */
+export interface VariablesReport {
+  /** Variables with data that actors have changed. */
+  readonly kept: readonly string[];
+  /** Variables that only the new code has. */
+  readonly added: readonly string[];
+  /** Variables that are dropped, or that the new code lacks and actors have not changed. */
+  readonly gone: readonly string[];
+  /** Migrations that have run. */
+  readonly migrations: readonly string[];
+  readonly lost: readonly LostData[];
+  /** Remarks that don't prevent the upgrade. */
+  readonly notes: readonly { readonly name: string; readonly text: string }[];
+}
+
+/** Result of upgrading copies of some actors before a deployment. */
+export interface UpgradePreview extends Omit<VariablesReport, "lost"> {
+  readonly actorsTried: number;
+  /** True if the source is the same, so that actors keep their whole memory. */
+  readonly keepsMemory: boolean;
+}

@@ -1,0 +1,113 @@
+/** Applies the control entries that decide which revision each actor of an agent runs. */
+import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
+import { deployedSchedules } from "./apply-schedule.ts";
+import type { Control } from "./control.ts";
+import { type ControlFollowUp, resetActor } from "./control-follow-up.ts";
+import { type Actor, IDLE } from "./state/actor.ts";
+import { AgentShare } from "./state/agent-share.ts";
+import type { PartitionState } from "./state/partition-state.ts";
+import { applyRestorePoint, dropRestorePoint } from "./state/restore-point.ts";
+
+export type VersionControl = Extract<
+  Control,
+  { kind: "pin" | "unpin" | "upgrade-failed" | "restore" }
+>;
+
+/**
+ * Codes of quarantines that end when the agent is deployed again, because the new code may not have the fault that
+ * caused the quarantine.
+ */
+const MENDED_BY_CODE: ReadonlySet<string> = new Set(["UPGRADE_FAILED", "PROCESS_CRASH"]);
+
+export function deploy(
+  state: PartitionState,
+  control: Extract<Control, { kind: "deploy" }>,
+  revisionOf: (id: number) => AgentRevision,
+  follow: ControlFollowUp,
+): void {
+  const { agent: name, canary, atMs = 0 } = control;
+  const revision = revisionOf(control.revision);
+  const known = state.agents.get(name);
+  const share = known ?? new AgentShare(name, revision);
+  const isNew = control.generation === undefined || revision.id !== share.revision.id;
+  const before = Array.from(share.actors, (actor) => [actor, share.assignedTo(actor)] as const);
+  share.schedules = deployedSchedules(known, revision.manifest.schedules, atMs);
+  share.revision = revision;
+  share.generation = control.generation ?? share.generation;
+  share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };
+  share.restoreAtMs = control.restore === true ? atMs : undefined;
+  share.resetUsage();
+  state.revisions.add(revision.id);
+  if (canary !== undefined) state.revisions.add(canary.revision);
+  state.agents.set(name, share);
+  if (known === undefined) return;
+  const { drainMs = Infinity } = (share.canary ?? share).revision.manifest.upgrade;
+  share.drainUntilMs = state.servedMs + drainMs;
+  for (const [actor, { id }] of before) {
+    if (control.resetMemory && isNew) {
+      actor.pin = undefined;
+      dropRestorePoint(actor);
+      resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
+      continue;
+    }
+    const assigned = share.assignedTo(actor);
+    if (assigned.id !== id) reassign(actor, assigned, follow);
+    moveToTarget(state, actor, follow);
+  }
+}
+
+/** Called when the agent has another version for the actor than before. */
+function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp): void {
+  const { phase, revision, pin } = actor;
+  if (phase.kind === "quarantined" && MENDED_BY_CODE.has(phase.code)) {
+    actor.phase = IDLE;
+    follow.wake.push(actor);
+  }
+  actor.failedUpgrade = undefined;
+  if (hasSameMemory(revision, assigned)) {
+    if (pin?.isByManifest === true) actor.pin = undefined;
+    return;
+  }
+  const pins = assigned.manifest.upgrade.existingActors === "pin" && assigned.id > revision.id;
+  if (pins && actor.hasMemory) actor.pin ??= { revision, isByManifest: true };
+}
+
+/** Gives the actor its target at once if that needs no upgrade. */
+function moveToTarget(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+  const { revision, target } = actor;
+  if (hasSameMemory(revision, target)) {
+    // Memory that can't be copied to an instance with the new limits is rebuilt by replay.
+    const isOtherModule = templateKeyOf(revision) !== templateKeyOf(target);
+    if (revision.replayOnly && isOtherModule) follow.dropped.push(actor);
+    actor.revision = target;
+  } else if (actor.agent.isEphemeral || !actor.hasMemory) {
+    resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
+  }
+  if (actor.isOutdated || actor.agent.restoreAtMs !== undefined) follow.outdated.push(actor);
+}
+
+export function changeVersion(
+  state: PartitionState,
+  control: VersionControl,
+  revisionOf: (id: number) => AgentRevision,
+  follow: ControlFollowUp,
+): void {
+  const actor = state.actorByAddress(control.actor);
+  if (actor === undefined) return;
+  if (control.kind === "upgrade-failed") {
+    if (actor.target.id === control.revision) actor.failedUpgrade = control.reason;
+    follow.wake.push(actor);
+    return;
+  }
+  if (control.kind === "restore") {
+    resetActor(state, actor, "the actor got its state from before an upgrade", follow);
+    applyRestorePoint(state, actor);
+  } else if (control.kind === "pin") {
+    const revision = control.revision === undefined ? actor.revision : revisionOf(control.revision);
+    state.revisions.add(revision.id);
+    actor.pin = { revision, isByManifest: false };
+  } else actor.pin = undefined;
+  actor.failedUpgrade = undefined;
+  moveToTarget(state, actor, follow);
+  follow.wake.push(actor);
+}

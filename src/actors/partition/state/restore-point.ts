@@ -1,0 +1,73 @@
+/**
+ * The memory, key-value state and timers that an actor had before its newest upgrade. They are kept in a second `Actor`,
+ * which is in no table and gets no messages. So it is replayed, and gets an image, like any idle actor.
+ *
+ * Live processing may drop a restore point without a log entry. Recovery then has a point that nothing uses, because each
+ * use is an entry of its own.
+ */
+import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
+import { type Actor, IDLE } from "./actor.ts";
+import type { PartitionState } from "./partition-state.ts";
+
+export interface RestorePoint {
+  readonly saved: Actor;
+  /** Id of the revision to which the actor was upgraded. */
+  readonly replacedBy: number;
+  /** Time of the wall clock after which no rollback restores the point. */
+  readonly untilMs: number;
+}
+
+/** Moves the actor's memory to a restore point. Called before the actor gets the revision `next`. */
+export function keepRestorePoint(
+  state: PartitionState,
+  actor: Actor,
+  next: AgentRevision,
+  nowMs: number,
+): void {
+  // A rollback keeps the point from before the version that it takes back.
+  if (state.clusterVersion < 3 || next.id < actor.revision.id) return;
+  dropRestorePoint(actor);
+  const { keepPreviousMs = KEEP_PREVIOUS_MS } = next.manifest.upgrade;
+  // The work of a busy actor ends with the upgrade. Memory without images would keep the log from being trimmed.
+  if (keepPreviousMs === 0 || actor.isBusy || actor.revision.replayOnly) return;
+  const saved = state.actors.createSaved(actor, actor.revision);
+  saved.swapMemory(actor);
+  for (const [key, value] of actor.state) state.putState(saved, key, value);
+  for (const timer of actor.timers.values()) {
+    if (timer.rootSeq !== 0) continue;
+    // The tick of an interval that is not handled yet would have scheduled the next one.
+    const dueMs = timer.dueMs === Infinity && timer.everyMs > 0 ? 0 : timer.dueMs;
+    saved.timers.set(timer.id, { ...timer, dueMs });
+  }
+  actor.restorePoint = { saved, replacedBy: next.id, untilMs: nowMs + keepPreviousMs };
+}
+
+/** Gives an actor whose memory was just reset the state of its restore point. */
+export function applyRestorePoint(state: PartitionState, actor: Actor): void {
+  const { saved } = actor.restorePoint!;
+  actor.revision = saved.revision;
+  actor.swapMemory(saved);
+  for (const key of actor.state.keys()) state.putState(actor, key, undefined);
+  for (const [key, value] of saved.state) state.putState(actor, key, value);
+  for (const timer of saved.timers.values()) state.setTimer({ ...timer, actor });
+  dropRestorePoint(actor);
+}
+
+export function dropRestorePoint(actor: Actor): void {
+  const { saved } = actor.restorePoint ?? {};
+  if (saved === undefined) return;
+  // Ends a replay in progress. The live memory is evicted like that of any idle actor.
+  saved.forgetMemory();
+  saved.phase = IDLE;
+  actor.restorePoint = undefined;
+}
+
+/** Whether a rollback has asked for the actor's state from before the version that it takes back. */
+export function mustRestore(actor: Actor): boolean {
+  const { restorePoint: point, agent } = actor;
+  if (point === undefined || agent.restoreAtMs === undefined) return false;
+  if (actor.pin !== undefined || point.untilMs < agent.restoreAtMs) return false;
+  const { id } = actor.target;
+  return point.saved.revision.id <= id && id < point.replacedBy;
+}

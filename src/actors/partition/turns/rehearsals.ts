@@ -1,0 +1,88 @@
+/**
+ * Upgrades copies of some actors to a revision that is not deployed yet, so that the deployment knows what would happen.
+ * A rehearsal writes nothing and changes no actor. It upgrades one copy in each step, so that turns run in between.
+ */
+import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
+import type { Actor } from "../state/actor.ts";
+import type { RehearsalOutcome } from "./turn-batch.ts";
+import type { TurnHost } from "./turn-host.ts";
+
+export interface RehearsedActor {
+  readonly address: string;
+  /** Whether the actor has unfinished work. Its real upgrade happens later, with other values in its variables. */
+  readonly isBusy: boolean;
+  /** Whether the actor's upgrade to the present version has failed too. */
+  readonly hasFailedBefore: boolean;
+  readonly outcome: RehearsalOutcome;
+}
+
+interface Rehearsal {
+  readonly revision: AgentRevision;
+  readonly left: Actor[];
+  readonly results: RehearsedActor[];
+  readonly done: (results: readonly RehearsedActor[]) => void;
+}
+
+export class Rehearsals {
+  private readonly host: TurnHost;
+  private readonly running: Rehearsal[] = [];
+
+  constructor(host: TurnHost) {
+    this.host = host;
+  }
+
+  /** Tries up to `actorsMax` actors of each code that the agent's actors run. */
+  start(revision: AgentRevision, actorsMax: number, done: Rehearsal["done"]): void {
+    const actors = this.host.state.agents.get(revision.agent)?.actors ?? [];
+    const candidates = [...actors].filter((actor) => needsUpgrade(actor, revision));
+    const groups = Map.groupBy(candidates, (actor) => memoryKeyOf(actor.revision));
+    const left = [...groups.values()].flatMap((group) => sampleOf(group, actorsMax));
+    this.running.push({ revision, left, results: [], done });
+  }
+
+  /** Does a bounded amount of work. Returns true if the next call can continue without waiting. */
+  step(): boolean {
+    const [rehearsal] = this.running;
+    if (rehearsal === undefined) return false;
+    const { revision, left, results } = rehearsal;
+    const actor = left.at(-1);
+    if (actor === undefined) {
+      this.running.shift();
+      rehearsal.done(results);
+      return true;
+    }
+    const { turns, upgrades, ports } = this.host;
+    if (needsUpgrade(actor, revision)) {
+      if (actor.phase.kind === "idle" && actor.live === undefined) turns.requestReplay(actor);
+      if (actor.phase.kind === "recovering" || actor.unwritten > 0) return false;
+      if (actor.live !== undefined) {
+        const outcome = ports.executor.rehearse(actor, upgrades.requestFor(revision));
+        const { address, isBusy, failedUpgrade } = actor;
+        results.push({ address, isBusy, hasFailedBefore: failedUpgrade !== undefined, outcome });
+        // Other actors would probably use up all their fuel too, and turns wait meanwhile.
+        if (outcome.kind === "failed" && outcome.code === "FUEL_EXHAUSTED") left.length = 0;
+      }
+    }
+    left.pop();
+    return true;
+  }
+}
+
+function needsUpgrade(actor: Actor, revision: AgentRevision): boolean {
+  if (!actor.hasMemory || actor.pin !== undefined || actor.phase.kind === "quarantined")
+    return false;
+  return !hasSameMemory(actor.revision, revision);
+}
+
+/** Prefers actors without unfinished work. Begins with the one that had most turns, and spreads the others evenly. */
+function sampleOf(actors: readonly Actor[], max: number): Actor[] {
+  const calm = actors.filter((actor) => !actor.isBusy && actor.failedUpgrade === undefined);
+  const sorted = (calm.length > 0 ? calm : actors).toSorted((a, b) => b.turnsTotal - a.turnsTotal);
+  const length = Math.min(max, sorted.length);
+  const sample = Array.from(
+    { length },
+    (_, i) => sorted[Math.floor((i * sorted.length) / length)]!,
+  );
+  const failed = actors.find(({ failedUpgrade }) => failedUpgrade !== undefined);
+  return [...new Set(failed === undefined ? sample : [...sample, failed])];
+}

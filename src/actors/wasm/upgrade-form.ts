@@ -1,0 +1,69 @@
+/**
+ * The form of an exported state in the log, and the requests and reports that the host exchanges with the runtimes of
+ * TypeScript and Python. docs/storage-format.md describes them.
+ */
+import * as z from "zod";
+import type { VariableChanges } from "../agent/lineage.ts";
+import type { LostData, VariablesReport } from "../contract/upgrades.ts";
+
+/** First byte of a state with instructions. States of `exportState` in TypeScript and Python begin with another one. */
+const WITH_INSTRUCTIONS = 2;
+const HEADER_BYTES = 5;
+
+export const EXPORT_VARIABLES = Buffer.from('{"kind":"variables"}');
+export const DESCRIBE = Buffer.from('{"kind":"describe"}');
+
+export function withInstructions(
+  kind: "variables" | "hooks",
+  changes: VariableChanges,
+  exported: Buffer,
+): Buffer {
+  const instructions = Buffer.from(JSON.stringify({ kind, ...changes }));
+  const header = Buffer.alloc(HEADER_BYTES, WITH_INSTRUCTIONS);
+  header.writeUInt32LE(instructions.length, 1);
+  return Buffer.concat([header, instructions, exported]);
+}
+
+/** Returns the argument for the runtime's import function, and the bytes that it reads in parts. */
+export function splitInstructions(state: Buffer): { request: Buffer; carried: Buffer } | undefined {
+  if (state[0] !== WITH_INSTRUCTIONS) return undefined;
+  const end = HEADER_BYTES + state.readUInt32LE(1);
+  const request = Buffer.concat([state.subarray(0, 1), state.subarray(HEADER_BYTES, end)]);
+  return { request, carried: state.subarray(end) };
+}
+
+const TEXT_LENGTH_MAX = 500;
+const ITEMS_MAX = 500;
+
+// A report comes from the agent's memory, so its form and its size are not certain.
+const text = z.string().transform((whole) => whole.slice(0, TEXT_LENGTH_MAX));
+const listOf = <T>(item: z.ZodType<T>) =>
+  z
+    .array(item)
+    .default([])
+    .transform((items) => items.slice(0, ITEMS_MAX));
+const reportSchema = z.object({
+  kept: listOf(text),
+  added: listOf(text),
+  gone: listOf(text),
+  migrations: listOf(text),
+  lost: listOf(
+    z.object({ name: text, reason: z.enum(["gone", "class", "value"]), detail: text.optional() }),
+  ),
+  notes: listOf(z.object({ name: text, text })),
+});
+
+export function parseReport(json: Buffer): VariablesReport {
+  return reportSchema.parse(JSON.parse(json.toString()));
+}
+
+/** Returns the names of the migrations in the answer to DESCRIBE. */
+export function parseDescription(json: Buffer): readonly string[] {
+  return z.object({ migrations: z.array(text) }).parse(JSON.parse(json.toString())).migrations;
+}
+
+export function describeLoss({ name, reason, detail = "" }: LostData): string {
+  if (reason === "gone") return `${name} has data, but the new code has no variable of this name`;
+  if (reason === "value") return `${name} can't be carried: ${detail}`;
+  return `the new code has no class ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
+}

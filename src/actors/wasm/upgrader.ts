@@ -1,0 +1,205 @@
+/**
+ * Runs the two halves of an upgrade: the export from an instance of the old code, and the import into a new instance.
+ *
+ * 1. Both have fuel of their own, which grows with the actor's size. The export also has memory of its own.
+ * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
+ */
+import { type AgentRevision, wayBetween } from "../agent/agent-revision.ts";
+import { changesBetween } from "../agent/lineage.ts";
+import type { VariablesReport } from "../contract/upgrades.ts";
+import { encodeEnvelope } from "../message/envelope.ts";
+import type { Actor } from "../partition/state/actor.ts";
+import { PendingMessage } from "../partition/state/pending-message.ts";
+import type {
+  ReplayImport,
+  UpgradeFailure,
+  UpgradeRequest,
+} from "../partition/turns/turn-batch.ts";
+import { explainFailure } from "./explain-failure.ts";
+import { HostTrap, type TurnContext } from "./host/turn-context.ts";
+import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
+import { templateImage } from "./loaded-module.ts";
+import { deltaOf } from "./memory-delta.ts";
+import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
+import {
+  EXPORT_VARIABLES,
+  parseReport,
+  splitInstructions,
+  withInstructions,
+} from "./upgrade-form.ts";
+
+/** Fuel of an export or import, unless a message has more. */
+const FUEL_MIN = 1_000_000_000;
+/** Further fuel for each byte of the memory that is exported, and of the state that is imported. */
+const FUEL_PER_MEMORY_BYTE = 1000;
+const FUEL_PER_STATE_BYTE = 4000;
+
+/** An export may use this multiple of the actor's memory, and EXPORT_PAGES_MIN at least. */
+const EXPORT_MEMORY_FACTOR = 16;
+const EXPORT_PAGES_MIN = 4096;
+const EXPORT_PAGES_MAX = 32_768;
+
+export interface UpgraderPorts {
+  revision(id: number): AgentRevision;
+  /** Returns an instance that is not initialised. Its memory can grow to `pagesMax`. */
+  instantiate(revision: AgentRevision, pagesMax: number): WasmInstance;
+  mapTrace(revision: AgentRevision, text: string): string;
+}
+
+export class Upgrader {
+  private readonly turn: TurnContext;
+  private readonly ports: UpgraderPorts;
+  /** Fuel that the newest export or import has got. */
+  private fuel = 0;
+
+  constructor(turn: TurnContext, ports: UpgraderPorts) {
+    this.turn = turn;
+    this.ports = ports;
+  }
+
+  /** Returns the state for the log. With `isRehearsal`, the actor's live memory stays as it is. */
+  export(actor: Actor, request: UpgradeRequest, isRehearsal: boolean): Buffer {
+    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    const way = wayBetween(from, to);
+    this.turn.revision = from;
+    if (way === undefined || (way === "variables" && request.isLimited)) {
+      throw new HostTrap(
+        "UPGRADE_FAILED",
+        "the two versions have no way to pass the actor's state",
+      );
+    }
+    let exported = this.exportWithSpace(actor, request, way === "variables", isRehearsal);
+    const { effectsBytesMax } = from.manifest.limits;
+    if (request.isLimited && exported.length > effectsBytesMax) {
+      const text = `its state has ${exported.length} of ${effectsBytesMax} bytes`;
+      throw new HostTrap("EFFECTS_TOO_LARGE", text);
+    }
+    const isScript = to.guestKind === "quickjs" || to.guestKind === "python";
+    if (from.guestKind === "quickjs-first-runtime" && isScript)
+      exported = stateForLaterRuntime(exported);
+    if (to.migrations === undefined || request.isLimited) return exported;
+    const changes = changesBetween(from, to);
+    const isPlain = way === "hooks" && !isRehearsal && changes.renames.length === 0;
+    return isPlain ? exported : withInstructions(way, changes, exported);
+  }
+
+  /** Exports from the live instance if that is likely to have the memory for it, and otherwise from a larger copy. */
+  private exportWithSpace(
+    actor: Actor,
+    request: UpgradeRequest,
+    asVariables: boolean,
+    isRehearsal: boolean,
+  ): Buffer {
+    const { revision } = actor;
+    const live = actor.live as WasmInstance;
+    const run = (instance: WasmInstance): Buffer =>
+      this.exportFrom(instance, actor, request, asVariables);
+    const { template } = live.loaded;
+    if (template === undefined) return run(live);
+    const pages = live.memoryBytes / PAGE_BYTES;
+    const changes = deltaOf(
+      templateImage(live.loaded, template).pages,
+      live.bytes,
+      live.globalValues(),
+    );
+    if (!isRehearsal && 2 * pages <= revision.manifest.limits.memoryPagesMax) {
+      try {
+        return run(live);
+      } catch (thrown) {
+        if (live.fuelLeft() < 0) throw thrown;
+      }
+    }
+    // Rounds up, so that few modules with other limits are compiled.
+    const wanted = Math.max(
+      EXPORT_PAGES_MIN,
+      2 ** Math.ceil(Math.log2(EXPORT_MEMORY_FACTOR * pages)),
+    );
+    const copy = this.ports.instantiate(revision, Math.min(wanted, EXPORT_PAGES_MAX));
+    copy.advance(template);
+    copy.advance(changes);
+    return run(copy);
+  }
+
+  private exportFrom(
+    instance: WasmInstance,
+    actor: Actor,
+    request: UpgradeRequest,
+    asVariables: boolean,
+  ): Buffer {
+    const extraFuel = FUEL_PER_MEMORY_BYTE * instance.memoryBytes;
+    const exported = this.call(
+      instance,
+      actor,
+      { ...request, revision: actor.revision.id },
+      extraFuel,
+      () => instance.adapter.exportState(asVariables ? EXPORT_VARIABLES : undefined),
+    );
+    if (exported === undefined) throw new HostTrap("UPGRADE_FAILED", "it exports no state");
+    return exported;
+  }
+
+  /** Gives the state to a new instance of the new code. Returns the runtime's report, if the state asks for one. */
+  import(
+    instance: WasmInstance,
+    actor: Actor,
+    imported: ReplayImport,
+  ): VariablesReport | undefined {
+    const { state } = imported;
+    const hasRuntime = this.ports.revision(imported.revision).migrations !== undefined;
+    const split = hasRuntime ? splitInstructions(state) : undefined;
+    return this.call(instance, actor, imported, FUEL_PER_STATE_BYTE * state.length, () => {
+      if (split !== undefined) {
+        this.turn.carried = split.carried;
+        return parseReport(instance.adapter.importCarried!(split.request));
+      }
+      if (instance.adapter.importState(state)) return undefined;
+      throw new HostTrap("UPGRADE_FAILED", "the new version does not take the state");
+    });
+  }
+
+  private call<T>(
+    instance: WasmInstance,
+    actor: Actor,
+    { nowMs, seed, revision: id }: Omit<ReplayImport, "state">,
+    extraFuel: number,
+    work: () => T,
+  ): T {
+    const { turn } = this;
+    const { address } = actor;
+    const revision = this.ports.revision(id);
+    const fields = { flags: 0, id: "", sender: address, receiver: address };
+    const own = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
+    const logLines = turn.logs.length;
+    turn.ring.cursor = 0;
+    turn.nowMs = nowMs;
+    turn.random.reseed(seed);
+    turn.begin(actor, new PendingMessage(0, 0, own, 0, own.length, -1, 0), undefined, revision);
+    turn.memory = instance;
+    instance.isUsed = true;
+    this.fuel = Math.max(FUEL_MIN, revision.manifest.limits.fuelPerMessage) + extraFuel;
+    instance.begin(BigInt(this.fuel));
+    try {
+      const result = work();
+      if (turn.ring.cursor === 0) return result;
+      throw new HostTrap(
+        "HOST_CALL_INVALID",
+        "migrations, and export and import of state, may have no effects",
+      );
+    } finally {
+      turn.carried = undefined;
+      turn.ring.cursor = 0;
+      turn.logs.length = logLines;
+      actor.dropDrafts();
+    }
+  }
+
+  /** Converts an error that `export` or `import` has just thrown. */
+  failure(thrown: unknown, isInExport: boolean): UpgradeFailure {
+    const { revision, memory, lastWords } = this.turn;
+    const { code, reason } = explainFailure(thrown, revision.manifest.limits, memory, lastWords);
+    const text = code === "FUEL_EXHAUSTED" ? `it used all of its ${this.fuel} fuel` : reason;
+    const side = isInExport ? "the old version's export" : "the new version's import";
+    const shown = code === "UPGRADE_FAILED" ? text : `${side} failed: ${code}: ${text}`;
+    return { kind: "failed", code, reason: this.ports.mapTrace(revision, shown), isInExport };
+  }
+}
