@@ -1,5 +1,9 @@
 import { Command, Option } from "commander";
-import type { DeployAgentRequest, DeployStage } from "../../src/gen/caxton/v1/agent.ts";
+import type {
+  DeployAgentRequest,
+  DeployStage,
+  UpgradePreview,
+} from "../../src/gen/caxton/v1/agent.ts";
 import { readAgent, type SourceOptions } from "../agent-source.ts";
 import { note, pairs } from "../output.ts";
 import { enumName } from "../plain.ts";
@@ -7,6 +11,7 @@ import { inSession, type Session } from "../session.ts";
 
 interface DeployOptions extends SourceOptions {
   readonly resetMemory: boolean;
+  readonly dryRun: boolean;
   readonly watch: boolean;
 }
 
@@ -24,12 +29,18 @@ export function deployCommand(): Command {
       ]),
     )
     .option("--reset-memory", "drop the memory of existing actors if the code changed", false)
+    .option(
+      "--dry-run",
+      "check the version and upgrade copies of actors, but deploy nothing",
+      false,
+    )
     .option("--watch", "deploy again whenever a file changes, until interrupted", false)
     .action((path: string, options: DeployOptions, own: Command) =>
       inSession(own, async (session) => {
         const read = async (): Promise<DeployAgentRequest> => ({
           ...(await readAgent(path, options)),
           resetMemory: options.resetMemory,
+          dryRun: options.dryRun,
         });
         const send = (request: DeployAgentRequest) => deploy(session, request);
         if (!options.watch) return send(await read());
@@ -42,11 +53,13 @@ export function deployCommand(): Command {
 async function deploy({ client, printer }: Session, request: DeployAgentRequest): Promise<void> {
   const answer = await client.deploy(request);
   const { namespace, name, version } = answer.agent!;
-  const outcome = answer.changed ? "is deployed" : "is unchanged";
+  const change = request.dryRun === true ? "would be deployed" : "is deployed";
+  const outcome = answer.changed ? change : "is unchanged";
   printer.sentence(`${namespace}/${name} ${outcome}, version ${version.slice(0, 12)}`, answer);
   for (const { at, message, hint } of answer.warnings) note(`warning: ${at} ${message}. ${hint}`);
   if (printer.isForPrograms) return;
   answer.stages.forEach((stage) => reportStage(stage, printer.isWide));
+  if (answer.upgrade !== undefined) reportUpgrade(answer.upgrade);
   const { actorsWithOpenHandlers, actorsWithTimers, messagesEnded } = answer;
   for (const [what, count] of [
     [
@@ -61,6 +74,19 @@ async function deploy({ client, printer }: Session, request: DeployAgentRequest)
   ] as const) {
     if (count > 0) note(`  ${what}: ${count}`);
   }
+}
+
+function reportUpgrade(upgrade: UpgradePreview): void {
+  const { actorsTried, keepsMemory, kept, added, gone, migrations, notes } = upgrade;
+  if (keepsMemory) note("  actors that run this source keep their whole memory");
+  if (actorsTried > 0)
+    note(
+      `  upgraded ${actorsTried === 1 ? "a copy of 1 actor" : `copies of ${actorsTried} actors`}`,
+    );
+  for (const [title, names] of Object.entries({ kept, new: added, gone, migrations })) {
+    if (names.length > 0) note(`    ${title}: ${names.join(", ")}`);
+  }
+  for (const { name, text } of notes) note(`warning: ${name}: ${text}`);
 }
 
 function reportStage(stage: DeployStage, isWide: boolean): void {

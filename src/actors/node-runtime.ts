@@ -114,6 +114,7 @@ export class NodeRuntime {
         await this.announcer.refresh();
         registry.checkChange(agent, control);
       },
+      refreshAgents: () => this.announcer.refresh(),
       agentChanged: (partition) => this.#schedules.check(partition),
     }));
     this.#schedules = new ScheduleRunner({ own, log, ...TIME });

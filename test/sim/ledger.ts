@@ -446,6 +446,10 @@ export class Ledger {
         coverage.hit("dead letter dropped");
         return;
       case "cluster-version":
+      case "pin":
+      case "unpin":
+      case "upgrade-failed":
+      case "restore":
       case "skip-lost":
         return;
       case "stream-wait":

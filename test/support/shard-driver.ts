@@ -217,7 +217,7 @@ export class ShardDriver {
     const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: {name: ${name}}\nspec: {${spec ?? ""}}`;
     const manifest = compileManifest(text, this.limits);
     const module = wasm instanceof Uint8Array ? rewritten(wasm, manifest) : wasm;
-    const { replayOnly } = module;
+    const { replayOnly = false } = module;
     // Agents with the same code and the same limits share a module.
     const code = this.announced.findIndex((other) => other.wasm === wasm);
     const start = createHash("sha256")

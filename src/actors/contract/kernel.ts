@@ -7,6 +7,7 @@ import type { TextField } from "../message/envelope-codes.ts";
 import type { Message } from "../message/message.ts";
 import type { CaxtonError, ErrorCode, Finding } from "../../base/errors.ts";
 import type { AgentCounts, NodeCounts } from "./counts.ts";
+import type { UpgradePreview } from "./upgrades.ts";
 import type { EventOperations } from "./events.ts";
 import type { HistoryOperations } from "./history.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
@@ -290,6 +291,8 @@ export interface DeployRequest {
   readonly source: DeploySource;
   /** Whether the memory of the agent's actors is deleted. Their key-value state is kept in any case. */
   readonly resetMemory: boolean;
+  /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
+  readonly isDryRun?: boolean;
 }
 
 export type DeployStageName = "static" | "sandbox" | "contract" | "resources";
@@ -319,6 +322,8 @@ export interface DeployResult {
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
+  /** Undefined if no existing actor gets the version. */
+  readonly upgrade?: UpgradePreview | undefined;
 }
 
 export interface Page<T> {

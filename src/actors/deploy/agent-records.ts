@@ -51,6 +51,9 @@ export interface RevisionRecord extends AgentRevision {
   readonly globals: readonly string[];
   readonly originalSha256: string;
   readonly sourceMapSha256: string | undefined;
+  /** See `BuiltCode` and `DeployedCode`. Earlier releases wrote neither. */
+  readonly sourceSha256?: string;
+  readonly plainSha256?: string | undefined;
 }
 
 /** Keys of manifests that earlier releases did not have. */

@@ -7,13 +7,11 @@
  * 3. No id of a revision is used twice, also not after the revision was deleted.
  * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
  */
-import { createHash } from "node:crypto";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
 import { memoryKeyOf, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import type { AgentManifest } from "../agent/manifest.ts";
 import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
 import {
@@ -27,7 +25,7 @@ import {
   writeAgent,
   writeRevision,
 } from "./agent-records.ts";
-import type { DeployedCode } from "./pipeline/pipeline.ts";
+import type { BuiltCode } from "./pipeline/build.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
 
@@ -46,13 +44,8 @@ interface StoredAgent {
 
 type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
 
-export interface NewVersion {
-  /** SHA-256 hash of `original` and `manifest`. */
-  readonly version: string;
-  readonly manifest: AgentManifest;
-  readonly original: Uint8Array;
-  readonly code: DeployedCode;
-}
+export interface NewVersion
+  extends BuiltCode, Pick<AgentRevision, "version" | "manifest" | "lineage"> {}
 
 export class AgentRegistry {
   private readonly storage: Storage;
@@ -147,7 +140,7 @@ export class AgentRegistry {
     return compiled;
   }
 
-  private async blob(sha256: string): Promise<Uint8Array> {
+  async blob(sha256: string): Promise<Uint8Array> {
     const bytes = await this.storage.blobs.get(sha256);
     if (bytes === undefined) {
       throw new CaxtonError("STORAGE_CORRUPT", `The blob ${sha256} of an agent is missing.`);
@@ -181,13 +174,13 @@ export class AgentRegistry {
     if (isSuperseded(control, this.agents.get(agent)?.value)) throw conflict(agent);
   }
 
-  revision(id: number): AgentRevision {
+  revision(id: number): RevisionRecord {
     const revision = this.revisions.get(id);
     invariant(revision !== undefined, `revision ${String(id)} exists`);
     return revision;
   }
 
-  allRevisions(): AgentRevision[] {
+  allRevisions(): RevisionRecord[] {
     return [...this.revisions.values()];
   }
 
@@ -271,21 +264,6 @@ export class AgentRegistry {
     return module;
   }
 
-  /**
-   * Returns true if new actors have the same initial memory with this code as with the revision. Existing actors of the
-   * revision can then keep their memory when this code is deployed.
-   */
-  startsFrom(revision: number, { module, template }: DeployedCode): boolean {
-    const sha256 = createHash("sha256")
-      .update(template ?? module.bytes)
-      .digest("hex");
-    return templateKeyOf(this.revision(revision)) === sha256;
-  }
-
-  exportsState(revision: number): boolean {
-    return this.revisions.get(revision)?.exportsState === true;
-  }
-
   /** Returns the names of agents whose turns are not logged. */
   ephemeral(): string[] {
     return this.all()
@@ -294,7 +272,8 @@ export class AgentRegistry {
   }
 
   /** Stores a version of an agent durably as a new revision. The agent does not run it yet. `endDeployment` must follow. */
-  async addVersion({ version, manifest, original, code }: NewVersion): Promise<AgentRevision> {
+  async addVersion(added: NewVersion): Promise<AgentRevision> {
+    const { version, manifest, original, code, lineage, memoryKey, sourceSha256 } = added;
     const { module, guestKind, template, sourceMap, exportsState, importsState, importsTimers } =
       code;
     const { blobs } = this.storage;
@@ -315,6 +294,10 @@ export class AgentRegistry {
       importsState,
       importsTimers,
       migrations: code.migrations,
+      plainSha256: code.plainSha256,
+      sourceSha256,
+      memoryKey,
+      lineage,
       manifest,
       replayOnly: module.info.replayOnly,
       carriesTrace: true,

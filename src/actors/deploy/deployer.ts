@@ -21,7 +21,9 @@ import type { AgentManifest } from "../agent/manifest.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
-import type { DeployedCode } from "./pipeline/pipeline.ts";
+import { Succession } from "./succession.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
+import type { UpgradePreview } from "../contract/upgrades.ts";
 
 export interface DeployerPorts {
   readonly registry: AgentRegistry;
@@ -39,6 +41,7 @@ export interface Deployed {
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
+  readonly upgrade?: UpgradePreview | undefined;
   /** The agent in each partition, after the deployment. */
   readonly shares: readonly AgentShareInfo[];
 }
@@ -85,7 +88,12 @@ export class Deployer {
     await controller.prepare();
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(before.revision).version;
-    const outcome = await builds.run({ source, manifest, limits, deployedVersion });
+    const wantsBundles = registry
+      .allRevisions()
+      .some(
+        ({ agent, sourceSha256 }) => agent === fullName(manifest) && sourceSha256 === undefined,
+      );
+    const outcome = await builds.run({ source, manifest, limits, deployedVersion, wantsBundles });
     switch (outcome.kind) {
       case "refused":
         throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
@@ -113,7 +121,7 @@ export class Deployer {
   private async register(
     request: DeployRequest,
     manifest: AgentManifest,
-    { version, original, code, stages }: BuildOutcome & { kind: "built" },
+    { built, stages }: BuildOutcome & { kind: "built" },
   ): Promise<Deployed> {
     const { registry, controller } = this.ports;
     const { source } = request;
@@ -122,12 +130,20 @@ export class Deployer {
     // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
     await controller.reconcile(agent);
     const existing = await controller.sharesOf(agent);
-    if (!request.resetMemory) this.checkMemory(agent, code, existing);
+    const stable = before && registry.revision(before.revision);
+    const succession = new Succession(registry, this.ports.partitions, {
+      revision: stable,
+      shares: request.resetMemory ? [] : existing,
+      isLimited: !controller.hasGenerations(before),
+    });
+    const added = await succession.versionFor(built, manifest);
+    if (added.version === stable?.version) return this.finish(manifest, stable.id);
     const language = source.kind === "source" ? source.language : "wasm";
-    const revision = await registry.addVersion({ version, manifest, original, code });
+    const revision = await registry.addVersion(added);
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");
+    const upgrade = await this.check(succession, revision);
     const next: AgentRecord = {
       namespace: manifest.namespace,
       name: manifest.name,
@@ -138,33 +154,25 @@ export class Deployer {
         : { status: before.status, reason: before.reason }),
       deployedAtMs: this.ports.nowMs(),
       language,
-      moduleBytes: original.length,
+      moduleBytes: added.original.length,
     };
-    const record = await controller.retarget(before, next, "deploy");
+    const isDry = request.isDryRun === true;
+    const record = isDry ? next : await controller.retarget(before, next, "deploy");
     await registry.endDeployment(revision.id);
     const shares = await controller.sharesOf(agent);
-    const impact = impactOf(request.resetMemory ? existing : [], shares);
-    return { record, changed: true, stages, impact, shares };
+    const impact = isDry ? impactOf([], []) : impactOf(request.resetMemory ? existing : [], shares);
+    return { record, changed: true, stages, impact, upgrade, shares };
   }
 
-  /** Refuses code that can't take over the memory of existing actors, so that no memory is lost by accident. */
-  private checkMemory(agent: string, code: DeployedCode, shares: readonly AgentShareInfo[]): void {
-    const { registry } = this.ports;
-    const missing = new Set<string>();
-    let count = 0;
-    for (const [revision, actors] of shares.flatMap((share) => share.actorsByRevision)) {
-      const isExported = registry.exportsState(revision);
-      if ((code.importsState && isExported) || registry.startsFrom(revision, code)) continue;
-      count += actors;
-      if (!isExported) missing.add("the running code has no exportState");
-    }
-    if (count === 0) return;
-    if (!code.importsState) missing.add("the new code has no importState");
-    const actors = count === 1 ? "1 actor" : `${String(count)} actors`;
-    throw new CaxtonError(
-      "MEMORY_STATE_WOULD_BE_LOST",
-      `The memory of ${actors} of ${agent} would be lost: ${[...missing].join(", and ")}.`,
-    );
+  /** Rejects if the revision would lose data of existing actors. The revision is then deleted later. */
+  private check(
+    succession: Succession,
+    revision: AgentRevision,
+  ): Promise<UpgradePreview | undefined> {
+    return succession.check(revision).catch(async (error: unknown) => {
+      await this.ports.registry.endDeployment(revision.id);
+      throw error;
+    });
   }
 }
 

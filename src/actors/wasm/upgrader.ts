@@ -59,9 +59,9 @@ export class Upgrader {
 
   /** Returns the state for the log. With `isRehearsal`, the actor's live memory stays as it is. */
   export(actor: Actor, request: UpgradeRequest, isRehearsal: boolean): Buffer {
-    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    const from = (this.turn.revision = actor.revision);
+    const to = this.ports.revision(request.revision);
     const way = wayBetween(from, to);
-    this.turn.revision = from;
     if (way === undefined || (way === "variables" && request.isLimited)) {
       throw new HostTrap(
         "UPGRADE_FAILED",

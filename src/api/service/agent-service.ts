@@ -10,6 +10,7 @@ import type {
   SourceBundle,
   SuspendAgentRequest,
 } from "../../gen/caxton/v1/agent.ts";
+import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { logSource } from "./agent-log.ts";
 import type { ApiContext } from "../request.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
@@ -82,8 +83,8 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
     throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
   }
-  const { manifest, resetMemory } = request;
-  const deployment: DeployRequest = { manifest, source, resetMemory };
+  const { manifest, resetMemory, dryRun: isDryRun } = request;
+  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun };
   const result = await api.kernel.agents.deploy(deployment);
   const { http, limits } = result.agent.manifest;
   return {
@@ -91,6 +92,7 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     warnings: routeWarnings(http, limits.messageBytesMax).map((each) => ({ hint: "", ...each })),
     changed: result.changed,
     stages: result.stages.map(encodeStage),
+    upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
     ...result.impact,
   };
 }

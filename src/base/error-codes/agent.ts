@@ -56,7 +56,7 @@ export const AGENT_ERRORS = define({
     http: 409,
     retryable: false,
     text: "Actors of this agent have state in memory that the new code can't import.",
-    hint: "Deploy with --reset-memory to drop that state; key-value state is always kept. Agents that export exportState and importState from their first version on keep it.",
+    hint: "Keep the data as the findings say, or with a migration: see docs/releases.md. --reset-memory drops all memory; key-value state is always kept.",
   },
   MAILBOX_FULL: {
     grpc: "RESOURCE_EXHAUSTED",
@@ -188,8 +188,8 @@ export const AGENT_ERRORS = define({
     grpc: "FAILED_PRECONDITION",
     http: 409,
     retryable: false,
-    text: "An actor could not be upgraded to the new version of its agent; the actor is quarantined.",
-    hint: "Deploy a version that exports and imports the state without failing; the actor then continues. Or drop its memory with 'caxton actor reset'.",
+    text: "An actor could not be upgraded to the new version of its agent. It keeps its memory and its version.",
+    hint: "Correct the migration or importState, and deploy again. Or leave one actor on its version with 'caxton actor pin', or drop its memory with 'caxton actor reset'.",
   },
   SNAPSHOT_DAMAGED: {
     grpc: "DATA_LOSS",

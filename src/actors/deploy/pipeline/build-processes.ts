@@ -131,7 +131,7 @@ function interpreterOf(
   outcome: BuildOutcome,
 ): Interpreter | undefined {
   if (outcome.kind !== "built") return undefined;
-  const { guestKind, module, sourceMap } = outcome.code;
+  const { guestKind, module, sourceMap } = outcome.built.code;
   return sourceMap === undefined ? undefined : { guestKind, limits, module };
 }
 

@@ -8,6 +8,7 @@ import type { ErrorCode, Finding } from "../../../base/errors.ts";
 import type { DeploySource, DeployStage } from "../../contract/kernel.ts";
 import type { AgentManifest } from "../../agent/manifest.ts";
 import { compileAssemblyScript } from "../languages/assemblyscript.ts";
+import { wrapAwaits } from "../languages/awaits.ts";
 import { collectPython } from "../languages/python.ts";
 import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
 import type { GuestKind } from "../../wasm/guest-adapters.ts";
@@ -21,6 +22,8 @@ export interface BuildRequest {
   readonly limits: NodeLimits;
   /** The version that the agent runs now. A build of the same version ends early. */
   readonly deployedVersion: string | undefined;
+  /** Whether the agent has revisions that an earlier release has built. */
+  readonly wantsBundles?: boolean;
   /**
    * A language interpreter that another build process has already rewritten. It is sent only with the first request to
    * a new process.
@@ -35,17 +38,21 @@ export interface Interpreter {
   readonly module: RewrittenModule;
 }
 
+export interface BuiltCode {
+  /** The uploaded module, or the result of compiling the uploaded source. */
+  readonly original: Uint8Array;
+  readonly code: DeployedCode;
+  /** Hash of the author's code. Unlike `original`, it does not depend on the runtime or compiler of this release. */
+  readonly sourceSha256: string;
+  /** Forms in which the programs of earlier releases would end with this bundle. Empty unless the request asks for them. */
+  readonly bundles: readonly { readonly bytes: number; readonly sha256: string }[];
+  /** See `memoryKeyOf`. A build leaves it out. */
+  readonly memoryKey?: string | undefined;
+}
+
 export type BuildOutcome =
   | { readonly kind: "unchanged" }
-  | {
-      readonly kind: "built";
-      /** One SHA-256 hash over both the uploaded code (module or bundle) and the manifest. */
-      readonly version: string;
-      /** The uploaded module, or the result of compiling the uploaded source. */
-      readonly original: Uint8Array;
-      readonly code: DeployedCode;
-      readonly stages: readonly DeployStage[];
-    }
+  | { readonly kind: "built"; readonly built: BuiltCode; readonly stages: readonly DeployStage[] }
   | {
       readonly kind: "refused";
       readonly code: ErrorCode;
@@ -62,15 +69,31 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   if (compiled.kind === "failed") {
     return { kind: "refused", code: "COMPILE_FAILED", findings: compiled.findings };
   }
-  const { original, module, program } = compiled;
-  const version = versionOf(original, manifest);
-  if (version === request.deployedVersion) return { kind: "unchanged" };
+  const { original, module, program, bundle } = compiled;
+  if (versionOf(original, manifest) === request.deployedVersion) return { kind: "unchanged" };
   const outcome = deployPipeline(module, manifest.limits, limits, program);
   if (!outcome.passed) {
     const { code, findings } = outcome.refusal;
     return { kind: "refused", code, findings };
   }
-  return { kind: "built", version, original, code: outcome.code, stages: outcome.stages };
+  const forms = bundle !== undefined && request.wantsBundles === true ? earlierForms(bundle) : [];
+  const bundles = forms.map((form) => ({ bytes: Buffer.byteLength(form), sha256: sha256(form) }));
+  const sourceSha256 = sha256(bundle ?? contentOf(request.source));
+  const built = { original, code: outcome.code, sourceSha256, bundles };
+  return { kind: "built", built, stages: outcome.stages };
+}
+
+function earlierForms(bundle: string): string[] {
+  return [`${bundle}\n`, `${wrapAwaits(bundle)}\n`];
+}
+
+function contentOf(source: DeploySource): Uint8Array | string {
+  if (source.kind === "module") return source.bytes;
+  return JSON.stringify([...source.files].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+function sha256(content: Uint8Array | string): string {
+  return createHash("sha256").update(content).digest("hex");
 }
 
 type Compiled =
@@ -79,6 +102,8 @@ type Compiled =
       readonly original: Uint8Array;
       readonly module: Uint8Array;
       readonly program?: AgentProgram;
+      /** The author's part of a program in TypeScript. */
+      readonly bundle?: string;
     }
   | { readonly kind: "failed"; readonly findings: readonly Finding[] };
 
@@ -95,9 +120,9 @@ async function compile(source: DeploySource, limits: NodeLimits): Promise<Compil
     case "typescript": {
       const bundled = await compileTypeScript(source.files, limits.bundleBytesMax);
       if (bundled.kind === "failed") return bundled;
-      const { program: text, sourceMap } = bundled;
+      const { program: text, sourceMap, bundle } = bundled;
       const program = { guestKind: "quickjs", text, sourceMap } as const;
-      return { kind: "compiled", original: text, module: readQuickJs(), program };
+      return { kind: "compiled", original: text, module: readQuickJs(), program, bundle };
     }
     case "python": {
       const collected = collectPython(source.files, limits.bundleBytesMax);
@@ -109,6 +134,7 @@ async function compile(source: DeploySource, limits: NodeLimits): Promise<Compil
   }
 }
 
-function versionOf(original: Uint8Array, manifest: AgentManifest): string {
+/** Returns one SHA-256 hash over both the code and the manifest. */
+export function versionOf(original: Uint8Array, manifest: AgentManifest): string {
   return createHash("sha256").update(original).update(JSON.stringify(manifest)).digest("hex");
 }

@@ -29,6 +29,8 @@ export interface DeployNodeLimits {
 /** A module that has passed all checks, and the data that a node needs to run the module. */
 export interface DeployedCode {
   readonly module: RewrittenModule;
+  /** Hash of the module before it was rewritten. */
+  readonly plainSha256: string | undefined;
   readonly guestKind: GuestKind;
   /**
    * The initial memory of instances, encoded as a blob; undefined if each instance runs the module's initialisation.
@@ -149,6 +151,7 @@ export function deployPipeline(
       sourceMap: program?.sourceMap,
       exportsState: EXPORTING.some((name) => exported.includes(name)),
       importsState: IMPORTING.some((name) => exported.includes(name)),
+      plainSha256: createHash("sha256").update(bytes).digest("hex"),
       migrations: seen.migrations,
       importsTimers: exported.includes("importTimers"),
     },

@@ -81,6 +81,8 @@ export interface LocalPartitionsPorts {
   readonly ownership: OwnershipCheck | undefined;
   /** Reads the records of the agents again. Rejects with AGENT_CONFLICT if the agent has been changed since this change. */
   checkChange(agent: string, control: Control): Promise<void>;
+  /** Reads the records of the agents again, so that the workers know all revisions. */
+  refreshAgents(): Promise<void>;
   /** Called when a change of an agent or of a schedule is durable. */
   agentChanged(partition: number): void;
 }
@@ -157,6 +159,7 @@ export class LocalPartitions implements PartitionCalls {
     const { pool, ownership } = this.ports;
     const { partition } = query;
     if (!pool.isReady(partition)) throw unavailable(partition);
+    if (query.kind === "rehearse") await this.ports.refreshAgents();
     // The check comes first. After the answer, it could pass because this node has opened the partition again meanwhile.
     if (query.allowsStale !== true) await ownership?.confirm(partition);
     return pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));

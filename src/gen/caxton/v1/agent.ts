@@ -298,6 +298,8 @@ export interface DeployAgentRequest {
     | undefined;
   /** Drop the memory of existing actors if the code changes. */
   resetMemory: boolean;
+  /** Run all checks, and answer as if the version were deployed. The agent does not change. */
+  dryRun?: boolean | undefined;
 }
 
 export interface SourceBundle {
@@ -331,6 +333,31 @@ export interface DeployAgentResponse {
   messagesEnded: number;
   /** Settings of the manifest that do not have the effect that they name. */
   warnings: Finding[];
+  /** What happens to existing actors. Absent if none of them gets this version. */
+  upgrade: UpgradePreview | undefined;
+}
+
+/** The result of upgrading copies of some actors. The lists have names. */
+export interface UpgradePreview {
+  actorsTried: number;
+  /** True if actors run the same source, and so keep their whole memory. */
+  keepsMemory: boolean;
+  /** Variables with data that actors have changed. */
+  kept: string[];
+  /** Variables that only the new code has. */
+  added: string[];
+  /** Variables that are dropped, or that the new code lacks and the actors have not changed. */
+  gone: string[];
+  /** Migrations that have run. */
+  migrations: string[];
+  /** Data that is not carried, and actors that will stay on their version. */
+  notes: UpgradeNote[];
+}
+
+export interface UpgradeNote {
+  /** A variable, or the address of an actor. */
+  name: string;
+  text: string;
 }
 
 export interface DeployStage {
@@ -557,7 +584,7 @@ export interface StreamAgentLogResponse {
 }
 
 function createBaseDeployAgentRequest(): DeployAgentRequest {
-  return { manifest: "", source: undefined, resetMemory: false };
+  return { manifest: "", source: undefined, resetMemory: false, dryRun: undefined };
 }
 
 export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
@@ -575,6 +602,9 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     }
     if (message.resetMemory !== false) {
       writer.uint32(32).bool(message.resetMemory);
+    }
+    if (message.dryRun !== undefined) {
+      writer.uint32(40).bool(message.dryRun);
     }
     return writer;
   },
@@ -624,6 +654,14 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
             message.resetMemory = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -657,6 +695,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
       }
     }
     message.resetMemory = object.resetMemory ?? false;
+    message.dryRun = object.dryRun ?? undefined;
     return message;
   },
 };
@@ -815,6 +854,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     actorsWithTimers: 0,
     messagesEnded: 0,
     warnings: [],
+    upgrade: undefined,
   };
 }
 
@@ -840,6 +880,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     for (const v of message.warnings) {
       Finding.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.upgrade !== undefined) {
+      UpgradePreview.encode(message.upgrade, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -913,6 +956,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.warnings.push(Finding.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.upgrade = UpgradePreview.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -937,6 +988,203 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     message.actorsWithTimers = object.actorsWithTimers ?? 0;
     message.messagesEnded = object.messagesEnded ?? 0;
     message.warnings = object.warnings?.map((e) => Finding.fromPartial(e)) || [];
+    message.upgrade = (object.upgrade !== undefined && object.upgrade !== null)
+      ? UpgradePreview.fromPartial(object.upgrade)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseUpgradePreview(): UpgradePreview {
+  return { actorsTried: 0, keepsMemory: false, kept: [], added: [], gone: [], migrations: [], notes: [] };
+}
+
+export const UpgradePreview: MessageFns<UpgradePreview> = {
+  encode(message: UpgradePreview, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.actorsTried !== 0) {
+      writer.uint32(8).uint32(message.actorsTried);
+    }
+    if (message.keepsMemory !== false) {
+      writer.uint32(16).bool(message.keepsMemory);
+    }
+    for (const v of message.kept) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.added) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.gone) {
+      writer.uint32(42).string(v!);
+    }
+    for (const v of message.migrations) {
+      writer.uint32(50).string(v!);
+    }
+    for (const v of message.notes) {
+      UpgradeNote.encode(v!, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradePreview {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUpgradePreview();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.actorsTried = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keepsMemory = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.kept.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.added.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.gone.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.migrations.push(reader.string());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.notes.push(UpgradeNote.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UpgradePreview>): UpgradePreview {
+    return UpgradePreview.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UpgradePreview>): UpgradePreview {
+    const message = createBaseUpgradePreview();
+    message.actorsTried = object.actorsTried ?? 0;
+    message.keepsMemory = object.keepsMemory ?? false;
+    message.kept = object.kept?.map((e) => e) || [];
+    message.added = object.added?.map((e) => e) || [];
+    message.gone = object.gone?.map((e) => e) || [];
+    message.migrations = object.migrations?.map((e) => e) || [];
+    message.notes = object.notes?.map((e) => UpgradeNote.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseUpgradeNote(): UpgradeNote {
+  return { name: "", text: "" };
+}
+
+export const UpgradeNote: MessageFns<UpgradeNote> = {
+  encode(message: UpgradeNote, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.text !== "") {
+      writer.uint32(18).string(message.text);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeNote {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUpgradeNote();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.text = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UpgradeNote>): UpgradeNote {
+    return UpgradeNote.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UpgradeNote>): UpgradeNote {
+    const message = createBaseUpgradeNote();
+    message.name = object.name ?? "";
+    message.text = object.text ?? "";
     return message;
   },
 };

@@ -1,0 +1,144 @@
+/** Turns the results of upgraded copies into the answer of a deployment, or into its refusal. */
+import { nearest } from "../../base/config/nearest.ts";
+import { CaxtonError, type Finding } from "../../base/errors.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
+import type { UpgradeSettings } from "../agent/upgrade-settings.ts";
+import type { LostData, UpgradePreview, VariablesReport } from "../contract/upgrades.ts";
+import { plainAddress } from "../message/address.ts";
+import type { RehearsedActor } from "../partition/turns/rehearsals.ts";
+import { describeLoss } from "../wasm/upgrade-form.ts";
+
+/** Number of different failures that an answer shows. */
+const FAILURES_MAX = 5;
+
+/** Throws if the new code fails for an actor, or would lose its data. */
+export function judgeRehearsal(
+  actors: readonly RehearsedActor[],
+  next: AgentRevision,
+): Omit<UpgradePreview, "keepsMemory"> {
+  const reports = actors.flatMap(({ outcome }) =>
+    outcome.kind === "done" ? (outcome.report ?? []) : [],
+  );
+  const names = (list: (report: VariablesReport) => readonly string[]): string[] => [
+    ...new Set(reports.flatMap(list)),
+  ];
+  const added = names((report) => report.added);
+  // No new code can mend an export. And one actor that is stuck already must not block all later deployments.
+  const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
+    hasFailedBefore || (outcome.kind === "failed" && outcome.isInExport === true);
+  const deciding = actors.filter((actor) => !stays(actor));
+  refuseFailures(deciding, next);
+  refuseLosses(deciding, added, next);
+  const staying = distinct(actors.filter(stays).flatMap(problemsOf), ({ message }) => message)
+    .slice(0, FAILURES_MAX)
+    .map(({ at, message }) => ({ name: at, text: `will stay on its version: ${message}` }));
+  const notes = distinct(
+    reports.flatMap((report) => report.notes),
+    ({ name }) => name,
+  );
+  return {
+    actorsTried: actors.length,
+    kept: names((report) => report.kept),
+    added,
+    gone: names((report) => report.gone),
+    migrations: names((report) => report.migrations),
+    notes: [...notes, ...staying],
+  };
+}
+
+function problemsOf(actor: RehearsedActor): Finding[] {
+  const { address, outcome } = actor;
+  const messages = outcome.kind === "failed" ? [outcome.reason] : lossesOf(actor).map(describeLoss);
+  return messages.map((message) => ({ at: plainAddress(address), message }));
+}
+
+/** A promise of a busy actor is probably settled before the actor's real upgrade. */
+function lossesOf({ outcome, isBusy }: RehearsedActor): readonly LostData[] {
+  const lost = outcome.kind === "done" ? (outcome.report?.lost ?? []) : [];
+  return lost.filter(({ reason }) => !isBusy || reason !== "value");
+}
+
+function refuseFailures(actors: readonly RehearsedActor[], { agent }: AgentRevision): void {
+  const failed = actors.filter(({ outcome }) => outcome.kind === "failed");
+  if (failed.length === 0) return;
+  const findings = distinct(failed.flatMap(problemsOf), ({ message }) => message).slice(
+    0,
+    FAILURES_MAX,
+  );
+  const text = `The new code of ${agent} fails for ${failed.length} of ${actorCount(actors.length)} whose copies were upgraded. Nothing is deployed.`;
+  throw new CaxtonError("UPGRADE_FAILED", text, { findings });
+}
+
+function refuseLosses(
+  actors: readonly RehearsedActor[],
+  added: readonly string[],
+  next: AgentRevision,
+): void {
+  const losing = actors.filter((actor) => lossesOf(actor).length > 0);
+  if (losing.length === 0) return;
+  const all = losing.flatMap((actor) =>
+    lossesOf(actor).map((loss) => ({ ...loss, address: actor.address })),
+  );
+  const losses = distinct(all, ({ name }) => name);
+  const findings: Finding[] = losses.map((loss) => ({
+    at: plainAddress(loss.address),
+    message: describeLoss(loss),
+  }));
+  const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
+  throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {
+    findings: [...remedies(losses, added, next.manifest.upgrade), ...findings],
+  });
+}
+
+/** Returns the lines for the manifest. Each replaces the line of the same key, so it repeats what that has. */
+function remedies(
+  losses: readonly LostData[],
+  added: readonly string[],
+  settings: UpgradeSettings,
+): Finding[] {
+  const names = (...reasons: LostData["reason"][]): string[] =>
+    losses.filter(({ reason }) => reasons.includes(reason)).map(({ name }) => name);
+  const [missing, droppable] = [names("gone", "class"), names("gone", "value")];
+  const findings: Finding[] = [];
+  if (missing.length > 0) {
+    const only = missing.length === 1 && added.length === 1 ? added[0] : undefined;
+    const guesses = missing.map(
+      (name) => [name, only ?? nearest(name, added) ?? "NEW_NAME"] as const,
+    );
+    const renames = Object.entries({ ...settings.rename, ...Object.fromEntries(guesses) });
+    const line = `rename: { ${renames.map((pair) => pair.map(quoted).join(": ")).join(", ")} }`;
+    findings.push({
+      at: "spec.upgrade.rename",
+      message: `has no new name for ${missing.join(", ")}`,
+      hint: `After a rename, ${pasteLine(settings, line)}`,
+    });
+  }
+  if (droppable.length > 0) {
+    const line = `drop: [${[...(settings.drop ?? []), ...droppable].map(quoted).join(", ")}]`;
+    findings.push({
+      at: "spec.upgrade.drop",
+      message: `does not list ${droppable.join(", ")}`,
+      hint: `To delete the data, ${pasteLine(settings, line)}`,
+    });
+  }
+  return findings;
+}
+
+/** Returns the end of a sentence that tells the author where to put a line of `spec.upgrade`. */
+export function pasteLine(settings: UpgradeSettings, line: string): string {
+  const hasKey = Object.keys(settings).length > 0;
+  return hasKey ? `paste below spec.upgrade: ${line}` : `paste below spec: upgrade: { ${line} }`;
+}
+
+export function actorCount(count: number): string {
+  return count === 1 ? "1 actor" : `${count} actors`;
+}
+
+/** Quotes a name unless YAML reads it as a text. */
+function quoted(name: string): string {
+  return /^(?!(true|false|null)$)[a-z_$][\w$]*$/i.test(name) ? name : JSON.stringify(name);
+}
+
+function distinct<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
+  return [...Map.groupBy(items, keyOf).values()].map(([first]) => first!);
+}

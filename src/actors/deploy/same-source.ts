@@ -1,0 +1,96 @@
+/**
+ * Lets actors keep their whole memory when a deployment has the source that they run. The new revision then has the initial
+ * memory of the earlier one, and so its runtime, even if a newer Caxton builds something else from the source.
+ */
+import { createHash } from "node:crypto";
+import { memoryKeyOf, templateKeyOf } from "../agent/agent-revision.ts";
+import type { AgentLimits } from "../agent/manifest.ts";
+import { decodeDelta, encodeDelta } from "../wasm/memory-delta.ts";
+import { withMemoryLimit } from "../wasm/rewrite/memory-limit.ts";
+import type { RevisionRecord } from "./agent-records.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+import type { BuiltCode } from "./pipeline/build.ts";
+
+type Blobs = Pick<AgentRegistry, "blob">;
+
+/** Limits that are part of a rewritten module. */
+const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as const;
+
+/** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
+export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
+  return sha256(code.template ?? code.module.bytes) === templateKeyOf(revision);
+}
+
+/** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */
+export async function hasSameSource(
+  built: BuiltCode,
+  revision: RevisionRecord,
+  blobs: Blobs,
+): Promise<boolean> {
+  const { original, code, sourceSha256, bundles } = built;
+  if (revision.sourceSha256 !== undefined) return revision.sourceSha256 === sourceSha256;
+  if (revision.originalSha256 === sha256(original)) return true;
+  if (code.guestKind === "python") return revision.sourceMapSha256 === sha256(code.sourceMap!);
+  const program = await blobs.blob(revision.originalSha256);
+  return bundles.some((bundle) => sha256(program.subarray(-bundle.bytes)) === bundle.sha256);
+}
+
+/** Returns the revision's code with the new limits, or undefined if its actors can't keep their memory under them. */
+export async function withEarlierCode(
+  built: BuiltCode,
+  limits: AgentLimits,
+  earlier: RevisionRecord,
+  blobs: Blobs,
+): Promise<BuiltCode | undefined> {
+  const { info } = built.code.module;
+  const globals = info.mutableGlobals.map(({ exportName }) => exportName);
+  if (globals.join() !== earlier.globals.join()) return undefined;
+  const bytes = await moduleWithLimits(built, limits, earlier, blobs);
+  if (bytes === undefined) return undefined;
+  const read = async (hash: string | undefined): Promise<Uint8Array | undefined> =>
+    hash === undefined ? undefined : blobs.blob(hash);
+  const [template, sourceMap] = [
+    await read(earlier.templateSha256),
+    await read(earlier.sourceMapSha256),
+  ];
+  const { guestKind, exportsState, importsState, importsTimers = false, migrations } = earlier;
+  return {
+    ...built,
+    original: await blobs.blob(earlier.originalSha256),
+    memoryKey: memoryKeyOf(earlier),
+    code: {
+      module: { bytes, info },
+      template: template && encodeDelta(decodeDelta(template, earlier.moduleSha256), sha256(bytes)),
+      sourceMap: sourceMap && Buffer.from(sourceMap).toString(),
+      plainSha256: earlier.plainSha256,
+      guestKind,
+      exportsState,
+      importsState,
+      importsTimers,
+      migrations,
+    },
+  };
+}
+
+async function moduleWithLimits(
+  { code }: BuiltCode,
+  limits: AgentLimits,
+  earlier: RevisionRecord,
+  blobs: Blobs,
+): Promise<Uint8Array | undefined> {
+  const before = earlier.manifest.limits;
+  const changed = MODULE_LIMITS.filter((name) => limits[name] !== before[name]);
+  // All turns of such actors are replayed with the newest limits.
+  if (earlier.replayOnly && changed.some((name) => limits[name] < before[name])) return undefined;
+  if (changed.length === 0) return blobs.blob(earlier.moduleSha256);
+  if (code.plainSha256 === (earlier.plainSha256 ?? earlier.originalSha256))
+    return code.module.bytes;
+  // The node no longer has the interpreter, so it can't rewrite it.
+  if (changed.some((name) => name !== "memoryPagesMax")) return undefined;
+  const module = await blobs.blob(earlier.moduleSha256);
+  return withMemoryLimit(module, before.memoryPagesMax, limits.memoryPagesMax);
+}
+
+function sha256(content: Uint8Array | string): string {
+  return createHash("sha256").update(content).digest("hex");
+}

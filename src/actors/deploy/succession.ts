@@ -1,0 +1,138 @@
+/** Decides how the existing actors of an agent get to a new version, and refuses a version that would lose their data. */
+import { CaxtonError } from "../../base/errors.ts";
+import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
+import { lineageAfter } from "../agent/lineage.ts";
+import type { AgentManifest } from "../agent/manifest.ts";
+import type { UpgradePreview } from "../contract/upgrades.ts";
+import type { AgentShareInfo } from "../partition/queries.ts";
+import type { RehearsedActor } from "../partition/turns/rehearsals.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import type { AgentRegistry, NewVersion } from "./agent-registry.ts";
+import { type BuiltCode, versionOf } from "./pipeline/build.ts";
+import { actorCount, judgeRehearsal, pasteLine } from "./rehearsal-verdict.ts";
+import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
+
+/** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
+const REHEARSED_ACTORS = 32;
+
+export interface Predecessors {
+  /** The agent's stable revision. Undefined for a new agent. */
+  readonly revision: AgentRevision | undefined;
+  /** The agent in each partition. Empty if the deployment deletes the memory of the actors. */
+  readonly shares: readonly AgentShareInfo[];
+  /** True while the cluster has nodes of earlier releases, which know only `exportState`. */
+  readonly isLimited: boolean;
+}
+
+export class Succession {
+  readonly #registry: AgentRegistry;
+  readonly #partitions: PartitionAccess;
+  readonly #before: Predecessors;
+
+  constructor(registry: AgentRegistry, partitions: PartitionAccess, before: Predecessors) {
+    this.#registry = registry;
+    this.#partitions = partitions;
+    this.#before = before;
+  }
+
+  /** Returns the version to store. It has the code of an earlier revision if that lets actors keep their memory. */
+  async versionFor(built: BuiltCode, manifest: AgentManifest): Promise<NewVersion> {
+    const { revision } = this.#before;
+    const chosen = (await this.#keepingMemory(built, manifest)) ?? built;
+    const version = versionOf(chosen.original, manifest);
+    const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
+    return { ...chosen, version, manifest, lineage };
+  }
+
+  async #keepingMemory(
+    built: BuiltCode,
+    { limits }: AgentManifest,
+  ): Promise<BuiltCode | undefined> {
+    const { revision, shares, isLimited } = this.#before;
+    if (revision === undefined || shares.every(({ actors }) => actors === 0)) return undefined;
+    for (const id of new Set([revision.id, ...this.#actorsByRevision().keys()])) {
+      const earlier = this.#registry.revision(id);
+      if (startsLike(built, earlier)) return { ...built, memoryKey: earlier.memoryKey };
+      if (!(await hasSameSource(built, earlier, this.#registry))) continue;
+      const kept = await withEarlierCode(built, limits, earlier, this.#registry);
+      if (kept !== undefined && (!isLimited || startsLike(kept, earlier))) return kept;
+    }
+    return undefined;
+  }
+
+  /** Counts the actors that have memory and are not pinned. */
+  #actorsByRevision(): Map<number, number> {
+    const counts = new Map<number, number>();
+    for (const { actorsByRevision, pinnedByRevision = [] } of this.#before.shares) {
+      const pinned = new Map(pinnedByRevision);
+      for (const [id, actors] of actorsByRevision) {
+        const free = actors - (pinned.get(id) ?? 0);
+        if (free > 0) counts.set(id, (counts.get(id) ?? 0) + free);
+      }
+    }
+    return counts;
+  }
+
+  /**
+   * Upgrades copies of some actors to a revision that is stored, but not deployed. Rejects if data would be lost, or if the
+   * new code fails. Resolves with undefined if no actor needs an upgrade or keeps its memory.
+   */
+  async check(next: AgentRevision): Promise<UpgradePreview | undefined> {
+    const counts = [...this.#actorsByRevision()];
+    const groups = counts.map(([id, actors]) => ({ from: this.#registry.revision(id), actors }));
+    const upgraded = groups.filter(({ from }) => !hasSameMemory(from, next));
+    const keepsMemory = upgraded.length < groups.length;
+    const isPinning = next.manifest.upgrade.existingActors === "pin";
+    if (!keepsMemory && (upgraded.length === 0 || isPinning)) return undefined;
+    if (!isPinning) this.#checkWays(upgraded, next);
+    const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
+    const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
+    return { ...judgeRehearsal(rehearsed, next), keepsMemory };
+  }
+
+  async #rehearse({ id: revision }: AgentRevision): Promise<RehearsedActor[]> {
+    const partitions = this.#partitions;
+    const used = this.#before.shares.filter(({ actorsByRevision }) => actorsByRevision.length > 0);
+    const actorsMax = Math.ceil(REHEARSED_ACTORS / used.length);
+    const results = partitions.ids.map((partition) =>
+      partitions.query<RehearsedActor[]>({ kind: "rehearse", partition, revision, actorsMax }),
+    );
+    return (await Promise.all(results)).flat();
+  }
+
+  #checkWays(
+    groups: readonly { from: AgentRevision; actors: number }[],
+    next: AgentRevision,
+  ): void {
+    const { isLimited } = this.#before;
+    const stuck = groups.filter(({ from }) => {
+      const way = wayBetween(from, next);
+      return way === undefined || (way === "variables" && isLimited);
+    });
+    if (stuck.length === 0) return;
+    const actors = actorCount(stuck.reduce((sum, group) => sum + group.actors, 0));
+    const reasons = [...new Set(stuck.map(({ from }) => whyNoWay(from, next)))].join(", and ");
+    const pin = pasteLine(next.manifest.upgrade, "existingActors: pin");
+    const keep = isLimited
+      ? "Finish the upgrade of the cluster first."
+      : `To leave these actors on their version, ${pin}`;
+    throw new CaxtonError(
+      "MEMORY_STATE_WOULD_BE_LOST",
+      `The memory of ${actors} of ${next.agent} would be lost: ${reasons}.`,
+      {
+        findings: [
+          { at: "spec.upgrade", message: "does not say what becomes of these actors", hint: keep },
+        ],
+      },
+    );
+  }
+}
+
+function whyNoWay(from: AgentRevision, to: AgentRevision): string {
+  if (wayBetween(from, to) !== undefined)
+    return "variables are carried only from cluster version 3 on";
+  if (from.exportsState === true) return "the new code has no importState";
+  if (from.migrations !== undefined) return "the new code is in another language";
+  const isScript = from.guestKind === "python" || from.guestKind?.startsWith("quickjs") === true;
+  return `the running code has no exportState${isScript ? " and was built by an earlier release" : ""}`;
+}
