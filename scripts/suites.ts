@@ -13,7 +13,7 @@ import { mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
-import { CHECKPOINT_4, OLDEST, PREVIOUS } from "../test/upgrade/versions.ts";
+import { CHECKPOINT_4, RELEASES } from "../test/upgrade/versions.ts";
 
 interface Suite {
   readonly name: string;
@@ -143,7 +143,7 @@ const CI: readonly Suite[] = [
     name: "breaking",
     budgetS: 10,
     cores: 1,
-    command: ["sh", "-c", [OLDEST, PREVIOUS].map(breaking).join(" && ")],
+    command: ["sh", "-c", RELEASES.map(breaking).join(" && ")],
     needsHistory: true,
   },
   // Builds its nats-server with Go, which takes a third of the budget on a new machine.
@@ -218,7 +218,7 @@ function hasHistory(): boolean {
     spawnSync("git", args, { cwd: ROOT, encoding: "utf8", timeout: FETCH_MS_MAX });
   const isShallow = (): boolean => git("rev-parse", "--is-shallow-repository").stdout !== "false\n";
   const has = (commit: string): boolean => git("cat-file", "-e", `${commit}^{commit}`).status === 0;
-  if ([OLDEST, CHECKPOINT_4, PREVIOUS].every(has) || !isShallow()) return true;
+  if ([...RELEASES, CHECKPOINT_4].every(has) || !isShallow()) return true;
   console.log("This clone lacks the commits of earlier releases. Fetching its history.");
   git("fetch", "--unshallow");
   return !isShallow();

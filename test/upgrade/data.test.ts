@@ -8,7 +8,7 @@ import { LAUNCHER } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
-import { CHECKPOINT_4, launcherOf, OLDEST, PREVIOUS } from "./versions.ts";
+import { CHECKPOINT_4, launcherOf, OLDEST, PREVIOUS, RELEASES } from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
@@ -21,7 +21,7 @@ const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
 const CASES = [
-  ...[OLDEST, PREVIOUS].flatMap((commit) => [
+  ...RELEASES.flatMap((commit) => [
     { commit, signal: "SIGTERM" as const },
     { commit, signal: "SIGKILL" as const },
   ]),
@@ -126,7 +126,7 @@ test("restores a backup of the last release", async () => {
   await expectToContinue((await startNode({ directory, sets: SETS })).wire, before);
 });
 
-test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => {
+test.for(RELEASES)("serves the command line of %s", async (commit) => {
   const node = await startNode({ directory: temporaryDirectory() });
   const launcher = launcherOf(commit);
   const run = (...args: string[]): Promise<string> => command(launcher, args, node);

@@ -62,7 +62,7 @@ test("nodes of two versions take partitions over from each other, and callers no
     return (JSON.parse(stdout) as { clusterVersion: number }).clusterVersion;
   };
   for (const id of ["a", "b"]) await replace(id, "SIGTERM", LAUNCHER);
-  expect(await clusterVersion()).toBe(1);
+  expect(await clusterVersion()).toBe(2);
   await replace("c", "SIGTERM", LAUNCHER);
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
   // The partitions of this node continue from the new formats.

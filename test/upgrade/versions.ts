@@ -6,8 +6,11 @@ import { join } from "node:path";
 export const OLDEST = "4974169";
 /** No release, but the only commit that tests the checkpoints of version 4. */
 export const CHECKPOINT_4 = "b2f221de";
+/** The release without a cluster version. */
+const CLUSTER_VERSION_1 = "c83afb19";
 /** The last release. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "c83afb19";
+export const PREVIOUS = "acbafe35";
+export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
 export function launcherOf(commit: string): string {
