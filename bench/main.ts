@@ -32,6 +32,7 @@ import type {
   RingScenarioOptions,
   ScenarioOptions,
   SoakOptions,
+  UpgradeOptions,
 } from "./scenarios/options.ts";
 import { native } from "./scenarios/native.ts";
 import { neighbours } from "./scenarios/neighbours.ts";
@@ -45,6 +46,7 @@ import { tellDurable } from "./scenarios/tell-durable.ts";
 import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
 import { tellHalfLoad } from "./scenarios/tell-half-load.ts";
 import { throughputCores } from "./scenarios/throughput-cores.ts";
+import { upgrade } from "./scenarios/upgrade.ts";
 
 type Measured = Pick<Report, "figures" | "ratios"> & Partial<Pick<Report, "environment">>;
 
@@ -82,6 +84,7 @@ type ClusterThroughputArguments = CommonArguments &
   Omit<ClusterThroughputOptions, keyof ScenarioOptions>;
 type OutsideArguments = CommonArguments & Omit<OutsideOptions, keyof ScenarioOptions>;
 type SoakArguments = CommonArguments & Omit<SoakOptions, keyof ScenarioOptions>;
+type UpgradeArguments = CommonArguments & Omit<UpgradeOptions, keyof ScenarioOptions>;
 
 const loadOptions = {
   inFlight: { type: "number", default: 4000, describe: "messages in flight" },
@@ -130,6 +133,12 @@ const soakOptions = {
   seconds: { type: "number", default: 600, describe: "duration of the measurement" },
   actors: { type: "number", default: 1000 },
   visits: { type: "number", default: 20, describe: "messages caused by one ask" },
+} as const;
+
+const upgradeOptions = {
+  sizes: { type: "number", array: true, default: [100, 1000, 10_000], describe: "KB of variables" },
+  rounds: { type: "number", default: 10, describe: "deployments for each size" },
+  actors: { type: "number", default: 10_000, describe: "actors that are upgraded under load" },
 } as const;
 
 const outsideOptions = {
@@ -309,6 +318,10 @@ await yargs(hideBin(process.argv))
   .command("recover", "a restart after a kill, with many actors", recoverOptions, (args) => {
     const { actors, turns, tailTurns, ...common } = args as unknown as RecoverArguments;
     return run("recover", common, (options) => recover({ ...options, actors, turns, tailTurns }));
+  })
+  .command("upgrade", "actors keep their variables under new code", upgradeOptions, (args) => {
+    const { sizes, rounds, actors, ...common } = args as unknown as UpgradeArguments;
+    return run("upgrade", common, (options) => upgrade({ ...options, sizes, rounds, actors }));
   })
   .command("peer-restate", "the same work on Caxton and on Restate", peerOptions, (args) => {
     const { cache, ...common } = args as unknown as PeerArguments;

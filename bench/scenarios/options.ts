@@ -112,3 +112,12 @@ export interface SoakOptions extends ScenarioOptions {
   /** Number of messages that each ask causes. */
   readonly visits: number;
 }
+
+export interface UpgradeOptions extends ScenarioOptions {
+  /** Sizes of an actor's variables, in KB of JSON. */
+  readonly sizes: readonly number[];
+  /** Number of deployments that are measured for each size. */
+  readonly rounds: number;
+  /** Number of actors that are upgraded under load. */
+  readonly actors: number;
+}

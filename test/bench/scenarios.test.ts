@@ -158,6 +158,12 @@ test("half of what a server can do, for a while", async () => {
   expect(report.ratios["p99_drift_ratio"]).toBeGreaterThan(0);
 });
 
+test("upgraded actors have their counts and histories", async () => {
+  const report = await bench("upgrade", "--sizes", "10", "100", "--rounds", "1", "--actors", "50");
+  expectFigures(report, ["upgrade_max_ms_at_100_kb", "all_upgraded_seconds", "ask_p99_ms_during"]);
+  expect(report.figures).toMatchObject({ client_errors: 0, verified_actors: 50 });
+});
+
 test("nothing is left behind, and memory passes for no disk", async () => {
   expect(readdirSync(directory)).toEqual([]);
   const inMemory = run(process.execPath, [MAIN, "limits", "--directory", "/dev/shm"]);
