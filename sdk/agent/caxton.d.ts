@@ -139,8 +139,12 @@ declare module "caxton" {
     readonly state: State;
     /** Returns a value from `config` in the manifest. Returns undefined if the name does not exist. */
     config(name: string): string | undefined;
-    /** Returns a flag from `flags` in the manifest. Returns false if the flag does not exist. */
+    /** Returns a flag from the manifest or from `caxton flag set`. Returns false if the flag does not exist. */
     flag(name: string): boolean;
+    /** Returns this actor's variant of a flag. Returns undefined if the agent has no such flag with variants. */
+    variant(flag: string): string | undefined;
+    /** Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has. */
+    outcome(name: string): void;
     readonly log: Log;
     /** Returns the time in milliseconds since 1970. The time does not change within a turn. */
     now(): number;

@@ -237,6 +237,31 @@ static inline size_t caxton_decimal(char *to, uint64_t value) {
   return bytes + 1;
 }
 
+/* ---- flags with variants ---- */
+
+/* Names of flags, variants and outcomes have at most 63 bytes. */
+enum { CAXTON_NAME_BYTES_MAX = 63 };
+
+/* Appends a name to a text. Returns the new length. A name that is too long is cut to one that is still too long. */
+static inline size_t caxton_append_name(char *text, const void *name, size_t bytes) {
+  size_t at = strlen(text);
+  if (bytes > CAXTON_NAME_BYTES_MAX) bytes = CAXTON_NAME_BYTES_MAX + 1;
+  memcpy(text + at, name, bytes);
+  return at + bytes;
+}
+
+/* Reads this actor's variant of a flag, like caxton_config_get. Returns -1 if there is no such flag with variants. */
+static inline int32_t caxton_variant(const void *flag, size_t flag_bytes, void *buffer, size_t buffer_bytes) {
+  char key[16 + CAXTON_NAME_BYTES_MAX] = "caxton.variant.";
+  return caxton_config_get(key, caxton_append_name(key, flag, flag_bytes), buffer, buffer_bytes);
+}
+
+/* Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has. */
+static inline void caxton_outcome(const void *name, size_t bytes) {
+  char topic[16 + CAXTON_NAME_BYTES_MAX] = "caxton.outcome.";
+  caxton_emit(topic, caxton_append_name(topic, name, bytes), topic, 0);
+}
+
 /* ---- the exported functions ---- */
 
 #define CAXTON_AGENT(on_message)                                              \

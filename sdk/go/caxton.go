@@ -288,6 +288,14 @@ func ConfigGet(key []byte) ([]byte, bool) {
 // FlagGet returns 1 if the flag is true, 0 if it is false, and -1 if it does not exist.
 func FlagGet(key []byte) int32 { return HostFlagGet(at(key), count(key)) }
 
+// Variant returns this actor's variant of a flag, and false if the agent has no such flag with variants.
+func Variant(flag []byte) ([]byte, bool) {
+	return ConfigGet(append([]byte("caxton.variant."), flag...))
+}
+
+// Outcome reports an outcome, such as "ordered". `caxton flag report` counts it for this actor's variants.
+func Outcome(name []byte) { Emit(append([]byte("caxton.outcome."), name...), nil) }
+
 // Self returns the address of this actor.
 func Self() []byte {
 	own, _ := answer(hostSelf)

@@ -302,6 +302,16 @@ pub fn config_get(key: &[u8]) -> Option<Vec<u8>> {
     answer(|to, bytes| unsafe { host::config_get(key.as_ptr(), key.len(), to, bytes) })
 }
 
+/// Returns this actor's variant of a flag, or None if the agent has no such flag with variants.
+pub fn variant(flag: &[u8]) -> Option<Vec<u8>> {
+    config_get(&[b"caxton.variant.", flag].concat())
+}
+
+/// Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has.
+pub fn outcome(name: &[u8]) {
+    emit(&[b"caxton.outcome.", name].concat(), b"")
+}
+
 /// Returns None if the flag does not exist.
 pub fn flag_get(key: &[u8]) -> Option<bool> {
     match unsafe { host::flag_get(key.as_ptr(), key.len()) } {

@@ -22,6 +22,7 @@ import { sleep } from "./waits.ts";
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 /** Performative of the parts of a reply, by which clients tell them from the reply itself. */
 const PART = "part";
+const OUTCOME_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
 
 interface PipedBody {
   piped(client: { readonly handler: Handler; write(text: string): void }): Promise<string>;
@@ -167,6 +168,17 @@ export class HandlerContext implements Context {
 
   flag(name: string): boolean {
     return host.flag(name) === 1;
+  }
+
+  variant(flag: string): string | undefined {
+    return host.config(`caxton.variant.${flag}`);
+  }
+
+  outcome(name: string): void {
+    if (!OUTCOME_NAME.test(name)) {
+      throw new TypeError(`The outcome "${name}" must be 1 to 63 of A-Z, a-z, 0-9, _, - and dots.`);
+    }
+    this.emit(`caxton.outcome.${name}`, "");
   }
 
   now(): number {

@@ -175,10 +175,20 @@ export function config(key: string): string | null {
   return String.UTF8.decodeUnsafe(answer.at, bytes);
 }
 
-/** Returns a flag from `flags` in the manifest. Returns false if the flag does not exist. */
+/** Returns a flag from the manifest or from `caxton flag set`. Returns false if the flag does not exist. */
 export function flag(key: string): bool {
   const keyBytes = out.writeText(0, key);
   return host.flagGet(out.at, keyBytes) == 1;
+}
+
+/** Returns this actor's variant of a flag. Returns null if the agent has no such flag with variants. */
+export function variant(flag: string): string | null {
+  return config("caxton.variant." + flag);
+}
+
+/** Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has. */
+export function outcome(name: string): void {
+  emit("caxton.outcome." + name, "");
 }
 
 /** Returns the address of this actor. */

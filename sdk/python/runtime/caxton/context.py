@@ -132,3 +132,12 @@ class Context:
 
     def flag(self, name: str) -> bool:
         return _caxton.flag_get(name.encode()) == 1
+
+    def variant(self, flag: str) -> str | None:
+        return self.config(f"caxton.variant.{flag}")
+
+    def outcome(self, name: str) -> None:
+        is_plain = name.isascii() and all(c.isalnum() or c in "_.-" for c in name)
+        if not (is_plain and name[:1].isalnum() and len(name) <= 63):
+            raise ValueError(f'The outcome "{name}" must be 1 to 63 of A-Z, a-z, 0-9, _, - and dots.')
+        self.emit(f"caxton.outcome.{name}", "")
