@@ -46,7 +46,7 @@ function schedule(): Schedule {
   return { name: TICK, key: "k0", content, ...timing };
 }
 
-function manifestOf(agent: string, swarm: Swarm): AgentManifest {
+function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
   const [namespace, name] = agent.split("/") as [string, string];
   const groups: SupervisionGroup[] = [];
   if (agent === GROUPED) {
@@ -76,7 +76,11 @@ function manifestOf(agent: string, swarm: Swarm): AgentManifest {
     attemptsMax: swarm.attemptsMax,
     backoff: { initialMs: 10, maxMs: 100, factor: 2 },
     supervision: { restartsMax: swarm.restartsMax, windowMs: 1000, groups },
-    upgrade: { drainMs: swarm.drainMs },
+    upgrade: {
+      drainMs: swarm.drainMs,
+      existingActors: id % 11 === 10 ? "pin" : undefined,
+      keepPreviousMs: id % 7 === 0 ? 50 : undefined,
+    },
     config: {},
     flags: {},
     egress: [],
@@ -94,7 +98,7 @@ export function environmentOf(id: number, agent: string, swarm: Swarm): AgentRev
     // Up to three revisions in a row have the same code.
     moduleSha256: `m${Math.floor(id / 3)}`,
     templateSha256: undefined,
-    manifest: manifestOf(agent, swarm),
+    manifest: manifestOf(id, agent, swarm),
     replayOnly: false,
     carriesTrace: true,
   };

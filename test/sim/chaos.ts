@@ -42,13 +42,28 @@ export class Chaos {
   }
 
   start(): void {
+    this.scheduleFault();
+    this.scheduleRelease();
+  }
+
+  private scheduleRelease(): void {
+    const { swarm, timeline, operator } = this.ports;
+    if (swarm.releaseEveryMs === undefined) return;
+    timeline.after(swarm.releaseEveryMs, () => {
+      if (this.hasEnded) return;
+      operator.release();
+      this.scheduleRelease();
+    });
+  }
+
+  private scheduleFault(): void {
     const { random, swarm, timeline } = this.ports;
     const kinds = FAULTS.filter((fault) => swarm.faults.has(fault));
     if (kinds.length === 0) return;
     timeline.after(random.nextFloat() * 2 * swarm.faultEveryMs, () => {
       if (this.hasEnded) return;
       this.strike(pick(random, kinds));
-      this.start();
+      this.scheduleFault();
     });
   }
 

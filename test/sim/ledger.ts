@@ -64,9 +64,16 @@ interface Book {
   readonly times: TimeBook;
 }
 
+/** Numbers of turns, as the actor has counted them in its memory and in its key-value state. */
+interface Counters {
+  readonly turns: number;
+  readonly count: number;
+}
+
 interface ActorBook {
-  turns: number;
-  count: number;
+  /** Counters that the actor may have. There are several between a restore and the next turn. */
+  possible: readonly Counters[];
+  readonly beforeUpgrades: Counters[];
   nowMs: number;
   readonly places: Map<string, number>;
 }
@@ -206,8 +213,12 @@ export class Ledger {
       moved: () => {
         coverage.hit("message moved");
       },
-      upgrade: () => {
-        coverage.hit("actor went over to another version");
+      upgrade: ({ bytesLeft }, address) => {
+        coverage.hit(
+          bytesLeft > 0 ? "exported state written in parts" : "actor went over to another version",
+        );
+        const actor = actorBook(book, address);
+        if (bytesLeft === 0) actor.beforeUpgrades.push(...actor.possible);
       },
       checkpoint: () => {
         coverage.hit("checkpoint named");
@@ -346,15 +357,18 @@ export class Ledger {
     );
     this.handled.set(token, where);
     if (turn.open) this.opened.add(token);
-    promise(note.turns === actor.turns + 1, () => `${where}: its memory is of turn ${actor.turns}`);
-    promise(note.count === actor.count + 1, () => `${where}: its state is of ${actor.count}`);
+    promise(
+      actor.possible.some(
+        ({ turns, count }) => note.turns === turns + 1 && note.count === count + 1,
+      ),
+      () => `${where} has the count ${note.count}, but follows ${JSON.stringify(actor.possible)}`,
+    );
     promise(
       note.nowMs >= actor.nowMs,
       () => `${where}: time went back by ${actor.nowMs - note.nowMs}`,
     );
     promise(note.nowMs === turn.nowMs, () => `${where}: the journal has another time`);
-    actor.turns = note.turns;
-    actor.count = note.count;
+    actor.possible = [{ turns: note.turns, count: note.count }];
     actor.nowMs = note.nowMs;
     if (note.drifts) this.drifted.add(address);
     if (note.place === undefined || this.ports.isEphemeral(note.sender)) return;
@@ -405,7 +419,7 @@ export class Ledger {
     const { coverage } = this.ports;
     switch (control.kind) {
       case "deploy":
-        coverage.hit("agent deployed anew");
+        coverage.hit(control.canary === undefined ? "agent deployed anew" : "step of a rollout");
         if (control.resetMemory) forgetMemory(actors, (actor) => agentOf(actor) === control.agent);
         return;
       case "remove":
@@ -432,6 +446,20 @@ export class Ledger {
         }
         coverage.hit("actor held");
         return;
+      case "pin":
+        coverage.hit("actor pinned");
+        return;
+      case "upgrade-failed":
+        coverage.hit("actor kept its version after a failed upgrade");
+        return;
+      case "restore": {
+        coverage.hit("actor restored to before its upgrade");
+        const actor = actors.get(control.actor)!;
+        actor.possible = [...actor.beforeUpgrades];
+        // The actor numbers its messages from an earlier number again, as after a removal.
+        this.removed.add(agentOf(control.actor));
+        return;
+      }
       case "release":
         coverage.hit("actor released");
         return;
@@ -446,10 +474,7 @@ export class Ledger {
         coverage.hit("dead letter dropped");
         return;
       case "cluster-version":
-      case "pin":
       case "unpin":
-      case "upgrade-failed":
-      case "restore":
       case "skip-lost":
         return;
       case "stream-wait":
@@ -496,7 +521,7 @@ export class Ledger {
 function actorBook({ actors }: Book, address: string): ActorBook {
   let actor = actors.get(address);
   if (actor === undefined) {
-    actor = { turns: 0, count: 0, nowMs: 0, places: new Map() };
+    actor = { possible: [{ turns: 0, count: 0 }], beforeUpgrades: [], nowMs: 0, places: new Map() };
     actors.set(address, actor);
   }
   return actor;
@@ -507,7 +532,9 @@ function forgetMemory(
   actors: ReadonlyMap<string, ActorBook>,
   isMeant: (address: string) => boolean,
 ): void {
-  for (const [address, actor] of actors) if (isMeant(address)) actor.turns = 0;
+  for (const [address, actor] of actors) {
+    if (isMeant(address)) actor.possible = actor.possible.map(({ count }) => ({ turns: 0, count }));
+  }
 }
 
 interface Noted {

@@ -1,6 +1,6 @@
 /**
- * Simulated operators. They suspend, quarantine, reset, deploy, remove and retry at random, and repair everything at
- * the end.
+ * Simulated operators. They suspend, quarantine, reset, deploy, roll out, roll back, pin, remove and retry at random, and
+ * repair everything at the end.
  */
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
@@ -11,6 +11,8 @@ import { tokenOf } from "./plan.ts";
 import type { SimNode } from "./sim-node.ts";
 import { pick } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
+
+type Deploy = Extract<Control, { kind: "deploy" }>;
 
 const MINUTE_MS = 60_000;
 
@@ -24,20 +26,23 @@ export interface OperatorPorts {
 export class Operator {
   private readonly ports: OperatorPorts;
   readonly revisions = new Map<number, AgentRevision>();
-  /** Newest revision of each agent. */
-  private readonly current = new Map<string, number>();
+  /** Newest deployment of each agent, which stands for its record. */
+  private readonly current = new Map<string, Deploy>();
+  private generation = 0;
   /** Tokens of retried dead letters. The order of these messages is not guaranteed. */
   readonly retried = new Set<string>();
 
   constructor(ports: OperatorPorts) {
     this.ports = ports;
-    for (const agent of AGENTS) this.newEnvironment(agent);
+    for (const agent of AGENTS) {
+      const revision = this.newEnvironment(agent);
+      this.current.set(agent, { kind: "deploy", agent, revision, resetMemory: false });
+    }
   }
 
   private newEnvironment(agent: string): number {
     const revision = environmentOf(this.revisions.size + 1, agent, this.ports.swarm);
     this.revisions.set(revision.id, revision);
-    this.current.set(agent, revision.id);
     return revision.id;
   }
 
@@ -57,12 +62,13 @@ export class Operator {
   /** Deploys the newest revisions that a partition lacks. Called when a node has opened the partition. */
   async reconcile(node: SimNode, partition: number): Promise<void> {
     const agents = node.processor(partition)?.state.agents;
-    const missing = [...this.current].filter(
-      ([agent, revision]) => agents?.get(agent)?.revision.id !== revision,
+    const missing = [...this.current.values()].filter(({ agent, revision, generation = 0 }) => {
+      const share = agents?.get(agent);
+      return share?.revision.id !== revision || share.generation < generation;
+    });
+    await Promise.all(
+      missing.map((deploy) => node.control(partition, { ...deploy, resetMemory: false })),
     );
-    const deploy = ([agent, revision]: readonly [string, number]): Promise<void> =>
-      node.control(partition, { kind: "deploy", agent, revision, resetMemory: false });
-    await Promise.all(missing.map(deploy));
   }
 
   meddle(): void {
@@ -125,7 +131,61 @@ export class Operator {
   private deploy(agent: string): void {
     const revision = this.newEnvironment(agent);
     const resetMemory = this.ports.random.chance(0.4);
-    this.each({ kind: "deploy", agent, revision, resetMemory });
+    const deploy: Deploy = { kind: "deploy", agent, revision, resetMemory };
+    if (this.current.get(agent)!.generation !== undefined) this.retarget(deploy);
+    else {
+      this.current.set(agent, deploy);
+      this.each(deploy);
+    }
+  }
+
+  private retarget(deploy: Deploy): void {
+    const control = { ...deploy, generation: ++this.generation };
+    this.current.set(deploy.agent, control);
+    this.each(control);
+  }
+
+  /** Takes a step of a rollout or a rollback, for the agent of some actor. */
+  release(): void {
+    const { random, swarm } = this.ports;
+    const partition = random.below(swarm.partitions);
+    const state = this.ports.at(partition)?.processor(partition)?.state;
+    if (state === undefined || state.clusterVersion < 3) return;
+    const actors = [...state.actors].filter(({ hasMemory }) => hasMemory);
+    if (actors.length === 0) return;
+    const upgraded = actors.filter(({ restorePoint }) => restorePoint !== undefined);
+    const {
+      address: actor,
+      agent: share,
+      restorePoint,
+    } = pick(random, upgraded.length > 0 && random.chance(0.5) ? upgraded : actors);
+    const { agent, revision, canary } = this.current.get(share.name)!;
+    const stable: Deploy = { kind: "deploy", agent, revision, resetMemory: false };
+    const any = pick(
+      random,
+      [...this.revisions.values()].filter((each) => each.agent === agent),
+    ).id;
+    const chance = random.nextFloat();
+    if (chance < 0.1)
+      this.do(partition, {
+        kind: "pin",
+        actor,
+        revision: chance < 0.05 ? undefined : share.revision.id,
+      });
+    else if (chance < 0.2) this.do(partition, { kind: "unpin", actor });
+    else if (chance < 0.3) this.rehearse(partition, this.newEnvironment(agent));
+    else if (restorePoint !== undefined && chance < 0.7) {
+      this.retarget({ ...stable, revision: restorePoint.saved.revision.id, restore: true });
+    } else if (chance < 0.4) this.retarget({ ...stable, revision: any });
+    else if (canary === undefined) {
+      this.retarget({ ...stable, canary: { revision: this.newEnvironment(agent), percent: 40 } });
+    } else if (chance < 0.6) this.retarget({ ...stable, canary: { ...canary, percent: 80 } });
+    else this.retarget({ ...stable, revision: chance < 0.9 ? canary.revision : revision });
+  }
+
+  private rehearse(partition: number, revision: number): void {
+    const node = this.ports.at(partition);
+    node?.attempt(node.query({ kind: "rehearse", partition, revision, actorsMax: 2 }));
   }
 
   private redeploy(): void {

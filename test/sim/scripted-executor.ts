@@ -25,6 +25,7 @@ import type {
   ReplayTurn,
   TurnExecutor,
   UpgradeOutcome,
+  UpgradeRequest,
   RehearsalOutcome,
   ReplayBase,
 } from "../../src/actors/partition/turns/turn-batch.ts";
@@ -42,6 +43,8 @@ const GUARDED_TURNS = 4;
 const SLICE_ENDS = 0.01;
 const PASSIVATES = 0.03;
 const REFUSES_STATE = 0.3;
+/** More than the frames of most runs take. */
+const LARGE_STATE_BYTES = 100_000;
 const IS_LONG = 0.0005;
 
 class ScriptedMemory implements LiveMemory {
@@ -273,9 +276,11 @@ export class ScriptedExecutor implements TurnExecutor {
     return { kind: "ok" };
   }
 
-  upgrade(actor: Actor): UpgradeOutcome {
+  upgrade(actor: Actor, { isLimited }: UpgradeRequest): UpgradeOutcome {
     const { random, coverage } = this.ports;
-    const state = Buffer.from(JSON.stringify(liveOf(actor).memory));
+    if (random.chance(0.7)) this.ports.leaving(actor);
+    const padding = " ".repeat(!isLimited && random.chance(0.3) ? LARGE_STATE_BYTES : 0);
+    const state = Buffer.from(JSON.stringify({ padding, memory: liveOf(actor).memory }));
     if (random.chance(REFUSES_STATE)) {
       coverage.hit("actor could not go over to another version");
       actor.live = undefined;
@@ -289,7 +294,9 @@ export class ScriptedExecutor implements TurnExecutor {
     return { kind: "done", state };
   }
 
-  rehearse(): RehearsalOutcome {
+  rehearse(actor: Actor): RehearsalOutcome {
+    promise(actor.live !== undefined, () => `${actor.address} is rehearsed without its memory`);
+    this.ports.coverage.hit("upgrade rehearsed");
     return { kind: "done", report: undefined };
   }
 
@@ -324,7 +331,9 @@ export class ScriptedExecutor implements TurnExecutor {
 
 /** Returns the memory after an upgrade, without the handlers of the old version. */
 function imported(state: Buffer): Memory {
-  return { ...(JSON.parse(state.toString()) as Memory), waiting: {}, open: {} };
+  const { padding, memory } = JSON.parse(state.toString()) as { padding: string; memory: Memory };
+  promise(padding.length % LARGE_STATE_BYTES === 0, () => "a part of an exported state is missing");
+  return { ...memory, waiting: {}, open: {} };
 }
 
 function liveOf(actor: Actor): ScriptedMemory {

@@ -332,6 +332,7 @@ export class SimNode implements Writer {
   }
 
   query<T>(query: Query): Promise<T> {
+    if (query.kind === "rehearse") this.refreshAgents();
     return this.pool.request(query.partition, (requestId) => {
       return { kind: "query", requestId, query };
     });

@@ -1,6 +1,7 @@
 /** Compares the live state of a partition with the state recovered from its log, in a canonical form. */
 import type { Actor, HttpRequest } from "../../src/actors/partition/state/actor.ts";
 import type { ClientEntry } from "../../src/actors/partition/state/client-ids.ts";
+import type { RestorePoint } from "../../src/actors/partition/state/restore-point.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { ENVELOPE_HEADER_BYTES, envelopeParts } from "../../src/actors/message/envelope.ts";
@@ -18,7 +19,17 @@ function dumpState(state: PartitionState): Record<string, unknown> {
   return {
     actors: sorted(durable.map((actor) => dumpActor(actor, state))),
     agents: sorted(
-      agents.map((a) => [a.name, a.revision.id, a.suspended, a.pendingBytes, a.messagesHandled]),
+      agents.map((a) => [
+        a.name,
+        a.revision.id,
+        a.generation,
+        a.canary?.revision.id,
+        a.canary?.percent,
+        a.restoreAtMs,
+        a.suspended,
+        a.pendingBytes,
+        a.messagesHandled,
+      ]),
     ),
     asks: sorted(
       [...state.asks.values()]
@@ -73,6 +84,7 @@ function dumpActor(actor: Actor, state: PartitionState): unknown[] {
   const isHeld = phase.kind === "quarantined";
   return [
     actor.address,
+    [actor.revision.id, actor.pin?.revision.id, actor.pin?.isByManifest, actor.failedUpgrade],
     isHeld ? [phase.code, phase.reason] : "may run",
     sorted(
       [...actor.handlers].map(([seq, { replied, root }]) => [
@@ -105,22 +117,42 @@ function sorted(rows: unknown[][]): unknown[][] {
   return rows.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 }
 
-/** Checks that the turns after an actor's image are its newest turns in the log. */
-function turnsDiffer(live: PartitionState, logged: PartitionState): string | undefined {
+function memoryDiffers(live: PartitionState, logged: PartitionState): string | undefined {
   for (const actor of live.actors) {
     if (actor.agent.isEphemeral) continue;
-    const indexed = turnsOf(actor);
-    const all = turnsOf(logged.actorByAddress(actor.address)!);
-    const expected = actor.image === undefined ? all : all.slice(all.length - indexed.length);
-    if (indexed.join() !== expected.join()) {
-      return `${actor.address}: turns ${indexed.join()} are indexed, the log has ${expected.join()}`;
-    }
-    const base = (of: Actor): string =>
-      JSON.stringify([...(of.baseState ?? [])].map(([k, v]) => [k, hex(v)]));
     const other = logged.actorByAddress(actor.address)!;
-    if (base(actor) !== base(other)) return `${actor.address}: base state differs`;
+    const found = turnsDiffer(actor, other) ?? pointDiffers(actor, other);
+    if (found !== undefined) return `${actor.address}: ${found}`;
   }
   return undefined;
+}
+
+/** Checks that the turns after an actor's image are its newest turns in the log. */
+function turnsDiffer(actor: Actor, logged: Actor): string | undefined {
+  const [indexed, all] = [turnsOf(actor), turnsOf(logged)];
+  const expected = actor.image === undefined ? all : all.slice(all.length - indexed.length);
+  if (indexed.join() !== expected.join()) {
+    return `turns ${indexed.join()} are indexed, the log has ${expected.join()}`;
+  }
+  return stateText(actor.baseState) === stateText(logged.baseState)
+    ? undefined
+    : "base state differs";
+}
+
+/** The live state may have dropped a restore point that the log still has. */
+function pointDiffers(
+  { restorePoint: live }: Actor,
+  { restorePoint: logged }: Actor,
+): string | undefined {
+  if (live === undefined) return undefined;
+  const text = ({ saved, replacedBy, untilMs }: RestorePoint): string =>
+    [saved.revision.id, replacedBy, untilMs, stateText(saved.state), ...saved.timers.keys()].join();
+  if (logged === undefined || text(live) !== text(logged)) return "its restore point differs";
+  return turnsDiffer(live.saved, logged.saved);
+}
+
+function stateText(state: ReadonlyMap<string, Buffer> | undefined): string {
+  return JSON.stringify(sorted([...(state ?? [])].map(([key, value]) => [key, hex(value)])));
 }
 
 function turnsOf({ turns }: Actor): string[] {
@@ -132,7 +164,7 @@ function turnsOf({ turns }: Actor): string[] {
 
 /** Describes the first difference. Returns undefined if the states are equal. */
 export function difference(live: PartitionState, logged: PartitionState): string | undefined {
-  const turns = turnsDiffer(live, logged);
+  const turns = memoryDiffers(live, logged);
   if (turns !== undefined) return turns;
   const [a, b] = [dumpState(live), dumpState(logged)];
   for (const part of Object.keys(a)) {

@@ -36,6 +36,7 @@ const MOVING: readonly Fault[] = [
 ];
 /** Share of the runs that have a cluster. Such a run takes about twice as long as that of a single node. */
 const CLUSTER_SHARE = 0.2;
+const RELEASES_SHARE = 0.25;
 const ALONE = {
   nodes: 1,
   mode: "distributed",
@@ -69,6 +70,8 @@ export interface Swarm {
   /** Kinds of faults that occur in this run. */
   readonly faults: ReadonlySet<Fault>;
   readonly faultEveryMs: number;
+  /** Time between two steps of rollouts and rollbacks. Undefined if the run has none. */
+  readonly releaseEveryMs: number | undefined;
   readonly appendMs: number;
   readonly limits: NodeLimits;
   readonly snapshots: SnapshotConfig;
@@ -123,6 +126,7 @@ export function drawSwarm(seed: number): Swarm {
     loadMs,
     faults: drawFaults(random),
     faultEveryMs: loadMs / pick(random, [4, 12, 30]),
+    releaseEveryMs: fork(seed, "releases").chance(RELEASES_SHARE) ? loadMs / 40 : undefined,
     appendMs: pick(random, [0.2, 1, 5, 30]),
     limits: {
       messageBytesMax: 4096,

@@ -292,7 +292,7 @@ export interface DeployRequest {
   /** Whether the memory of the agent's actors is deleted. Their key-value state is kept in any case. */
   readonly resetMemory: boolean;
   /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
-  readonly isDryRun?: boolean;
+  readonly isDryRun?: boolean | undefined;
 }
 
 export type DeployStageName = "static" | "sandbox" | "contract" | "resources";

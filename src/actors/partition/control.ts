@@ -120,6 +120,11 @@ export interface SkipLost {
   readonly sendNoMin: number;
 }
 
+/** Whether only the checkpoints of cluster version 3 can store the change. */
+export function needsClusterVersion3(control: Control): boolean {
+  return control.kind === "pin" || (control.kind === "deploy" && control.generation !== undefined);
+}
+
 /** A deployment as the log stores it. The id of the agent revision is in the field `environment`. */
 type StoredDeploy = Omit<Extract<Control, { kind: "deploy" }>, "revision"> & {
   readonly environment: number;

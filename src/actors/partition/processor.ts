@@ -9,7 +9,7 @@
  * 2. A partition has only one processor at a time, and a processor writes frames of only one epoch.
  */
 import type { NodeCounts } from "../contract/counts.ts";
-import { encodeControl } from "./control.ts";
+import { encodeControl, needsClusterVersion3 } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -277,6 +277,8 @@ export class PartitionProcessor {
 
   /** Writes a control entry to the log and applies its change. `done` is called when the entry is durable. */
   control(control: Control, done?: () => void): void {
+    // The sender knows that the cluster version has risen. This partition may not have heard that yet.
+    if (needsClusterVersion3(control)) this.control({ kind: "cluster-version", version: 3 });
     const json = encodeControl(control);
     const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
