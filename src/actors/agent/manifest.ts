@@ -9,6 +9,7 @@ import { checkWith, deepFreeze, parseMapping } from "../../base/config/schema.ts
 import { count, shortName } from "../../base/config/setting-types.ts";
 import { type EgressRule, egressRulesSchema } from "../egress/egress-rules.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
+import { compileFlags, type FlagRule } from "./flags.ts";
 import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.ts";
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
@@ -34,6 +35,8 @@ export interface AgentManifest {
   readonly config: Readonly<Record<string, string>>;
   /** Switches by name, which the agent reads with `flag_get`. */
   readonly flags: Readonly<Record<string, boolean>>;
+  /** The flags in `spec.flags` that have variants. */
+  readonly variantFlags?: readonly FlagRule[];
   /** Patterns of topics. The agent's actor `default` gets the messages of these topics. */
   readonly subscribe?: readonly string[] | undefined;
   /** Patterns of topics. Events that the agent emits on these topics are also sent to the subscribers of the topics. */
@@ -259,11 +262,12 @@ export const manifestSchema = z.strictObject({
           valueText: `texts by name, together at most ${CONFIG_LENGTH_MAX} characters`,
         }),
       flags: z
-        .record(z.string().min(1), z.boolean())
+        .record(z.string().min(1), z.unknown())
         .default({})
         .meta({
-          description: "Switches that the agent reads by name.",
-          valueText: `booleans by name, the names together at most ${CONFIG_LENGTH_MAX} characters`,
+          description:
+            "Flags that the agent reads by name: `true`, `false`, or variants with percentages and optional named keys, such as `{split: {a: 90, b: 10}, keys: {alice: b}}`. `caxton flag set` takes precedence. See docs/releases.md.",
+          valueText: `flags by name, the names of booleans together at most ${CONFIG_LENGTH_MAX} characters`,
         }),
       subscribe: topics(
         "Topics whose messages the actor `default` gets. `*` matches one word, `>` at the end all that follow.",
@@ -304,9 +308,11 @@ export function compileManifest(
   const { metadata, spec } = checked.value;
   const { fuelPerMessage, turnTimeoutMs, ...limits } = spec.limits;
   const { messageBytesMax, effectsBytesMax } = limits;
+  const { findings: flagFindings, ...flags } = compileFlags(spec.flags);
   const manifest: AgentManifest = {
     ...metadata,
     ...spec,
+    ...flags,
     limits: {
       ...limits,
       fuelPerMessage: fuelOf(fuelPerMessage, turnTimeoutMs, node.fuelPerMessageMax),
@@ -319,6 +325,7 @@ export function compileManifest(
     ...limitFindings(manifest, node),
     ...groupFindings(manifest),
     ...configFindings(manifest),
+    ...flagFindings,
     ...scheduleFindings(manifest.schedules),
     ...routeFindings(manifest.http),
   ];

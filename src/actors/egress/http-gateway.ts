@@ -13,6 +13,7 @@ import { BODY_HEADER, BODY_URL, NO_CONTENT } from "../message/http-parts.ts";
 import { CallRates } from "./limits/call-rates.ts";
 import { type EgressRule, type HttpMethod, secretsIn } from "./egress-rules.ts";
 import { FairSlots } from "./limits/fair-slots.ts";
+import { ModelTokens } from "./limits/model-tokens.ts";
 import type { Answer, Attempt, Repeat } from "./sender/gateway-protocol.ts";
 import { GatewayThread } from "./sender/gateway-thread.ts";
 import { allowingRule, type HttpRequest, nameOf, parseRequest } from "./http-message.ts";
@@ -55,6 +56,8 @@ export interface HttpCall {
   readonly piped: (bytes: Uint8Array) => void;
   /** Called with the number of another ask of the actor, if the actor no longer waits for its response. */
   readonly cancel: (ask: number) => void;
+  /** Called at the end of a response in which a model has reported tokens. */
+  readonly usedTokens?: ((tokens: number) => void) | undefined;
   /** Cancels the call, which then rejects with the reason of the signal. */
   readonly signal: AbortSignal;
 }
@@ -182,14 +185,21 @@ export class HttpGateway {
     const { id, agent, request } = call;
     const startedAtMs = performance.now();
     const server = serverOf(request);
+    const counter = call.usedTokens && new ModelTokens();
+    let tokens = 0;
     const ended = (outcome: string): void => {
       const end = { agent, outcome, durationMs: performance.now() - startedAtMs };
       this.#options.log.debug({ ...end, id, server }, "ended HTTP call");
       this.#options.onEnd?.(end);
+      if (tokens > 0) call.usedTokens?.(tokens);
     };
     try {
       const { answer, ...response } = await this.#repeat(call, signal);
-      this.#responses.add(answer, { ...response, agent, ended });
+      const received = (part: Uint8Array): void => {
+        response.received(part);
+        tokens += counter?.add(part) ?? 0;
+      };
+      this.#responses.add(answer, { ...response, received, agent, ended });
       return answer.response;
     } catch (error) {
       const { code } = asCaxtonError(signal.aborted ? signal.reason : error);

@@ -6,7 +6,7 @@
 import { CaxtonError, shorten } from "../../base/errors.ts";
 
 export const SLOTS = 4096;
-const KEY_BYTES_MAX = 256;
+export const KEY_BYTES_MAX = 256;
 const DEFAULT_KEY = "default";
 const SHOWN_LENGTH_MAX = 120;
 

@@ -21,6 +21,12 @@ export const EFFECT_HANDLER = 9;
 export const EFFECT_HANDLER_END = 10;
 /** Only in the log: an ask with a long HTTP request, without most of its content (see logged-requests.ts). */
 export const EFFECT_SHORT_REQUEST = 11;
+/**
+ * Only in the log, from cluster version 3 on: the fuel of a turn whose agent has flags with variants. It is a u48 in place of
+ * `short` and `number`, and not part of the digest.
+ */
+export const EFFECT_FUEL = 12;
+export const EFFECT_FUEL_BYTES = 12;
 
 /**
  * Layout of an entry: u32 length in bytes, u8 kind, u8 flags, u16 `short`, u32 `number`, then fields that depend on the

@@ -20,6 +20,8 @@ import { Outbox } from "./state/outbox.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
+import { updateFlags } from "./flags/agent-flags.ts";
+import { countUsage } from "./flags/flag-counting.ts";
 
 export function applyControl(
   state: PartitionState,
@@ -36,6 +38,10 @@ export function applyControl(
     case "upgrade-failed":
     case "restore":
       changeVersion(state, control, revision, follow);
+      break;
+    case "flags":
+    case "flag-usage":
+      changeFlags(state, control);
       break;
     case "remove":
       remove(state, control.agent, follow);
@@ -69,13 +75,9 @@ export function applyControl(
     case "clock-set":
       break;
     case "stream-begin":
-      state.stream.begin(control.incarnation, control.last);
-      break;
     case "stream-wait":
-      state.stream.wait(control.n, control.storedS ?? 0);
-      break;
     case "stream-done":
-      state.stream.done(control.n, control.storedS ?? 0);
+      changeStream(state, control);
       break;
     case "cluster-version":
       state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
@@ -94,6 +96,28 @@ function unknownControl({ id }: PartitionState, control: never): CaxtonError {
   const { kind } = control as Control;
   const text = `Partition ${id} has a control entry of the kind "${kind}", which this release does not know.`;
   return new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
+
+function changeStream(
+  { stream }: PartitionState,
+  control: Extract<Control, { kind: `stream-${string}` }>,
+): void {
+  if (control.kind === "stream-begin") stream.begin(control.incarnation, control.last);
+  else if (control.kind === "stream-wait") stream.wait(control.n, control.storedS ?? 0);
+  else stream.done(control.n, control.storedS ?? 0);
+}
+
+function changeFlags(
+  state: PartitionState,
+  control: Extract<Control, { kind: "flags" | "flag-usage" }>,
+): void {
+  if (control.kind === "flag-usage") {
+    countUsage(state.actorByAddress(control.address), control);
+    return;
+  }
+  const { agent, generation, rules } = control;
+  const share = state.agents.get(agent);
+  if (share !== undefined) updateFlags(share, { generation, rules });
 }
 
 function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost): void {

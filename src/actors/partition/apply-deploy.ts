@@ -7,6 +7,7 @@ import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { applyRestorePoint, dropRestorePoint } from "./state/restore-point.ts";
+import { updateFlags } from "./flags/agent-flags.ts";
 
 export type VersionControl = Extract<
   Control,
@@ -37,6 +38,7 @@ export function deploy(
   share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };
   share.restoreAtMs = control.restore === true ? atMs : undefined;
   share.resetUsage();
+  updateFlags(share);
   state.revisions.add(revision.id);
   if (canary !== undefined) state.revisions.add(canary.revision);
   state.agents.set(name, share);

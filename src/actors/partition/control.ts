@@ -1,3 +1,5 @@
+import type { FlagOverrides } from "../agent/flags.ts";
+
 /** Rare changes of a partition's state, such as deployments and quarantines. Each change is a log entry in JSON. */
 export type Control =
   | {
@@ -22,6 +24,15 @@ export type Control =
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }
+  /** Replaces the flags that operators have set. This kind and the next need cluster version 3. */
+  | ({ readonly kind: "flags"; readonly agent: string } & FlagOverrides)
+  /** Counts for an actor's variants what no entry of a turn has: the fuel of a failed turn, or the tokens of a model. */
+  | {
+      readonly kind: "flag-usage";
+      readonly address: string;
+      readonly fuel?: number;
+      readonly modelTokens?: number;
+    }
   /** Quarantines the actor. */
   | {
       readonly kind: "hold";

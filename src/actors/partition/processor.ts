@@ -39,6 +39,7 @@ import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
+import { flagGenerationOf } from "./flags/agent-flags.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
 export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
@@ -277,6 +278,14 @@ export class PartitionProcessor {
 
   /** Writes a control entry to the log and applies its change. `done` is called when the entry is durable. */
   control(control: Control, done?: () => void): void {
+    // The node that has made the change may have heard of the cluster version before this one.
+    if (
+      "generation" in control &&
+      control.generation !== undefined &&
+      this.state.clusterVersion < 3
+    ) {
+      this.control({ kind: "cluster-version", version: 3 });
+    }
     // The sender knows that the cluster version has risen. This partition may not have heard that yet.
     if (needsClusterVersion3(control)) this.control({ kind: "cluster-version", version: 3 });
     const json = encodeControl(control);
@@ -331,6 +340,9 @@ export class PartitionProcessor {
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);
       return actor === undefined || !mustRestore(actor);
+    }
+    if (control.kind === "flags") {
+      return control.generation <= flagGenerationOf(this.state.agents.get(control.agent));
     }
     if (control.kind !== "deploy") return false;
     const share = this.state.agents.get(control.agent);

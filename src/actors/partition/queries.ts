@@ -25,6 +25,8 @@ import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import type { UsageCounts } from "./state/usage.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
+import { flagGenerationOf } from "./flags/agent-flags.ts";
+import type { FlagCounts } from "./flags/flag-test.ts";
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
 export interface AddressFilter {
@@ -115,6 +117,9 @@ export interface AgentShareInfo {
   readonly memoryBytes: number;
   /** Histograms of the agent's turns, in the format of `TurnMetrics.values`. */
   readonly turnMetrics: Float64Array | undefined;
+  readonly flagGeneration?: number;
+  /** Missing in a brief answer. */
+  readonly flags?: readonly FlagCounts[] | undefined;
 }
 
 /** A schedule and its progress. */
@@ -267,6 +272,8 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     generation: share.generation,
     usage: structuredClone(share.usage),
     turnMetrics: share.metrics?.values,
+    flagGeneration: flagGenerationOf(share),
+    flags: isBrief ? undefined : share.flags?.tests.map(({ counts }) => structuredClone(counts)),
   }));
 }
 

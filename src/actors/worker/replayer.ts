@@ -13,7 +13,7 @@ import {
 import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
-import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
+import { logPosition, offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
 import type {
@@ -79,6 +79,8 @@ interface Chunk {
    * those of an upgrade. Each of them is followed by a part of the exported state.
    */
   readonly pieces: readonly Buffer[];
+  /** Places of the pieces in the log. */
+  readonly ranges: readonly FrameRange[];
   /** Index in `pieces` of the next log entry to run. */
   at: number;
 }
@@ -226,7 +228,7 @@ export class Replayer {
     }
     const { ranges, to } = rangesOf(actor, numbers, from, this.frames.loaded(processor.id));
     const add = (pieces: Buffer[]): void => {
-      this.chunks.push({ job, live, numbers, to, pieces, at: 0 });
+      this.chunks.push({ job, live, numbers, to, pieces, ranges, at: 0 });
       this.ports.wake();
     };
     const pieces = this.frames.read(processor.id, ranges);
@@ -252,6 +254,9 @@ export class Replayer {
   private run(chunk: Chunk, endMs: number): void {
     const { job, pieces, numbers, to } = chunk;
     while (chunk.at < pieces.length) {
+      const { sequence, offset } = chunk.ranges[chunk.at]!;
+      const { flags } = job.actor;
+      if (flags !== undefined) flags.replayedPosition = logPosition(sequence, offset);
       const result = this.runEntry(job, pieces[chunk.at]!, pieces[chunk.at + 1]!);
       if (result.kind !== "ok") {
         this.finish(job, result);

@@ -34,6 +34,7 @@ import type {
   PostedFrame,
   ClientResults,
 } from "./worker-protocol.ts";
+import { hasFlags } from "../partition/flags/agent-flags.ts";
 
 export type Post = (message: FromWorker, transfer: readonly ArrayBuffer[]) => void;
 
@@ -279,7 +280,13 @@ export function httpRequested(partition: number, ask: PendingAsk): HttpRequested
   const { envelope, mayHaveLeft } = ask.request!;
   const isPaused = unavailabilityOf(actor.agent, actor) !== undefined;
   const request = { revision, isEphemeral, isPaused, envelope, mayHaveLeft };
-  return { kind: "http-request", partition, ask: number, ...request };
+  return {
+    kind: "http-request",
+    partition,
+    ask: number,
+    hasFlags: hasFlags(actor.agent),
+    ...request,
+  };
 }
 
 export function httpEnded(partition: number, { number: ask }: PendingAsk): HttpEnded {

@@ -494,6 +494,8 @@ export interface HttpRequested {
   /** Id of the agent revision that the actor runs. */
   readonly revision: number;
   readonly isEphemeral: boolean;
+  /** Whether the agent has flags, for whose variants the tokens of models are counted. */
+  readonly hasFlags: boolean;
   /** Whether the request must wait, because the agent is suspended or the actor is quarantined. */
   readonly isPaused: boolean;
   /** Whether the request, which must not be repeated, may have left before a crash. */

@@ -26,10 +26,11 @@ import { PendingMessage } from "../state/pending-message.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
 import { NO_TURN } from "../state/turn-index.ts";
+import { readFlags } from "../flags/flag-checkpoint.ts";
 
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
- * short requests, version 7 has no cluster version, and version 8 has no rollouts, pins and restore points.
+ * short requests, version 7 has no cluster version, and version 8 has no rollouts, pins, restore points and flags.
  */
 export const VERSION_MIN = 4;
 
@@ -56,6 +57,7 @@ class CheckpointReader {
       this.ask(actors);
     });
     this.rest();
+    if (this.version >= 9) readFlags(reader, agents, actors);
     reader.end();
     return log;
   }

@@ -185,7 +185,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.located.delete(turn.consumedSeq);
     const entry = this.position(from - TURN_OVERHEAD_BYTES);
     actor.turns.add(entry, message.logPosition, message.length);
-    state.turnDone(actor);
+    state.turnDone(actor, message);
     actor.phase = actor.phase.kind === "quarantined" ? actor.phase : IDLE;
     const { time } = state;
     time.lastNowMs = Math.max(time.lastNowMs, turn.nowMs);

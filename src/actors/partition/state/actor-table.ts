@@ -32,9 +32,10 @@ export class ActorTable {
   }
 
   /** Creates the actor of a restore point. It is not in the table, and is never upgraded. */
-  createSaved({ address, hash, agent }: Actor, revision: AgentRevision): Actor {
+  createSaved({ address, hash, agent, flags }: Actor, revision: AgentRevision): Actor {
     const saved = new Actor(address, hash, agent, this.turnLog);
     saved.revision = revision;
+    saved.flags = flags;
     saved.pin = { revision, isByManifest: false };
     return saved;
   }

@@ -10,6 +10,7 @@ import type { PendingMessage } from "./pending-message.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
+import type { ActorFlags } from "../flags/actor-flags.ts";
 
 /**
  * Phases of an actor:
@@ -186,6 +187,7 @@ export class Actor {
    */
   unwritten = 0;
   turnsTotal = 0;
+  flags: ActorFlags | undefined = undefined;
 
   readonly state = new Map<string, Buffer>();
   stateBytes = 0;

@@ -3,6 +3,7 @@ import { isInCanary } from "../../agent/canary.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { Actor } from "./actor.ts";
 import { Usage } from "./usage.ts";
+import type { AgentFlags } from "../flags/agent-flags.ts";
 
 /**
  * Progress of a schedule. Every partition has it, but only the one with the schedule's actor runs the schedule. It changes in
@@ -35,6 +36,8 @@ export class AgentShare {
    */
   drainUntilMs = 0;
   suspended: string | undefined = undefined;
+  /** Undefined unless the agent has, or had, flags with variants. */
+  flags: AgentFlags | undefined = undefined;
   readonly actors = new Set<Actor>();
   /** Total size of the messages in the actors' mailboxes. */
   pendingBytes = 0;

@@ -53,6 +53,8 @@ import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { StreamCursor } from "./stream-cursor.ts";
+import { enterFlags } from "../flags/actor-flags.ts";
+import { countFlagFailure, countFlagTurn } from "../flags/flag-counting.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
@@ -515,10 +517,11 @@ export class PartitionState {
     this.completed?.(clientKeyOf(root.envelope, 0, this), outcome);
   }
 
-  turnDone(actor: Actor): void {
+  turnDone(actor: Actor, message: PendingMessage): void {
     this.turns++;
     actor.turnsTotal++;
     actor.agent.messagesHandled++;
+    countFlagTurn(actor, message);
   }
 
   /** Counts a failed turn. Its message stays in the mailbox. */
@@ -527,6 +530,7 @@ export class PartitionState {
     message.crashMarkers = 0;
     actor.agent.messagesFailed++;
     this.turnsFailed++;
+    countFlagFailure(actor);
   }
 
   /**
@@ -563,6 +567,7 @@ export class PartitionState {
     actor.revision = revision;
     for (const { turn, message, messageBytes } of parts)
       actor.turns.add(turn, message, messageBytes);
+    if (actor.agent.flags !== undefined) enterFlags(actor, actor.agent.flags, true);
   }
 
   /**

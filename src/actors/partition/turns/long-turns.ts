@@ -12,12 +12,14 @@ import { type Actor, type ActorPhase, IDLE, type LiveMemory, READY } from "../st
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
+import type { AgentFlags } from "../flags/agent-flags.ts";
 
 /** A turn that has ended, and the actor's state when the turn began. */
 interface Ended extends EndedLongTurn {
   readonly phase: ActorPhase;
   readonly live: LiveMemory | undefined;
   readonly openHandlers: number;
+  readonly flags: AgentFlags | undefined;
 }
 
 export class LongTurns {
@@ -49,7 +51,7 @@ export class LongTurns {
       idPrefix: state.idPrefix,
       sendNo: state.nextSendNo,
     };
-    const before = { phase, live, openHandlers: handlers.size };
+    const before = { phase, live, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = executor.runLong(turn, (result) => {
       shares.hasLongTurn = false;
       this.ended.set(actor, { ...turn, ...before, result });
@@ -88,11 +90,12 @@ export class LongTurns {
 }
 
 /** Whether the actor is as it was when its turn began. */
-function isCurrent({ actor, message, revision, phase, live, openHandlers }: Ended): boolean {
+function isCurrent({ actor, message, revision, phase, live, openHandlers, flags }: Ended): boolean {
   return (
     actor.phase === phase &&
     actor.live === live &&
     actor.revision === revision &&
+    actor.agent.flags === flags &&
     actor.handlers.size === openHandlers &&
     actor.agent.suspended === undefined &&
     actor.next() === message

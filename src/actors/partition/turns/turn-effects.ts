@@ -10,6 +10,7 @@ import {
   EFFECT_AT_NUMBER,
   EFFECT_AT_SHORT,
   EFFECT_EMIT,
+  EFFECT_FUEL,
   EFFECT_HANDLER,
   EFFECT_HANDLER_END,
   EFFECT_HANDLER_HEADER_BYTES,
@@ -36,6 +37,7 @@ import type { Actor, Handler } from "../state/actor.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { countFlagFailure, countFuel, countOutcome } from "../flags/flag-counting.ts";
 
 export interface AppliedEffects {
   readonly sends: number;
@@ -86,6 +88,10 @@ export function applyEffects(
         break;
       case EFFECT_EMIT:
         events++;
+        if (actor.flags !== undefined) countOutcome(actor.flags, bytes, at);
+        break;
+      case EFFECT_FUEL:
+        countFuel(actor, bytes, at);
         break;
       case EFFECT_TIMER_SET:
         applyTimer(state, actor, handler.rootSeq, bytes, at);
@@ -175,6 +181,7 @@ function applyEnd(
   const handler = handlerAt(actor.handlers, own, bytes, at);
   const how = uint16At(bytes, at + EFFECT_AT_SHORT);
   if (how === HANDLER_DONE) return endHandler(state, actor, handler);
+  countFlagFailure(actor);
   const reasonAt = at + EFFECT_HANDLER_HEADER_BYTES;
   const reasonEnd = reasonAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
   const reason = state.mapTrace(actor.revision, bytes.toString("utf8", reasonAt, reasonEnd));

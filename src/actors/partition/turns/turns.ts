@@ -42,6 +42,8 @@ import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/restore-point.ts";
 import { countFailure, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";
+import { hasFlags } from "../flags/agent-flags.ts";
+import { countUsage, withFuel } from "../flags/flag-counting.ts";
 
 /** Maximum number of messages that an actor handles before the next actor runs. */
 const QUANTUM = 16;
@@ -280,9 +282,15 @@ export class Turns {
       digest: isLogged ? ring.digest(from, to) : 0,
       requests: short?.requests ?? NO_REQUESTS,
     };
-    if (!isLogged) this.finish(turn, ring.bytes, from, to, this.mail.unlogged);
-    else if (short === undefined) this.log(turn, ring.bytes, from, to);
-    else this.log(turn, short.effects, 0, short.effects.length);
+    let changed = short?.effects;
+    if (hasFlags(actor.agent)) {
+      changed = withFuel(changed ?? ring.bytes.subarray(from, to), batch.fuel[i]!);
+    }
+    const effects = changed ?? ring.bytes;
+    const start = changed === undefined ? from : 0;
+    const end = changed?.length ?? to;
+    if (isLogged) this.log(turn, effects, start, end);
+    else this.finish(turn, effects, start, end, this.mail.unlogged);
   }
 
   /** Writes the turn to the log, now or when a frame has space. */
@@ -352,7 +360,7 @@ export class Turns {
     const { state } = this;
     const { actor, message, open, nowMs } = turn;
     state.time.entryMs = turn.elapsedMs;
-    state.turnDone(actor);
+    state.turnDone(actor, message);
     state.consume(actor, message.seq);
     const handler = beginHandler(actor, message, open);
     const applied = applyEffects(state, actor, handler, nowMs, bytes, from, to, router);
@@ -408,6 +416,10 @@ export class Turns {
     const level = code === "AGENT_REFUSED" ? LOG_WARN : LOG_ERROR;
     batch.logs.push({ actor, level, text, turn: i });
     this.fail(actor, message, code, shortReason(reason), isLast);
+    if (!hasFlags(actor.agent)) return;
+    const usage = { kind: "flag-usage", address: actor.address, fuel: batch.fuel[i]! } as const;
+    if (actor.agent.isEphemeral) countUsage(actor, usage);
+    else this.host.control(usage);
   }
 
   /** Schedules another attempt at the message of a failed turn, or abandons the message. */

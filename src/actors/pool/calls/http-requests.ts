@@ -19,6 +19,7 @@ import { asBuffer } from "../../../base/bytes.ts";
 import type { HttpEnded, HttpRequested, ToWorker } from "../../worker/worker-protocol.ts";
 import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
 import type { WorkerPool } from "../worker-pool.ts";
+import type { Control } from "../../partition/control.ts";
 
 export interface HttpRequestsOptions {
   readonly gateway: Pick<HttpGateway, "call">;
@@ -126,6 +127,7 @@ export class HttpRequests {
           cancelled = other;
           this.#abort(request, other);
         },
+        usedTokens: message.hasFlags ? (tokens) => this.#countTokens(request, tokens) : undefined,
         signal,
       });
       request.result = { kind: "done", response, cancelled };
@@ -158,6 +160,15 @@ export class HttpRequests {
       ask,
       ...(!mayHaveLeft && { isUndone: true as const }),
     } as const;
+    return this.#control(partition, control);
+  }
+
+  /** Counts tokens for the variants of the actor. They are lost if the partition is. */
+  #countTokens({ partition, actor: address }: OpenRequest, modelTokens: number): void {
+    this.#control(partition, { kind: "flag-usage", address, modelTokens }).catch(() => undefined);
+  }
+
+  #control(partition: number, control: Control): Promise<unknown> {
     return this.#options.pool.request(partition, (requestId) => {
       return { kind: "control", requestId, partition, control };
     });

@@ -13,6 +13,8 @@ import { HostMessages } from "./host-messages.ts";
 import { HostState } from "./host-state.ts";
 import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
+import { VARIANT_PREFIX } from "../../agent/flags.ts";
+import { variantNow, variantReplayed } from "../../partition/flags/actor-flags.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 const FAIL_TEXT_BYTES_MAX = 8192;
@@ -103,7 +105,15 @@ export class HostCalls {
     const name = turn.memory.bytes.toString("utf8", start, start + (keyLen >>> 0));
     if (turn.carried !== undefined && name === CARRIED_NAME) return this.carried(bufferLen);
     const { config } = turn.revision.manifest;
-    return Object.hasOwn(config, name) ? Buffer.from(config[name]!) : undefined;
+    if (Object.hasOwn(config, name)) return Buffer.from(config[name]!);
+    if (!name.startsWith(VARIANT_PREFIX)) return undefined;
+    const variant = this.variant(name.slice(VARIANT_PREFIX.length));
+    return variant === undefined ? undefined : Buffer.from(variant);
+  }
+
+  private variant(flag: string): string | undefined {
+    const { actor, replayState } = this.turn;
+    return replayState === undefined ? variantNow(actor, flag) : variantReplayed(actor, flag);
   }
 
   /** Returns the next part of the state that is being imported, which is empty at the end. Skips it if it `fits`. */
@@ -120,6 +130,8 @@ export class HostCalls {
     turn.requireMessage("flag_get");
     const start = turn.range(key, keyLen, "flag_get");
     const name = turn.memory.bytes.toString("utf8", start, start + (keyLen >>> 0));
+    const variant = this.variant(name);
+    if (variant === "true" || variant === "false") return Number(variant === "true");
     const { flags } = turn.revision.manifest;
     if (!Object.hasOwn(flags, name)) return -1;
     return flags[name] === true ? 1 : 0;

@@ -8,6 +8,7 @@ import { TURN_LEFT_OPEN } from "../../partition/turns/turn-batch.ts";
 import type { LongTurn, LongTurnResult, TurnBatch } from "../../partition/turns/turn-batch.ts";
 import type { LoadedModule } from "../loaded-module.ts";
 import type { MemoryImage } from "../memory-delta.ts";
+import { ActorFlags, type Variant, variantsNow } from "../../partition/flags/actor-flags.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -29,6 +30,7 @@ interface ActorData extends Pick<Actor, "address" | "hash" | "stateBytes" | "tim
   readonly timers: readonly bigint[];
   readonly inboxMessages: number;
   readonly pendingBytes: number;
+  readonly variants: readonly Variant[];
 }
 
 export interface LongTurnOutcome extends Omit<LongTurnResult, "memory"> {
@@ -58,6 +60,7 @@ export function jobOf(
       timers: [...actor.timers.keys()],
       inboxMessages: actor.inbox.length,
       pendingBytes: actor.agent.pendingBytes,
+      variants: variantsNow(actor),
     },
   };
 }
@@ -98,6 +101,7 @@ function actorOf({ actor: data, revision }: LongTurnJob): Actor {
   const actor = new Actor(data.address, data.hash, share, new TurnLog());
   actor.stateBytes = data.stateBytes;
   actor.timersFired = data.timersFired;
+  actor.flags = Object.assign(new ActorFlags(), { variants: data.variants });
   for (const [key, value] of data.state) actor.state.set(key, asBuffer(value));
   for (const { root, replied } of data.handlers) {
     const envelope = asBuffer(root.envelope);
