@@ -40,6 +40,12 @@ export function agentName(text: string): { namespace: string; name: string } {
     : { namespace: text.slice(0, slash), name: text.slice(slash + 1) };
 }
 
+/** An empty text would stand for the default, which a script with an unset variable does not want. */
+export function versionPrefix(text: string): string {
+  if (/^[0-9a-f]{1,64}$/i.test(text)) return text.toLowerCase();
+  throw new InvalidArgumentError("Write the beginning of a version from 'caxton agent versions'.");
+}
+
 export function collectText(value: string, earlier: readonly string[]): string[] {
   return [...earlier, value];
 }

@@ -1,5 +1,5 @@
 /** Defines the command line with all commands and their common options. */
-import { Command, Help, Option } from "commander";
+import { Command, Help, Option, type ParseOptionsResult } from "commander";
 import { EXIT, EXIT_TEXT, type ExitName } from "../src/base/exit-codes.ts";
 import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
@@ -12,6 +12,7 @@ import { completeCommand, completionCommand } from "./commands/completion.ts";
 import { deadLetterCommand } from "./commands/dead-letter.ts";
 import { messageCommand } from "./commands/message.ts";
 import { healthCommand, nodeCommand } from "./commands/node.ts";
+import { rolloutCommand } from "./commands/rollout.ts";
 import { scheduleCommand } from "./commands/schedule.ts";
 import { secretCommand } from "./commands/secret.ts";
 import { stateCommand } from "./commands/state.ts";
@@ -28,8 +29,17 @@ const HELP_WIDTH = 100;
 const SERVER_FILE = "../src/main.ts";
 const STORAGE_FILE = "../src/commands/storage-main.ts";
 
+class Program extends Command {
+  /** Joins `--version` of `actor pin` with its value. Otherwise it would count as the program's own option. */
+  override parseOptions(args: string[]): ParseOptionsResult {
+    const at = args.indexOf("--version");
+    if (at < 0 || args[args.indexOf("actor") + 1] !== "pin") return super.parseOptions(args);
+    return super.parseOptions(args.toSpliced(at, 2, `--version=${args[at + 1] ?? ""}`));
+  }
+}
+
 export function createProgram(showGlobalOptions = true): Command {
-  const program = new Command("caxton")
+  const program = new Program("caxton")
     .description("Caxton runs durable WebAssembly agents.")
     .version(VERSION, "-V, --version", "version of this program");
   withConnection(program)
@@ -46,6 +56,7 @@ export function createProgram(showGlobalOptions = true): Command {
     .addHelpText("after", `\n${exitCodeHelp()}`);
   for (const command of [
     agentCommand(),
+    rolloutCommand(),
     messageCommand(),
     actorCommand(),
     stateCommand(),

@@ -1,6 +1,6 @@
 import { Command, Option } from "commander";
 import type { Actor, ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
-import { positiveInteger } from "../arguments.ts";
+import { positiveInteger, versionPrefix } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import type { Column } from "../output.ts";
 import { collectPages } from "../paging.ts";
@@ -53,7 +53,7 @@ interface ActorListOptions {
 }
 
 export function actorCommand(): Command {
-  const command = new Command("actor").description("inspect, release and reset actors");
+  const command = new Command("actor").description("inspect, pin, release and reset actors");
   withWatch(command.command("list"))
     .description("list actors")
     .option("--namespace <namespace>", "only this namespace", "")
@@ -93,6 +93,31 @@ function addAddressCommands(command: Command): void {
           ...COLUMNS,
           ...VERSION_FACTS.filter(({ value }) => value(actor!) !== ""),
         ]);
+      }),
+    );
+  command
+    .command("pin")
+    .description("keep an actor on a version, whatever is deployed")
+    .argument(...argument)
+    .option("--version <version>", "a kept version (default: the one it runs)", versionPrefix)
+    .action((address: string, { version = "" }: { version?: string }, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        const { actor } = await client.releases.pinActor({ address, version });
+        const runs = actor!.version.startsWith(version);
+        const to = runs
+          ? actor!.version.slice(0, 12)
+          : `${version}, and gets it with its next message`;
+        printer.sentence(`${actor!.address} is pinned to version ${to}`, actor);
+      }),
+    );
+  command
+    .command("unpin")
+    .description("let a pinned actor follow the deployments again")
+    .argument(...argument)
+    .action((address: string, _: object, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        const { actor } = await client.releases.unpinActor({ address });
+        printer.sentence(`${actor!.address} is not pinned`, actor);
       }),
     );
   command

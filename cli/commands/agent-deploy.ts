@@ -1,17 +1,21 @@
 import { Command, Option } from "commander";
 import type {
   DeployAgentRequest,
+  DeployAgentResponse,
   DeployStage,
   UpgradePreview,
 } from "../../src/gen/caxton/v1/agent.ts";
 import { readAgent, type SourceOptions } from "../agent-source.ts";
-import { note, pairs } from "../output.ts";
+import { many, note, pairs, type Printer } from "../output.ts";
 import { enumName } from "../plain.ts";
+import { rolloutText } from "../rollout-text.ts";
 import { inSession, type Session } from "../session.ts";
 
 interface DeployOptions extends SourceOptions {
   readonly resetMemory: boolean;
   readonly dryRun: boolean;
+  readonly again: boolean;
+  readonly wait: boolean;
   readonly watch: boolean;
 }
 
@@ -34,6 +38,12 @@ export function deployCommand(): Command {
       "check the version and upgrade copies of actors, but deploy nothing",
       false,
     )
+    .option("--again", "deploy the version even if it was rolled back", false)
+    .addOption(
+      new Option("--wait", "wait for the end of a rollout; exit with 5 if it is rolled back")
+        .default(false)
+        .conflicts(["watch", "dryRun"]),
+    )
     .option("--watch", "deploy again whenever a file changes, until interrupted", false)
     .action((path: string, options: DeployOptions, own: Command) =>
       inSession(own, async (session) => {
@@ -41,8 +51,9 @@ export function deployCommand(): Command {
           ...(await readAgent(path, options)),
           resetMemory: options.resetMemory,
           dryRun: options.dryRun,
+          again: options.again,
         });
-        const send = (request: DeployAgentRequest) => deploy(session, request);
+        const send = (request: DeployAgentRequest) => deploy(session, request, options.wait);
         if (!options.watch) return send(await read());
         const { redeployOnChange } = await import("../watch.ts");
         return redeployOnChange(path, read, send);
@@ -50,12 +61,36 @@ export function deployCommand(): Command {
     );
 }
 
-async function deploy({ client, printer }: Session, request: DeployAgentRequest): Promise<void> {
+async function deploy(
+  { client, printer }: Session,
+  request: DeployAgentRequest,
+  waits: boolean,
+): Promise<void> {
   const answer = await client.deploy(request);
-  const { namespace, name, version } = answer.agent!;
-  const change = request.dryRun === true ? "would be deployed" : "is deployed";
-  const outcome = answer.changed ? change : "is unchanged";
-  printer.sentence(`${namespace}/${name} ${outcome}, version ${version.slice(0, 12)}`, answer);
+  const headline = headlineOf(answer, request.dryRun === true);
+  if (!waits || answer.rollout === undefined) {
+    printer.sentence(headline, answer);
+    report(answer, printer);
+    return;
+  }
+  note(headline);
+  report(answer, printer);
+  const { waitForRollout } = await import("../rollout-wait.ts");
+  const rollout = await waitForRollout(client, answer.rollout);
+  printer.sentence(rolloutText(rollout), { ...answer, rollout });
+}
+
+function headlineOf({ agent, changed, rollout }: DeployAgentResponse, isDryRun: boolean): string {
+  if (rollout !== undefined && !(isDryRun && changed)) return rolloutText(rollout);
+  const { namespace, name, version } = agent!;
+  const plan = rollout
+    ? `would be rolled out in ${many(rollout.steps, "step")}`
+    : "would be deployed";
+  const change = isDryRun ? plan : "is deployed";
+  return `${namespace}/${name} ${changed ? change : "is unchanged"}, version ${version.slice(0, 12)}`;
+}
+
+function report(answer: DeployAgentResponse, printer: Printer): void {
   for (const { at, message, hint } of answer.warnings) note(`warning: ${at} ${message}. ${hint}`);
   if (printer.isForPrograms) return;
   answer.stages.forEach((stage) => reportStage(stage, printer.isWide));

@@ -9,6 +9,7 @@ import { deployCommand } from "./agent-deploy.ts";
 import { initCommand } from "./agent-init.ts";
 import { logsCommand } from "./agent-logs.ts";
 import { testCommand } from "./agent-test.ts";
+import { rollbackCommand, versionsCommand } from "./agent-versions.ts";
 
 const COLUMNS: readonly Column<Agent>[] = [
   { title: "NAMESPACE", value: (agent) => agent.namespace, isName: true },
@@ -34,6 +35,8 @@ const FACTS: readonly Column<Agent>[] = [
   { title: "FLAGS", value: (agent) => pairs(agent.manifest?.flags ?? {}) },
 ];
 
+const CANARY: Column<Agent> = { title: "CANARY", value: (agent) => agent.canaryVersion };
+
 /** Returns the line for a group of actors that run the same older version for the same reason. */
 function outdatedFact(group: OutdatedActors): Column<Agent> {
   const { version, actors, reason, examples } = group;
@@ -58,6 +61,8 @@ export function agentCommand(): Command {
       }),
     );
   addNamedCommands(command);
+  command.addCommand(versionsCommand());
+  command.addCommand(rollbackCommand());
   command.addCommand(logsCommand());
   return command;
 }
@@ -70,7 +75,8 @@ function addNamedCommands(command: Command): void {
     .action((text: string, _: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
         const { agent } = await client.agents.getAgent(agentName(text));
-        printer.facts(agent!, [...FACTS, ...agent!.outdatedActors.map(outdatedFact)]);
+        const canary = agent!.canaryVersion === "" ? [] : [CANARY];
+        printer.facts(agent!, [...FACTS, ...canary, ...agent!.outdatedActors.map(outdatedFact)]);
       }),
     );
   withYes(command.command("delete"))

@@ -18,6 +18,7 @@ import {
   type SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
 import { NodeServiceService } from "../../src/gen/caxton/v1/node.ts";
+import { ReleaseServiceService } from "../../src/gen/caxton/v1/release.ts";
 import { ScheduleServiceService } from "../../src/gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../src/gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
@@ -92,6 +93,7 @@ export function connect(options: ConnectOptions): CaxtonClient {
 
 export class CaxtonClient {
   readonly agents;
+  readonly releases;
   readonly actors;
   readonly messages;
   readonly state;
@@ -118,6 +120,7 @@ export class CaxtonClient {
     this.#channel = channel;
     this.#client = client;
     this.agents = callsOf(channel, AgentServiceService);
+    this.releases = callsOf(channel, ReleaseServiceService);
     this.actors = callsOf(channel, ActorServiceService);
     this.messages = callsOf(channel, MessageServiceService);
     this.state = callsOf(channel, StateServiceService);

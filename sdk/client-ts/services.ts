@@ -18,7 +18,7 @@ type Call<M> = M extends { responseStream: true }
 export type Calls<D> = { readonly [Name in keyof D]: Call<D[Name]> };
 
 /** Names of methods that have the same effect when they are called twice as when they are called once. */
-const REPEATABLE = /^(get|list|trace|deploy|suspend|resume)[A-Z]/;
+const REPEATABLE = /^(get|list|trace|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$/;
 
 export function callsOf<D extends ServiceDefinition>(channel: Channel, definition: D): Calls<D> {
   const calls = Object.entries(definition).map(([name, method]) => [

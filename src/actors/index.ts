@@ -41,6 +41,7 @@ export type {
   SourceLanguage,
   SupervisorNode,
 } from "./contract/kernel.ts";
+export type { AgentName, RolloutCommand } from "./contract/releases.ts";
 export { TEXT_FIELDS } from "./message/envelope-codes.ts";
 export type { Message } from "./message/message.ts";
 export type { AgentCounts, Distribution } from "./contract/counts.ts";

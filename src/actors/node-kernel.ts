@@ -9,6 +9,8 @@ import { BlobSweep } from "./admin/blob-sweep.ts";
 import { DeadLetterAdmin } from "./admin/dead-letter-admin.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
+import { ReleaseAdmin } from "./admin/release-admin.ts";
+import { RolloutDriver } from "./admin/rollout-driver.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
 import type { MessageOperations, NodeKernel } from "./contract/kernel.ts";
@@ -16,6 +18,7 @@ import { AgentController } from "./deploy/agent-controller.ts";
 import { Deployer } from "./deploy/deployer.ts";
 import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { reconcile } from "./deploy/reconcile.ts";
+import { Rollouts } from "./deploy/rollouts.ts";
 import { LogHistory } from "./history/log-history.ts";
 import { Subscriptions } from "./history/subscriptions.ts";
 import type { KernelOptions } from "./kernel-options.ts";
@@ -28,6 +31,7 @@ export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 
 export class LocalKernel implements RunningKernel {
   readonly agents: AgentAdmin;
+  readonly releases: ReleaseAdmin;
   readonly agentLogs: AgentLog;
   readonly messages: MessageOperations;
   readonly history: LogHistory;
@@ -43,11 +47,12 @@ export class LocalKernel implements RunningKernel {
   readonly #runtime: NodeRuntime;
   readonly #builds: BuildProcesses;
   readonly #upkeep: AgentUpkeep;
+  readonly #rolloutDriver: RolloutDriver;
   readonly #subscriptions: Subscriptions;
   readonly #slowTurns: SlowTurns;
 
   constructor(options: KernelOptions, data: KernelData, agentLogs: AgentLog) {
-    const { config, log, storage, faultPoint = () => undefined } = options;
+    const { config, log, storage, watcher, faultPoint = () => undefined } = options;
     const { registry, hold } = data;
     [this.#options, this.#data, this.agentLogs] = [options, data, agentLogs];
     const builds = (this.#builds = new BuildProcesses(config.limits));
@@ -65,11 +70,14 @@ export class LocalKernel implements RunningKernel {
     const nowMs = (): number => systemClock.wallMs();
     const shared = { registry, partitions, announcer, nowMs, faultPoint, log };
     const clusterVersion = (): number => pool.clusterVersion;
-    const controller = new AgentController({ ...shared, health, clusterVersion });
-    const deployer = new Deployer({ ...shared, controller, limits, builds });
-    const agents = (this.agents = new AgentAdmin({ ...shared, controller, deployer }));
+    const controller = new AgentController({ ...shared, health, watcher, clusterVersion });
+    const rollouts = new Rollouts({ ...shared, controller });
+    const changes = { ...shared, controller, rollouts };
+    const deployer = new Deployer({ ...changes, limits, builds });
+    const agents = (this.agents = new AgentAdmin({ ...changes, deployer }));
     const checkpointMs = snapshots.intervalMs;
     this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, log });
+    this.#rolloutDriver = new RolloutDriver({ ...changes, isDriver: () => pool.isReady(0) });
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());
     this.messages = {
@@ -83,6 +91,7 @@ export class LocalKernel implements RunningKernel {
     this.events = this.#runtime.events;
     this.secrets = this.#runtime.secrets;
     this.actors = new ActorAdmin(registry, partitions, announcer);
+    this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.schedules = new ScheduleAdmin(partitions, systemClock);
@@ -117,10 +126,12 @@ export class LocalKernel implements RunningKernel {
     if (open.length > 0) await this.agents.removeUnused();
     this.#runtime.runSchedules();
     this.#upkeep.start();
+    this.#rolloutDriver.start();
   }
 
   async stop(): Promise<void> {
     this.#upkeep.stop();
+    this.#rolloutDriver.stop();
     const stopped = this.#runtime.stop();
     this.#subscriptions.close();
     this.agentLogs.close();

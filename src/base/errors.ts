@@ -1,10 +1,17 @@
 import { AGENT_ERRORS } from "./error-codes/agent.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
+import { RELEASE_ERRORS } from "./error-codes/release.ts";
 import { REQUEST_ERRORS } from "./error-codes/request.ts";
 import { STORAGE_ERRORS } from "./error-codes/storage.ts";
 
 /** All error codes. docs/errors.md is generated from this table. */
-export const ERRORS = { ...REQUEST_ERRORS, ...AGENT_ERRORS, ...NODE_ERRORS, ...STORAGE_ERRORS };
+export const ERRORS = {
+  ...REQUEST_ERRORS,
+  ...AGENT_ERRORS,
+  ...RELEASE_ERRORS,
+  ...NODE_ERRORS,
+  ...STORAGE_ERRORS,
+};
 
 export type ErrorCode = keyof typeof ERRORS;
 

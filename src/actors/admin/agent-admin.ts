@@ -2,9 +2,11 @@
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
-import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
+import { type AgentRecord, fullName, newestRevision } from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
+import { isRolling } from "../deploy/record-changes.ts";
+import type { Rollouts } from "../deploy/rollouts.ts";
 import type {
   AgentInfo,
   AgentOperations,
@@ -23,6 +25,7 @@ export interface AgentAdminPorts {
   readonly registry: AgentRegistry;
   readonly deployer: Deployer;
   readonly controller: AgentController;
+  readonly rollouts: Rollouts;
   readonly partitions: PartitionAccess;
   readonly announcer: AgentAnnouncer;
   readonly log: Logger;
@@ -32,14 +35,17 @@ export class AgentAdmin implements AgentOperations {
   private readonly registry: AgentRegistry;
   private readonly deployer: Deployer;
   private readonly controller: AgentController;
+  private readonly rollouts: Rollouts;
   private readonly partitions: PartitionAccess;
   private readonly log: Logger;
   private readonly announcer: AgentAnnouncer;
 
-  constructor({ registry, deployer, controller, partitions, announcer, log }: AgentAdminPorts) {
+  constructor(ports: AgentAdminPorts) {
+    const { registry, deployer, controller, rollouts, partitions, announcer, log } = ports;
     this.registry = registry;
     this.deployer = deployer;
     this.controller = controller;
+    this.rollouts = rollouts;
     this.partitions = partitions;
     this.log = log;
     this.announcer = announcer;
@@ -64,7 +70,8 @@ export class AgentAdmin implements AgentOperations {
       this.log.info(counts, "kept actors on the previous version until handlers and timers end");
     }
     return {
-      agent: describe(record, this.registry.revision(record.revision), shares),
+      agent: describe(record, this.registry.revision(newestRevision(record)), shares),
+      rollout: isRolling(record) ? await this.rollouts.describe(record) : undefined,
       ...deployed,
     };
   }
@@ -160,6 +167,7 @@ function describe(
     namespace,
     name,
     version,
+    canaryVersion: isRolling(record) ? record.rollout.version : "",
     status,
     ...(reason === undefined ? {} : { reason }),
     deployedAtMs,
@@ -175,7 +183,7 @@ function describe(
 }
 
 /** Counts the outdated actors of all partitions, grouped by version and reason. */
-function outdatedActors(shares: readonly AgentShareInfo[]): OutdatedActors[] {
+export function outdatedActors(shares: readonly AgentShareInfo[]): OutdatedActors[] {
   const groups = new Map<string, OutdatedActors>();
   for (const { version, reason, actors, examples } of shares.flatMap((s) => s.outdated)) {
     const key = `${version} ${reason}`;

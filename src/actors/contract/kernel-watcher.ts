@@ -1,4 +1,5 @@
 import type { EndedHttpCall } from "../egress/http-gateway.ts";
+import type { RolloutEvent } from "./releases.ts";
 
 /** Receives a call from the kernel for each event that the metrics count. */
 export interface KernelWatcher {
@@ -6,6 +7,8 @@ export interface KernelWatcher {
   activated(tookMs: number): void;
   /** Called when an actor was upgraded to another version of its agent. */
   upgraded(): void;
+  /** Called when this node has written a change of a rollout. */
+  rolloutChanged(event: RolloutEvent): void;
   /** Called when frames that were written together became durable. */
   committed(tookMs: number, frameBytes: readonly number[]): void;
   /** Called when actor images or a partition's state were written to a blob. */
@@ -25,6 +28,7 @@ export interface KernelWatcher {
 export const NO_WATCHER: KernelWatcher = {
   activated: () => undefined,
   upgraded: () => undefined,
+  rolloutChanged: () => undefined,
   committed: () => undefined,
   stored: () => undefined,
   checkpointed: () => undefined,

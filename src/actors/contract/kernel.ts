@@ -10,6 +10,7 @@ import type { AgentCounts, NodeCounts } from "./counts.ts";
 import type { UpgradePreview } from "./upgrades.ts";
 import type { EventOperations } from "./events.ts";
 import type { HistoryOperations } from "./history.ts";
+import type { ReleaseOperations, RolloutInfo } from "./releases.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
 import type {
@@ -178,6 +179,8 @@ export interface AgentInfo {
   readonly name: string;
   /** SHA-256 hash of the agent's module and manifest, in lowercase hex. */
   readonly version: string;
+  /** The version that a rollout gives to a share of the keys. Empty without a rollout. */
+  readonly canaryVersion: string;
   readonly status: AgentStatus;
   /** Reason for the suspension, if the agent is suspended. */
   readonly reason?: string;
@@ -291,6 +294,8 @@ export interface DeployRequest {
   readonly source: DeploySource;
   /** Whether the memory of the agent's actors is deleted. Their key-value state is kept in any case. */
   readonly resetMemory: boolean;
+  /** True to deploy a version that was rolled back. */
+  readonly again?: boolean | undefined;
   /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
   readonly isDryRun?: boolean | undefined;
 }
@@ -317,7 +322,9 @@ export interface DeployImpact {
 }
 
 export interface DeployResult {
+  /** Has the version and manifest of this deployment, also during its rollout. */
   readonly agent: AgentInfo;
+  readonly rollout: RolloutInfo | undefined;
   /** Whether the agent was changed. False if this version was already deployed. */
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];
@@ -403,6 +410,7 @@ export interface NodeStatus {
 /** All operations of a node's kernel, by subject. */
 export interface NodeKernel {
   readonly agents: AgentOperations;
+  readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;
   readonly messages: MessageOperations;
   readonly history: HistoryOperations;

@@ -2,6 +2,9 @@
  * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
  * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
  */
+import { CaxtonError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { KernelWatcher } from "../contract/kernel-watcher.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { NodeHealth } from "../pool/health/node-health.ts";
@@ -9,6 +12,7 @@ import type { AgentAnnouncer } from "./agent-announcer.ts";
 import { type AgentRecord, fullName, NEXT_GENERATION } from "./agent-records.ts";
 import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { reconcile } from "./reconcile.ts";
+import { rolloutEvent } from "./record-changes.ts";
 
 /** The first cluster version in which the actors of an agent can have different targets. */
 export const SIDE_BY_SIDE_CLUSTER_VERSION = 3;
@@ -18,6 +22,8 @@ export interface AgentControllerPorts {
   readonly partitions: PartitionAccess;
   readonly health: NodeHealth;
   readonly announcer: AgentAnnouncer;
+  readonly watcher: KernelWatcher | undefined;
+  readonly log: Logger;
   clusterVersion(): number;
   faultPoint(name: string): void;
 }
@@ -65,9 +71,22 @@ export class AgentController {
     if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
     const stored = await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
+    this.#report(before, record);
     announcer.announceEphemeral();
     await this.reconcile(fullName(record));
     return stored;
+  }
+
+  #report(before: AgentRecord | undefined, record: AgentRecord): void {
+    const { log, watcher } = this.#ports;
+    const event = rolloutEvent(before, record);
+    if (event === undefined) return;
+    const { version, step, steps, reason } = record.rollout ?? before!.rollout!;
+    const { percent } = steps[step]!;
+    const facts = { agent: fullName(record), version, step: step + 1, percent, reason };
+    if (event === "rolled-back") log.warn(facts, "rolled back a rollout");
+    else log.info(facts, `${event} a rollout`);
+    watcher?.rolloutChanged(event);
   }
 
   /** Like `save`, for a record that changes which revisions the actors run. It begins a new generation. */
@@ -83,6 +102,13 @@ export class AgentController {
   /** Whether all nodes can run versions side by side. A record may show that before this node has heard it. */
   hasGenerations(record: AgentRecord | undefined): boolean {
     return this.clusterVersion >= SIDE_BY_SIDE_CLUSTER_VERSION || record?.generation !== undefined;
+  }
+
+  /** `feature` begins the text of the error. */
+  requireGenerations(record: AgentRecord, feature: string): void {
+    if (this.hasGenerations(record)) return;
+    const text = `${feature} needs cluster version ${SIDE_BY_SIDE_CLUSTER_VERSION}, and the cluster has version ${this.clusterVersion}.`;
+    throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
   }
 
   async remove(record: AgentRecord): Promise<void> {

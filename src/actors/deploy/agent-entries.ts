@@ -1,31 +1,11 @@
 /** Compares the changes of an agent in a partition's log with the agent's record. The record decides. */
 import type { Control } from "../partition/control.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
-import type { AgentStatus } from "../contract/kernel.ts";
-
-/** The part of an agent's record that partitions write to their logs. */
-export interface LoggedAgent {
-  /** The stable revision, which all actors outside the canary run. */
-  readonly revision: number;
-  /**
-   * Rises with each change of `revision` or `canary`, also when the agent is deleted and deployed again. Records that were
-   * written below cluster version 3 have none.
-   */
-  readonly generation?: number;
-  /** The revision that a share of the keys runs during a rollout. */
-  readonly canary?: { readonly revision: number; readonly percent: number };
-  /** True if actors that go back to `revision` get the state that they had before their upgrade. */
-  readonly restore?: true;
-  /** True if the deployment of this revision deletes the memory of the agent's actors in every partition. */
-  readonly resetMemory: boolean;
-  readonly deployedAtMs: number;
-  readonly status: AgentStatus;
-  readonly reason: string | undefined;
-}
+import { type AgentRecord, revisionsOf } from "./agent-records.ts";
 
 /** Returns the changes that a partition has to write to its log so that its state matches an agent's record. */
 export function missingEntries(
-  record: LoggedAgent,
+  record: AgentRecord,
   agent: string,
   share: AgentShareInfo | undefined,
 ): Control[] {
@@ -58,10 +38,14 @@ export function missingEntries(
  * Returns true if the record has been changed again since this change was made. In a cluster, a change may reach a
  * partition after a later one from another node, and would then undo it.
  */
-export function isSuperseded(control: Control, record: LoggedAgent | undefined): boolean {
+export function isSuperseded(control: Control, record: AgentRecord | undefined): boolean {
   if (control.kind === "deploy") {
     if (record?.revision !== control.revision) return true;
     return control.generation !== record.generation;
+  }
+  if (control.kind === "pin" && control.revision !== undefined) {
+    // A revision that the record no longer lists may have been deleted.
+    return record === undefined || !revisionsOf(record).includes(control.revision);
   }
   if (control.kind === "suspend") return record?.status !== "suspended";
   if (control.kind === "resume") return record?.status !== "running";

@@ -5,18 +5,51 @@
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentLimits, AgentManifest } from "../agent/manifest.ts";
+import type { AgentStatus } from "../contract/kernel.ts";
+import type { RolloutState } from "../contract/releases.ts";
 import type { GuestKind } from "../wasm/guest-adapters.ts";
-import type { LoggedAgent } from "./agent-entries.ts";
 
-export interface AgentRecord extends LoggedAgent {
+export interface AgentRecord {
   readonly namespace: string;
   readonly name: string;
+  /** The stable revision, which all actors outside the canary run. */
+  readonly revision: number;
+  /**
+   * Rises with each change of `revision` or `canary`, also when the agent is deleted and deployed again. Records that were
+   * written below cluster version 3 have none.
+   */
+  readonly generation?: number;
+  /** The revision that a share of the keys runs during a rollout. */
+  readonly canary?: { readonly revision: number; readonly percent: number };
+  /** True if actors that go back to `revision` get the state that they had before their upgrade. */
+  readonly restore?: true;
+  /** True if the deployment of this revision deletes the memory of the agent's actors in every partition. */
+  readonly resetMemory: boolean;
+  readonly deployedAtMs: number;
+  readonly status: AgentStatus;
+  readonly reason: string | undefined;
   /** True if the node suspended the agent, not an operator. The deployment of a new version then resumes the agent. */
   readonly isSuspendedByNode?: boolean;
   readonly language: string;
   readonly moduleBytes: number;
   /** The versions that the agent ran before, the one that it left last first. Their revisions are kept. */
   readonly earlier?: readonly KeptVersion[];
+  /** The newest rollout. One that has ended stays until the agent's version changes again. */
+  readonly rollout?: Rollout;
+}
+
+export interface Rollout {
+  readonly state: RolloutState;
+  readonly to: KeptVersion;
+  readonly version: string;
+  readonly previousVersion: string;
+  readonly steps: NonNullable<AgentManifest["upgrade"]["steps"]>;
+  /** Index of the present step. */
+  readonly step: number;
+  /** Time at which the step began, or at which the rollout ended. */
+  readonly changedAtMs: number;
+  /** Why the rollout has ended. */
+  readonly reason?: string;
 }
 
 /** A version that an agent's record lists besides the stable one. */
@@ -36,6 +69,11 @@ export const NEXT_GENERATION = 0;
 
 export function fullName({ namespace, name }: Pick<AgentRecord, "namespace" | "name">): string {
   return `${namespace}/${name}`;
+}
+
+/** Returns the revision of the newest deployment that is in effect: the canary, or else the stable one. */
+export function newestRevision(record: AgentRecord): number {
+  return (record.canary ?? record).revision;
 }
 
 /** Returns the ids of all revisions that the record references. */

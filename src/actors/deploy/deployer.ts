@@ -7,7 +7,7 @@ import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
-import { fullName } from "./agent-records.ts";
+import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
 import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
 import type {
   DeployRequest,
@@ -21,6 +21,7 @@ import type { AgentManifest } from "../agent/manifest.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
+import type { Rollouts } from "./rollouts.ts";
 import { Succession } from "./succession.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
@@ -31,6 +32,7 @@ export interface DeployerPorts {
   readonly partitions: PartitionAccess;
   readonly builds: { run(request: BuildRequest): Promise<BuildOutcome> };
   readonly controller: AgentController;
+  readonly rollouts: Rollouts;
   readonly announcer: AgentAnnouncer;
   nowMs(): number;
   faultPoint(name: string): void;
@@ -87,7 +89,7 @@ export class Deployer {
     const { source } = request;
     await controller.prepare();
     const before = registry.find(manifest.namespace, manifest.name);
-    const deployedVersion = before && registry.revision(before.revision).version;
+    const deployedVersion = before && registry.revision(newestRevision(before)).version;
     const wantsBundles = registry
       .allRevisions()
       .some(
@@ -98,7 +100,7 @@ export class Deployer {
       case "refused":
         throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
       case "unchanged":
-        return controller.alone(() => this.finish(manifest, before!.revision));
+        return controller.alone(() => this.finish(manifest, newestRevision(before!)));
       case "built":
         return controller.alone(() => this.register(request, manifest, outcome));
     }
@@ -112,7 +114,7 @@ export class Deployer {
     const { registry, controller } = this.ports;
     const agent = fullName(manifest);
     const record = registry.find(manifest.namespace, manifest.name);
-    if (record?.revision !== revision) throw conflict(agent);
+    if (record === undefined || newestRevision(record) !== revision) throw conflict(agent);
     await controller.reconcile(agent);
     const shares = await controller.sharesOf(agent);
     return { record, changed: false, stages: [], impact: impactOf([], []), shares };
@@ -123,7 +125,7 @@ export class Deployer {
     manifest: AgentManifest,
     { built, stages }: BuildOutcome & { kind: "built" },
   ): Promise<Deployed> {
-    const { registry, controller } = this.ports;
+    const { registry, controller, rollouts } = this.ports;
     const { source } = request;
     const agent = fullName(manifest);
     const before = registry.find(manifest.namespace, manifest.name);
@@ -137,25 +139,26 @@ export class Deployer {
       isLimited: !controller.hasGenerations(before),
     });
     const added = await succession.versionFor(built, manifest);
-    if (added.version === stable?.version) return this.finish(manifest, stable.id);
+    const newest = before && registry.revision(newestRevision(before));
+    if (added.version === newest?.version) return this.finish(manifest, newest.id);
+    const candidate = { ...request, version: added.version, manifest };
+    if (before !== undefined) rollouts.checkDeployment(before, candidate);
     const language = source.kind === "source" ? source.language : "wasm";
     const revision = await registry.addVersion(added);
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");
     const upgrade = await this.check(succession, revision);
-    const next: AgentRecord = {
-      namespace: manifest.namespace,
-      name: manifest.name,
+    const kept: KeptVersion = {
       revision: revision.id,
-      resetMemory: request.resetMemory,
-      ...(before === undefined || before.isSuspendedByNode === true
-        ? { status: "running", reason: undefined }
-        : { status: before.status, reason: before.reason }),
       deployedAtMs: this.ports.nowMs(),
       language,
       moduleBytes: added.original.length,
     };
+    const { namespace, name } = manifest;
+    const next: AgentRecord = before
+      ? rollouts.deployedOver(before, kept, candidate)
+      : { namespace, name, ...kept, resetMemory: false, status: "running", reason: undefined };
     const isDry = request.isDryRun === true;
     const record = isDry ? next : await controller.retarget(before, next, "deploy");
     await registry.endDeployment(revision.id);

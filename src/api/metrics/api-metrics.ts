@@ -47,6 +47,12 @@ export class ApiMetrics implements KernelWatcher {
     help: "Actors that were upgraded to another version of their agent.",
     registers: [this.#registry],
   });
+  readonly #rollouts = new Counter({
+    name: "caxton_rollout_events_total",
+    help: "Changes of rollouts that this node has made: started, advanced, paused, resumed, promoted, aborted, or rolled-back by spec.upgrade.rollbackIf.",
+    labelNames: ["event"],
+    registers: [this.#registry],
+  });
   readonly #commits = new Histogram({
     name: "caxton_commit_duration_seconds",
     help: "Time until a group of frames was durable.",
@@ -138,6 +144,10 @@ export class ApiMetrics implements KernelWatcher {
 
   upgraded(): void {
     this.#upgrades.inc();
+  }
+
+  rolloutChanged(event: string): void {
+    this.#rollouts.inc({ event });
   }
 
   committed(tookMs: number, frameBytes: readonly number[]): void {

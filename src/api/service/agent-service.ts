@@ -83,14 +83,15 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
     throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
   }
-  const { manifest, resetMemory, dryRun: isDryRun } = request;
-  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun };
+  const { manifest, resetMemory, dryRun: isDryRun, again } = request;
+  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun, again };
   const result = await api.kernel.agents.deploy(deployment);
   const { http, limits } = result.agent.manifest;
   return {
     agent: encodeAgent(result.agent),
     warnings: routeWarnings(http, limits.messageBytesMax).map((each) => ({ hint: "", ...each })),
     changed: result.changed,
+    rollout: result.rollout,
     stages: result.stages.map(encodeStage),
     upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
     ...result.impact,

@@ -6,6 +6,7 @@ import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import { NodeServiceService } from "../../gen/caxton/v1/node.ts";
+import { ReleaseServiceService } from "../../gen/caxton/v1/release.ts";
 import { ScheduleServiceService } from "../../gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../gen/caxton/v1/state.ts";
@@ -19,6 +20,7 @@ import { deadLetterService } from "./dead-letter-service.ts";
 import { messageService } from "./message-service.ts";
 import type { Methods } from "./method.ts";
 import { nodeService, supervisorService } from "./node-service.ts";
+import { releaseService } from "./release-service.ts";
 import { scheduleService } from "./schedule-service.ts";
 import { secretService } from "./secret-service.ts";
 import { stateService } from "./state-service.ts";
@@ -33,6 +35,7 @@ export interface ApiService {
 export function apiServices(api: ApiContext): readonly ApiService[] {
   return [
     serviceOf(AgentServiceService, agentService(api)),
+    serviceOf(ReleaseServiceService, releaseService(api)),
     serviceOf(MessageServiceService, messageService(api)),
     serviceOf(ActorServiceService, actorService(api)),
     serviceOf(StateServiceService, stateService(api)),

@@ -5,6 +5,8 @@ export class Usage {
   /** Messages whose first attempt or whose handler has failed. A refusal by the agent is no failure. */
   failures = 0;
   fuel = 0;
+  /** Sum of the squares of each turn's fuel. It shows how much of `fuel` may be chance. */
+  fuelSquares = 0;
 
   /** An actor that can't be upgraded counts like a message that has failed. */
   countFailedUpgrade(): void {
@@ -13,4 +15,4 @@ export class Usage {
   }
 }
 
-export type UsageCounts = Readonly<Pick<Usage, "messages" | "failures" | "fuel">>;
+export type UsageCounts = Readonly<Pick<Usage, "messages" | "failures" | "fuel" | "fuelSquares">>;

@@ -8,6 +8,7 @@ export function countTurn(batch: TurnBatch, i: number): void {
   const usage = actor.agent.usageOf(actor.revision.id);
   if (usage === undefined || batch.messages[i]!.attempts > 0) return;
   usage.fuel += batch.fuel[i]!;
+  usage.fuelSquares += batch.fuel[i]! ** 2;
   if (batch.handlers[i] === undefined) usage.messages++;
   const failure = batch.failures.get(i);
   if (failure !== undefined) countFailure(actor, failure.code);

@@ -19,7 +19,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
-import { escapeAddress, hashAddressText, partitionOf } from "../../message/address.ts";
+import { agentOf, escapeAddress, hashAddressText, partitionOf } from "../../message/address.ts";
 import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
@@ -170,6 +170,7 @@ export class LocalPartitions implements PartitionCalls {
     if (refusal !== undefined) throw refusal;
     const changesAgent = "agent" in control && control.kind !== "schedule-run";
     if (changesAgent) await this.ports.checkChange(control.agent, control);
+    if (control.kind === "pin") await this.ports.checkChange(agentOf(control.actor), control);
     await this.ports.pool.request(partition, (requestId) => ({
       kind: "control",
       requestId,

@@ -21,6 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { Finding } from "./error.ts";
+import { Rollout } from "./release.ts";
 
 export const DeployStageName = {
   UNSPECIFIED: "DEPLOY_STAGE_NAME_UNSPECIFIED",
@@ -299,7 +300,11 @@ export interface DeployAgentRequest {
   /** Drop the memory of existing actors if the code changes. */
   resetMemory: boolean;
   /** Run all checks, and answer as if the version were deployed. The agent does not change. */
-  dryRun?: boolean | undefined;
+  dryRun?:
+    | boolean
+    | undefined;
+  /** Deploy the version even if it was rolled back. */
+  again?: boolean | undefined;
 }
 
 export interface SourceBundle {
@@ -334,7 +339,11 @@ export interface DeployAgentResponse {
   /** Settings of the manifest that do not have the effect that they name. */
   warnings: Finding[];
   /** What happens to existing actors. Absent if none of them gets this version. */
-  upgrade: UpgradePreview | undefined;
+  upgrade:
+    | UpgradePreview
+    | undefined;
+  /** Set while this version is being rolled out. `agent` then has its version and manifest. */
+  rollout: Rollout | undefined;
 }
 
 /** The result of upgrading copies of some actors. The lists have names. */
@@ -391,6 +400,8 @@ export interface Agent {
   messagesFailed: number;
   /** Actors that still run an older version, counted by version and reason; all others run the newest. */
   outdatedActors: OutdatedActors[];
+  /** The version that a rollout gives to a share of the keys; empty without a rollout. */
+  canaryVersion: string;
 }
 
 export interface OutdatedActors {
@@ -584,7 +595,7 @@ export interface StreamAgentLogResponse {
 }
 
 function createBaseDeployAgentRequest(): DeployAgentRequest {
-  return { manifest: "", source: undefined, resetMemory: false, dryRun: undefined };
+  return { manifest: "", source: undefined, resetMemory: false, dryRun: undefined, again: undefined };
 }
 
 export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
@@ -605,6 +616,9 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     }
     if (message.dryRun !== undefined) {
       writer.uint32(40).bool(message.dryRun);
+    }
+    if (message.again !== undefined) {
+      writer.uint32(48).bool(message.again);
     }
     return writer;
   },
@@ -662,6 +676,14 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
             message.dryRun = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.again = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -696,6 +718,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     }
     message.resetMemory = object.resetMemory ?? false;
     message.dryRun = object.dryRun ?? undefined;
+    message.again = object.again ?? undefined;
     return message;
   },
 };
@@ -855,6 +878,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     messagesEnded: 0,
     warnings: [],
     upgrade: undefined,
+    rollout: undefined,
   };
 }
 
@@ -883,6 +907,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     if (message.upgrade !== undefined) {
       UpgradePreview.encode(message.upgrade, writer.uint32(66).fork()).join();
+    }
+    if (message.rollout !== undefined) {
+      Rollout.encode(message.rollout, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -964,6 +991,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.upgrade = UpgradePreview.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.rollout = Rollout.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -990,6 +1025,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     message.warnings = object.warnings?.map((e) => Finding.fromPartial(e)) || [];
     message.upgrade = (object.upgrade !== undefined && object.upgrade !== null)
       ? UpgradePreview.fromPartial(object.upgrade)
+      : undefined;
+    message.rollout = (object.rollout !== undefined && object.rollout !== null)
+      ? Rollout.fromPartial(object.rollout)
       : undefined;
     return message;
   },
@@ -1385,6 +1423,7 @@ function createBaseAgent(): Agent {
     messagesHandled: 0,
     messagesFailed: 0,
     outdatedActors: [],
+    canaryVersion: "",
   };
 }
 
@@ -1428,6 +1467,9 @@ export const Agent: MessageFns<Agent> = {
     }
     for (const v of message.outdatedActors) {
       OutdatedActors.encode(v!, writer.uint32(106).fork()).join();
+    }
+    if (message.canaryVersion !== "") {
+      writer.uint32(114).string(message.canaryVersion);
     }
     return writer;
   },
@@ -1549,6 +1591,14 @@ export const Agent: MessageFns<Agent> = {
             message.outdatedActors.push(OutdatedActors.decode(reader, reader.uint32()));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.canaryVersion = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1581,6 +1631,7 @@ export const Agent: MessageFns<Agent> = {
     message.messagesHandled = object.messagesHandled ?? 0;
     message.messagesFailed = object.messagesFailed ?? 0;
     message.outdatedActors = object.outdatedActors?.map((e) => OutdatedActors.fromPartial(e)) || [];
+    message.canaryVersion = object.canaryVersion ?? "";
     return message;
   },
 };

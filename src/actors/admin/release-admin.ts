@@ -1,0 +1,198 @@
+/** The API's operations on the versions of agents. */
+import { CaxtonError } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
+import type { ActorInfo, ActorOperations } from "../contract/kernel.ts";
+import type {
+  AgentName,
+  ReleaseOperations,
+  RollbackRequest,
+  RollbackResult,
+  RolloutCommand,
+  RolloutInfo,
+  VersionInfo,
+} from "../contract/releases.ts";
+import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
+import type { AgentController } from "../deploy/agent-controller.ts";
+import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
+import type { AgentRegistry } from "../deploy/agent-registry.ts";
+import {
+  isRolling,
+  promote,
+  restoring,
+  resumedByNewCode,
+  switchTo,
+  takeBack,
+} from "../deploy/record-changes.ts";
+import { inProgress, type Rollouts, shortVersion } from "../deploy/rollouts.ts";
+import { parsePlainAddress } from "../message/address.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import { AgentVersions, whyNoWay } from "./agent-versions.ts";
+
+export interface ReleaseAdminPorts {
+  readonly registry: AgentRegistry;
+  readonly controller: AgentController;
+  readonly rollouts: Rollouts;
+  readonly announcer: AgentAnnouncer;
+  readonly partitions: PartitionAccess;
+  readonly actors: Pick<ActorOperations, "get">;
+  readonly log: Logger;
+  nowMs(): number;
+}
+
+const STATE_AFTER = {
+  pause: "paused",
+  resume: "running",
+  promote: "promoted",
+  abort: "aborted",
+} as const;
+
+export class ReleaseAdmin implements ReleaseOperations {
+  readonly #ports: ReleaseAdminPorts;
+
+  constructor(ports: ReleaseAdminPorts) {
+    this.#ports = ports;
+  }
+
+  async versions(agent: AgentName): Promise<VersionInfo[]> {
+    const { registry, controller, announcer } = this.#ports;
+    const shares = await controller.sharesOf(fullName(agent));
+    await announcer.refresh();
+    return new AgentVersions(registry, this.#recordOf(agent)).list(shares);
+  }
+
+  rollback(request: RollbackRequest): Promise<RollbackResult> {
+    const { registry, controller, log } = this.#ports;
+    return controller.alone(async () => {
+      const before = this.#recordOf(request);
+      const agent = fullName(before);
+      controller.requireGenerations(before, "A rollback");
+      const next = this.#rolledBack(before, request);
+      const changed = next !== before;
+      // Finishes an interrupted rollback, and a reset of the memory that the next generation would hide.
+      await controller.reconcile(agent);
+      const sharesBefore = await controller.sharesOf(agent);
+      if (changed) await controller.retarget(before, next, "rollback");
+      const result = new AgentVersions(registry, next).outcome(
+        sharesBefore,
+        await controller.sharesOf(agent),
+      );
+      const { version, previousVersion } = result;
+      const facts = { agent, version, previousVersion, restore: request.restore };
+      if (changed) log.info(facts, "rolled back an agent");
+      return { ...result, changed };
+    });
+  }
+
+  /** Returns `before` if the agent is where the request wants it. So a repeated request does not go back further. */
+  #rolledBack(before: AgentRecord, { to, restore }: RollbackRequest): AgentRecord {
+    const { registry } = this.#ports;
+    const nowMs = this.#ports.nowMs();
+    const versions = new AgentVersions(registry, before);
+    const target = to === undefined ? versions.lastGood() : versions.find(to);
+    const reason = "an operator has rolled it back";
+    let next = before;
+    if (isRolling(before)) {
+      if (target.revision === before.rollout.to.revision) throw inProgress(before);
+      next = takeBack(before, "aborted", reason, nowMs);
+    }
+    if (target.revision !== before.revision) {
+      checkDurability(registry.revision(before.revision), registry.revision(target.revision));
+      const isBack = target.revision < before.revision;
+      next = switchTo(next, { ...target, deployedAtMs: nowMs }, isBack ? reason : undefined);
+    }
+    if (next !== before) next = resumedByNewCode(next);
+    return restore && next.restore !== true ? restoring(next, nowMs) : next;
+  }
+
+  async rollout(agent: AgentName): Promise<RolloutInfo> {
+    await this.#ports.announcer.refresh();
+    return this.#describe(this.#recordOf(agent));
+  }
+
+  async steer(agent: AgentName, command: RolloutCommand): Promise<RolloutInfo> {
+    const { controller } = this.#ports;
+    const record = await controller.alone(async () => {
+      const before = this.#recordOf(agent);
+      const [state, wanted] = [before.rollout?.state, STATE_AFTER[command]];
+      if (state === wanted || (state === "rolled-back" && command === "abort")) {
+        await controller.reconcile(fullName(before));
+        return before;
+      }
+      if (!isRolling(before)) throw noRollout(before);
+      if (wanted === "paused" || wanted === "running") {
+        const rollout = { ...before.rollout, state: wanted };
+        return controller.save(before, { ...before, rollout }, "rollout");
+      }
+      const [reason, nowMs] = [`an operator has ${wanted} it`, this.#ports.nowMs()];
+      const next =
+        wanted === "promoted"
+          ? promote(before, reason, nowMs)
+          : takeBack(before, wanted, reason, nowMs);
+      return controller.retarget(before, next, "rollout");
+    });
+    return this.#describe(record);
+  }
+
+  async #describe(record: AgentRecord): Promise<RolloutInfo> {
+    const info = await this.#ports.rollouts.describe(record);
+    if (info === undefined) throw noRollout(record);
+    return info;
+  }
+
+  async pin(address: string, version: string | undefined): Promise<ActorInfo> {
+    const { registry, partitions, actors } = this.#ports;
+    const { actor, record } = await this.#actorOf(address);
+    let revision: number | undefined;
+    if (version !== undefined && !actor.version.startsWith(version)) {
+      const versions = new AgentVersions(registry, record);
+      revision = versions.find(version).revision;
+      const [from, to] = [versions.revisionOf(actor.version), registry.revision(revision)];
+      checkDurability(registry.revision(record.revision), to);
+      const why = from && whyNoWay(from, to);
+      if (why !== undefined) {
+        const text = `${address} can't run version ${shortVersion(to.version)}: ${why}.`;
+        throw new CaxtonError("VERSION_INCOMPATIBLE", text);
+      }
+    }
+    await partitions.control(actor.partition, { kind: "pin", actor: actor.address, revision });
+    return actors.get(address);
+  }
+
+  async unpin(address: string): Promise<ActorInfo> {
+    const { actor } = await this.#actorOf(address);
+    await this.#ports.partitions.control(actor.partition, { kind: "unpin", actor: actor.address });
+    return this.#ports.actors.get(address);
+  }
+
+  async #actorOf(address: string): Promise<{ actor: ActorInfo; record: AgentRecord }> {
+    const { controller, actors } = this.#ports;
+    const actor = await actors.get(address);
+    await controller.prepare();
+    const { namespace, agent: name } = parsePlainAddress(address);
+    const record = this.#recordOf({ namespace, name });
+    controller.requireGenerations(record, "A pin");
+    return { actor, record };
+  }
+
+  #recordOf({ namespace, name }: AgentName): AgentRecord {
+    return this.#ports.registry.get(namespace, name);
+  }
+}
+
+/** An ephemeral version would drop the memory of durable actors. */
+function checkDurability(current: AgentRevision, wanted: AgentRevision): void {
+  const [now, then] = [current.manifest.durability, wanted.manifest.durability];
+  if (now === then) return;
+  const text = `Version ${shortVersion(wanted.version)} is ${then}, and ${current.agent} is ${now} now.`;
+  throw new CaxtonError("VERSION_INCOMPATIBLE", text);
+}
+
+function noRollout(record: AgentRecord): CaxtonError {
+  const { rollout } = record;
+  const text =
+    rollout === undefined
+      ? `${fullName(record)} has no rollout.`
+      : `The rollout of ${fullName(record)} has ended: version ${shortVersion(rollout.version)} is ${rollout.state}.`;
+  return new CaxtonError("ROLLOUT_NOT_FOUND", text);
+}

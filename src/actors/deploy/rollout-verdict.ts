@@ -1,0 +1,113 @@
+/**
+ * Decides how a rollout goes on, from the counts of its two versions in the same period. Pure functions.
+ *
+ * A version is taken back only if chance can't explain its counts, and passes a step only if they are within the limits. In
+ * between, the rollout waits for more messages.
+ */
+import type { UpgradeSettings } from "../agent/upgrade-settings.ts";
+import type { UsageCounts } from "../partition/state/usage.ts";
+
+/**
+ * Chance that a confidence bound is wrong. It is small because the counts are judged twice a second, and each look is another
+ * opportunity for a wrong rollback.
+ */
+const ERROR_CHANCE = 1e-5;
+/** The same chance, in standard deviations of a normal distribution. */
+const DEVIATIONS = 4.3;
+
+export interface Evidence {
+  readonly stable: UsageCounts;
+  readonly canary: UsageCounts;
+}
+
+export type Verdict =
+  | { readonly kind: "pass" }
+  | { readonly kind: "wait" | "roll-back"; readonly reason: string };
+
+type Limits = NonNullable<UpgradeSettings["rollbackIf"]>;
+
+/** `isHeld` says that the step has lasted for its `holdMs`. */
+export function judge(limits: Limits | undefined, evidence: Evidence, isHeld: boolean): Verdict {
+  const findings = limits ? [judgeFailures(limits, evidence), judgeFuel(limits, evidence)] : [];
+  const bad = findings.find(({ kind }) => kind === "roll-back");
+  if (bad !== undefined) return bad;
+  if (limits !== undefined && evidence.canary.messages < limits.messagesMin) {
+    return tooFew("new", evidence.canary, limits);
+  }
+  const doubt = findings.find(({ kind }) => kind === "wait");
+  return doubt ?? (isHeld ? PASS : { kind: "wait", reason: "the step's holdMs is not over" });
+}
+
+const PASS: Verdict = { kind: "pass" };
+
+function tooFew(which: string, { messages }: UsageCounts, { messagesMin }: Limits): Verdict {
+  const reason = `too few messages: the ${which} version has handled ${messages} of ${messagesMin} (messagesMin)`;
+  return { kind: "wait", reason };
+}
+
+function judgeFailures(limits: Limits, { stable, canary }: Evidence): Verdict {
+  const allowed = limits.failedPercentAbove / 100;
+  const reason = `${failuresText(canary)} failed in the new version, and ${failuresText(stable)} in the old`;
+  if (rateBound(canary, 0) - rateBound(stable, 1) > allowed) return { kind: "roll-back", reason };
+  if (rateOf(canary) <= allowed) return PASS;
+  if (stable.messages < limits.messagesMin) return tooFew("old", stable, limits);
+  return rateOf(canary) - rateOf(stable) <= allowed ? PASS : doubtful(reason);
+}
+
+function judgeFuel(limits: Limits, { stable, canary }: Evidence): Verdict {
+  const { fuelRatioAbove: allowed, messagesMin } = limits;
+  if (allowed === undefined) return PASS;
+  if (canary.messages < messagesMin) return tooFew("new", canary, limits);
+  if (stable.messages < messagesMin) return tooFew("old", stable, limits);
+  const [now, before] = [fuelOf(canary, 0), fuelOf(stable, 0)];
+  if (now <= allowed * before) return PASS;
+  const reason = `a message needs ${Math.round(now)} fuel in the new version, and ${Math.round(before)} in the old`;
+  const isSure = fuelOf(canary, -DEVIATIONS) > allowed * fuelOf(stable, DEVIATIONS);
+  return isSure ? { kind: "roll-back", reason } : doubtful(reason);
+}
+
+function doubtful(reason: string): Verdict {
+  return { kind: "wait", reason: `${reason}; more messages will show whether that is chance` };
+}
+
+function failuresText(counts: UsageCounts): string {
+  return `${counts.failures} of ${counts.messages} messages (${(100 * rateOf(counts)).toFixed(1)} %)`;
+}
+
+/** A handler that began before the period may fail in it, so there can be more failures than messages. */
+function rateOf({ messages, failures }: UsageCounts): number {
+  return messages === 0 ? 0 : Math.min(1, failures / messages);
+}
+
+/**
+ * Returns the true rate of failures that is closest to `towards` and can still explain the counts. This is Chernoff's bound,
+ * which also holds for a handful of messages.
+ */
+function rateBound(counts: UsageCounts, towards: 0 | 1): number {
+  const seen = rateOf(counts);
+  const term = (a: number, b: number): number => (a === 0 ? 0 : a * Math.log(a / b));
+  let [possible, impossible]: [number, number] = [seen, towards];
+  for (let i = 0; i < 40; i++) {
+    const rate = (possible + impossible) / 2;
+    const divergence = term(seen, rate) + term(1 - seen, 1 - rate);
+    if (Math.exp(-counts.messages * divergence) > ERROR_CHANCE) possible = rate;
+    else impossible = rate;
+  }
+  return impossible;
+}
+
+/** Returns the fuel per message, moved by some standard errors. A few costly turns make the error large. */
+function fuelOf({ messages, fuel, fuelSquares }: UsageCounts, deviations: number): number {
+  return (fuel + deviations * Math.sqrt(fuelSquares)) / messages;
+}
+
+/** Adds up the counts of several partitions. */
+export function sumEvidence(parts: readonly Evidence[]): Evidence {
+  const sum = (version: keyof Evidence): UsageCounts => {
+    const of = (key: keyof UsageCounts): number =>
+      parts.reduce((total, part) => total + part[version][key], 0);
+    const [fuel, fuelSquares] = [of("fuel"), of("fuelSquares")];
+    return { messages: of("messages"), failures: of("failures"), fuel, fuelSquares };
+  };
+  return { stable: sum("stable"), canary: sum("canary") };
+}

@@ -1,0 +1,50 @@
+import { type AgentName, plainAddress, type RolloutCommand } from "../../actors/index.ts";
+import type {
+  PinActorRequest,
+  ReleaseServiceService,
+  RollBackAgentRequest,
+  UnpinActorRequest,
+} from "../../gen/caxton/v1/release.ts";
+import type { ApiContext } from "../request.ts";
+import { encodeActor } from "./encode.ts";
+import type { Methods } from "./method.ts";
+import { checkAgentName, checkRequired } from "./validate.ts";
+
+export function releaseService({ kernel }: ApiContext): Methods<ReleaseServiceService> {
+  const { releases } = kernel;
+  const steer = (command: RolloutCommand) => async (request: AgentName) => {
+    checkAgentName(request);
+    return { rollout: await releases.steer(request, command) };
+  };
+  return {
+    listVersions: async (request: AgentName) => {
+      checkAgentName(request);
+      return { versions: await releases.versions(request) };
+    },
+    rollBackAgent: async (request: RollBackAgentRequest) => {
+      checkAgentName(request);
+      const result = await releases.rollback({ ...request, to: request.to || undefined });
+      const staying = result.staying.map((group) => ({
+        ...group,
+        examples: group.examples.map(plainAddress),
+      }));
+      return { ...result, staying };
+    },
+    getRollout: async (request: AgentName) => {
+      checkAgentName(request);
+      return { rollout: await releases.rollout(request) };
+    },
+    pauseRollout: steer("pause"),
+    resumeRollout: steer("resume"),
+    promoteRollout: steer("promote"),
+    abortRollout: steer("abort"),
+    pinActor: async ({ address, version }: PinActorRequest) => {
+      checkRequired("address", address);
+      return { actor: encodeActor(await releases.pin(address, version || undefined)) };
+    },
+    unpinActor: async ({ address }: UnpinActorRequest) => {
+      checkRequired("address", address);
+      return { actor: encodeActor(await releases.unpin(address)) };
+    },
+  };
+}

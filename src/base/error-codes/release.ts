@@ -1,0 +1,47 @@
+import { define } from "./definition.ts";
+
+/** Errors of rollouts, rollbacks and pins. */
+export const RELEASE_ERRORS = define({
+  ROLLOUT_IN_PROGRESS: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "Another version of the agent is being rolled out.",
+    hint: "Wait for the end with 'caxton rollout status --wait', or end it with 'caxton rollout promote' or 'caxton rollout abort'.",
+  },
+  ROLLOUT_NOT_FOUND: {
+    grpc: "NOT_FOUND",
+    http: 404,
+    retryable: false,
+    text: "The agent has no rollout, or it has ended.",
+    hint: "A deployment with spec.upgrade.steps starts one. 'caxton agent rollback' takes back a version that all actors have.",
+  },
+  VERSION_NOT_FOUND: {
+    grpc: "NOT_FOUND",
+    http: 404,
+    retryable: false,
+    text: "The agent does not keep that version.",
+    hint: "List the kept versions with 'caxton agent versions'. To get an older one, deploy its source.",
+  },
+  VERSION_ROLLED_BACK: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "This version of the agent was rolled back.",
+    hint: "Correct the code or the manifest. To try the same version once more, deploy it with 'caxton agent deploy --again'.",
+  },
+  CLUSTER_VERSION_TOO_OLD: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The feature needs a cluster version that not all nodes support yet.",
+    hint: "Upgrade all nodes, and remove cluster.versionMax from their configuration. 'caxton cluster status' shows the versions.",
+  },
+  VERSION_INCOMPATIBLE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "Actors can't take their state to that version.",
+    hint: "Choose another version from 'caxton agent versions', or deploy the wanted code as a new version.",
+  },
+});
