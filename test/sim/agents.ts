@@ -103,3 +103,6 @@ export function environmentOf(id: number, agent: string, swarm: Swarm): AgentRev
     carriesTrace: true,
   };
 }
+
+/** Names of the flags that operators set and that all agents read. */
+export const FLAGS = ["one", "two"] as const;

@@ -1,4 +1,5 @@
 /** Gives scripted agents the real host calls of the current turn, with a small memory. */
+import { VARIANT_PREFIX } from "../../src/actors/agent/flags.ts";
 import { DRAFT_HEADER_BYTES } from "../../src/actors/message/envelope.ts";
 import { caxtonImports } from "../../src/actors/wasm/host/host-calls.ts";
 import type { TurnContext } from "../../src/actors/wasm/host/turn-context.ts";
@@ -26,6 +27,7 @@ interface HostCalls {
   timer_set(id: bigint, delayMs: number, ptr: number, len: number): void;
   timer_cancel(id: bigint): void;
   log(level: number, ptr: number, len: number): void;
+  config_get(key: number, keyLen: number, buf: number, bufLen: number): number;
   now(): number;
   random(): number;
 }
@@ -143,6 +145,16 @@ export class Guest {
   get(key: string): string | undefined {
     const length = this.host.state_get(0, this.write(0, key), VALUE_AT, VALUE_AT);
     return length < 0 ? undefined : this.bytes.toString("utf8", VALUE_AT, VALUE_AT + length);
+  }
+
+  variant(flag: string): string {
+    const length = this.host.config_get(
+      0,
+      this.write(0, VARIANT_PREFIX + flag),
+      VALUE_AT,
+      VALUE_AT,
+    );
+    return this.bytes.toString("utf8", VALUE_AT, VALUE_AT + Math.max(0, length));
   }
 
   put(key: string, value: string): void {

@@ -1,12 +1,13 @@
 /**
- * Simulated operators. They suspend, quarantine, reset, deploy, roll out, roll back, pin, remove and retry at random, and
- * repair everything at the end.
+ * Simulated operators. They suspend, quarantine, reset, deploy, roll out, roll back, pin, set flags, remove and retry at
+ * random, and repair everything at the end.
  */
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
+import type { FlagRule } from "../../src/actors/agent/flags.ts";
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
-import { addressOf, AGENTS, environmentOf, TEMPORARY, TICK, WORK } from "./agents.ts";
+import { addressOf, AGENTS, environmentOf, FLAGS, TEMPORARY, TICK, WORK } from "./agents.ts";
 import { tokenOf } from "./plan.ts";
 import type { SimNode } from "./sim-node.ts";
 import { pick } from "./swarm.ts";
@@ -160,6 +161,7 @@ export class Operator {
       restorePoint,
     } = pick(random, upgraded.length > 0 && random.chance(0.5) ? upgraded : actors);
     const { agent, revision, canary } = this.current.get(share.name)!;
+    if (random.chance(0.7)) this.setFlags(agent, actor);
     const stable: Deploy = { kind: "deploy", agent, revision, resetMemory: false };
     const any = pick(
       random,
@@ -181,6 +183,25 @@ export class Operator {
       this.retarget({ ...stable, canary: { revision: this.newEnvironment(agent), percent: 40 } });
     } else if (chance < 0.6) this.retarget({ ...stable, canary: { ...canary, percent: 80 } });
     else this.retarget({ ...stable, revision: chance < 0.9 ? canary.revision : revision });
+  }
+
+  /** Replaces the flags of an agent. Some are removed, restarted, or lose a variant. */
+  private setFlags(agent: string, actor: string): void {
+    const { random } = this.ports;
+    const generation = ++this.generation;
+    const rules = FLAGS.filter(() => random.chance(0.8)).map((name): FlagRule => {
+      const weight = pick(random, [0, 30, 50, 100]);
+      return {
+        name,
+        split: [
+          { name: "a", weight },
+          { name: "b", weight: 100 - weight },
+        ],
+        keys: random.chance(0.3) ? [[actor.split("/")[2]!, pick(random, ["a", "b"])]] : [],
+        restart: random.chance(0.2) ? generation : 0,
+      };
+    });
+    this.each({ kind: "flags", agent, generation, rules });
   }
 
   private rehearse(partition: number, revision: number): void {

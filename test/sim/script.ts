@@ -10,7 +10,8 @@ import {
 } from "../../src/actors/message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
-import { WORK, addressOf } from "./agents.ts";
+import { OUTCOME_PREFIX } from "../../src/actors/agent/flags.ts";
+import { FLAGS, WORK, addressOf } from "./agents.ts";
 import type { Guest } from "./guest.ts";
 import { planOf, tokenOf } from "./plan.ts";
 import type { Deed, Op, Plan } from "./plan.ts";
@@ -94,6 +95,10 @@ function note(memory: Memory, guest: Guest, plan: Plan, ops: readonly Op[]): voi
   const token = tokenOf(bytes, offset);
   const nowMs = guest.nowMs();
   const seen = [memory.mix, count, nowMs, guest.random() * 0x7fffffff, ...Buffer.from(token)];
+  // A replay that reads another variant emits another note.
+  const variants = FLAGS.map((flag) => guest.variant(flag)).join();
+  if (variants !== ",") seen.push(...Buffer.from(variants));
+  if (variants !== "," && count % 3 === 0) guest.emit(`${OUTCOME_PREFIX}third`, "");
   memory.mix = seen.reduce((mix, n) => (Math.imul(mix ^ n, 0x01000193) ^ (mix >>> 15)) | 0, 17);
   const parts = envelopeParts(bytes, offset);
   const text: Note = {

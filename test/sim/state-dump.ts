@@ -1,4 +1,5 @@
 /** Compares the live state of a partition with the state recovered from its log, in a canonical form. */
+import { variantsNow } from "../../src/actors/partition/flags/actor-flags.ts";
 import type { Actor, HttpRequest } from "../../src/actors/partition/state/actor.ts";
 import type { ClientEntry } from "../../src/actors/partition/state/client-ids.ts";
 import type { RestorePoint } from "../../src/actors/partition/state/restore-point.ts";
@@ -29,6 +30,8 @@ function dumpState(state: PartitionState): Record<string, unknown> {
         a.suspended,
         a.pendingBytes,
         a.messagesHandled,
+        a.flags?.overrides,
+        a.flags?.tests.map(({ counts }) => counts),
       ]),
     ),
     asks: sorted(
@@ -85,6 +88,7 @@ function dumpActor(actor: Actor, state: PartitionState): unknown[] {
   return [
     actor.address,
     [actor.revision.id, actor.pin?.revision.id, actor.pin?.isByManifest, actor.failedUpgrade],
+    variantsNow(actor),
     isHeld ? [phase.code, phase.reason] : "may run",
     sorted(
       [...actor.handlers].map(([seq, { replied, root }]) => [
