@@ -79,24 +79,6 @@ test("new code takes the timers over, and the top level may set some", async () 
   expect(await node.ask("reminder/a")).toContain("top level by 2");
 });
 
-test("an actor that can't be upgraded says where the new version failed", async () => {
-  const version = (last: string) => `
-    export const onMessage = () => "there";
-    export const exportState = () => null;
-    export const importState = () => { ${last} };`;
-  await node.deploy("importer", version(""));
-  await node.ask("importer/a");
-  await node.deploy("importer", version('throw new Error("odd state");'));
-  expect(await node.ask("importer/a")).toBe("ACTOR_QUARANTINED");
-  expect((await node.kernel.actors.get("default/importer/a")).reason).toMatch(
-    /^UPGRADE_FAILED: AGENT_FAILED: Error: odd state\n +at importState \(index\.ts:4:\d+\)$/,
-  );
-  const filter = { namespace: "default", name: "importer", level: "error" } as const;
-  expect(node.kernel.agentLogs.read(filter, 10)).toMatchObject([
-    { text: expect.stringMatching(/^quarantined the actor: UPGRADE_FAILED: .*odd state/) },
-  ]);
-});
-
 test("the state keeps types that JSON lacks, whatever texts it contains", async () => {
   const version = (number: number) => `
     let state = {

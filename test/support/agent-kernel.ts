@@ -49,7 +49,7 @@ export class AgentKernel {
 
   async deploy(
     name: string,
-    source: string,
+    source: string | Uint8Array,
     spec: object = {},
     language: "typescript" | "assemblyscript" = "typescript",
   ) {
@@ -57,7 +57,10 @@ export class AgentKernel {
     const path = language === "typescript" ? "index.ts" : "assembly/index.ts";
     return this.kernel.agents.deploy({
       manifest: JSON.stringify(manifest),
-      source: { kind: "source", language, files: new Map([[path, source]]) },
+      source:
+        typeof source === "string"
+          ? { kind: "source", language, files: new Map([[path, source]]) }
+          : { kind: "module", bytes: source },
       resetMemory: false,
     });
   }

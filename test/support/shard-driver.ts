@@ -225,7 +225,8 @@ export class ShardDriver {
       .digest("hex");
     this.handle({ kind: "module", sha256: start, module });
     const revision = { id, agent: `default/${name}`, version: String(id), manifest, replayOnly };
-    const starts = { moduleSha256: start, templateSha256: undefined };
+    const hooks = { exportsState: true, importsState: true };
+    const starts = { ...hooks, moduleSha256: start, templateSha256: undefined };
     this.handle({ kind: "revision", revision: { ...revision, ...starts, carriesTrace } });
   }
 

@@ -126,7 +126,7 @@ describe("an actor goes over to another version", () => {
     expect(text(driver, "add")).toBe("v1: 1");
   });
 
-  test("or is held with its old memory when the new one does not take the state", () => {
+  test("or, below cluster version 3, is quarantined when the new one does not take the state", () => {
     const driver = new ShardDriver([old]);
     for (let i = 0; i < 13; i++) text(driver, "add");
     deploy(driver);

@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import {
+  changesBetween,
+  type Descendant,
+  lineageAfter,
+} from "../../../../src/actors/agent/lineage.ts";
+import type { UpgradeSettings } from "../../../../src/actors/agent/upgrade-settings.ts";
+
+let id = 0;
+
+function deployed(
+  before: Descendant | undefined,
+  upgrade: UpgradeSettings,
+  migrations: string[] = [],
+): Descendant {
+  id++;
+  return {
+    id,
+    manifest: { upgrade },
+    migrations,
+    lineage: before && lineageAfter(before, `v${id}`, upgrade),
+  };
+}
+
+const first = deployed(undefined, {});
+const second = deployed(first, { rename: { history: "turns" }, drop: ["cache"] }, ["split"]);
+const third = deployed(second, { rename: { history: "turns" } }, ["split"]);
+const fourth = deployed(third, { rename: { turns: "log" }, drop: ["socket"] }, ["split"]);
+
+test("an actor that has slept gets the lines of all versions, between their migrations", () => {
+  expect(changesBetween(first, fourth)).toEqual({
+    renames: [
+      { from: "history", to: "turns", beforeMigration: 0 },
+      { from: "turns", to: "log", beforeMigration: 1 },
+    ],
+    drop: ["cache", "socket"],
+    isRollback: false,
+  });
+});
+
+test("a rename that stays in the manifest is not applied again, but a drop is", () => {
+  expect(changesBetween(second, third).renames).toEqual([]);
+  expect(changesBetween(fourth, deployed(fourth, fourth.manifest.upgrade)).drop).toEqual([
+    "socket",
+  ]);
+});
+
+test("a rollback undoes the renames in reverse, and drops nothing", () => {
+  expect(changesBetween(fourth, first)).toMatchObject({
+    renames: [
+      { from: "log", to: "turns" },
+      { from: "turns", to: "history" },
+    ],
+    isRollback: true,
+  });
+  expect(changesBetween(fourth, second).drop).toEqual([]);
+});
+
+test("an actor that stayed on a version that was taken back finds the next one", () => {
+  const mended = deployed(first, { rename: { history: "chat" } });
+  expect(changesBetween(second, mended).renames).toMatchObject([
+    { from: "turns", to: "history" },
+    { from: "history", to: "chat" },
+  ]);
+});

@@ -1,0 +1,163 @@
+/** Which version an actor runs: canaries, pins, failed upgrades and restore points, on a real shard. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { Control } from "../../../../src/actors/partition/control.ts";
+import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
+import { ShardDriver } from "../../../support/shard-driver.ts";
+
+const module = (name: string) =>
+  readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
+
+/** The first version counts by ones and imports nothing. The second counts by tens, and refuses to import 13. */
+const [v1, v2] = [module("counter-v1"), module("counter-v2")];
+const AGENT = "default/counter";
+const ONE = `${AGENT}/one`;
+
+function twoVersions(spec = "") {
+  const driver = new ShardDriver([{ name: "counter", wasm: v1 }]);
+  driver.announce([{ name: "counter", wasm: v2, spec }]);
+  let generation = 0;
+  const control = (change: Control) => {
+    driver.control(change);
+    driver.settle();
+  };
+  const deploy = (revision: number, more: Partial<Extract<Control, { kind: "deploy" }>> = {}) => {
+    const fields = { revision, generation: ++generation, resetMemory: false, atMs: driver.nowMs };
+    control({ kind: "deploy", agent: AGENT, ...fields, ...more });
+  };
+  const add = (address = ONE) => driver.ask(address, "add")?.text;
+  const share = () => (driver.query({ kind: "agents", partition: 0 }) as AgentShareInfo[])[0]!;
+  return { driver, control, deploy, add, share };
+}
+
+/** Ways in which a partition gets its state again. */
+const RESTARTS = {
+  "without a restart": () => undefined,
+  "after a crash": (driver: ShardDriver) => driver.restart(),
+  "after a checkpoint": (driver: ShardDriver) => {
+    driver.checkpoint();
+    driver.restart();
+  },
+};
+
+describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
+  test("an actor whose upgrade has failed continues on its version, until it is released", () => {
+    const { driver, control, deploy, add, share } = twoVersions();
+    for (let i = 0; i < 13; i++) add();
+    deploy(2);
+    expect(add()).toBe("v1: 14");
+    restart(driver);
+    expect(add()).toBe("v1: 15");
+    expect(share().outdated).toMatchObject([{ reason: "upgrade-failed", examples: [ONE] }]);
+    control({ kind: "release", actor: ONE });
+    expect(add()).toBe("v2: 25");
+  });
+
+  test("a canary gets its share of the keys, and keeps them when the share rises", () => {
+    const { driver, deploy, add } = twoVersions();
+    const keys = Array.from({ length: 200 }, (_, i) => `${AGENT}/k${i}`);
+    const inCanary = (percent: number) => {
+      deploy(1, { canary: { revision: 2, percent } });
+      restart(driver);
+      return keys.filter((key) => add(key)!.startsWith("v2"));
+    };
+    const [few, more] = [inCanary(10), inCanary(50)];
+    expect(Math.abs(few.length - 20)).toBeLessThan(10);
+    expect(Math.abs(more.length - 100)).toBeLessThan(20);
+    expect(more).toEqual(expect.arrayContaining(few));
+  });
+
+  test("a pinned actor keeps its version until it is unpinned", () => {
+    const { driver, control, deploy, add } = twoVersions();
+    add();
+    control({ kind: "pin", actor: ONE });
+    deploy(2);
+    restart(driver);
+    expect([add(), add(`${AGENT}/new`)]).toEqual(["v1: 2", "v2: 10"]);
+    control({ kind: "unpin", actor: ONE });
+    expect(add()).toBe("v2: 12");
+  });
+
+  test("a restore gives an actor its memory from before the upgrade, once", () => {
+    const { driver, deploy, add } = twoVersions();
+    expect([add(), add()]).toEqual(["v1: 1", "v1: 2"]);
+    deploy(2);
+    expect(add()).toBe("v2: 12");
+    restart(driver);
+    // The second checkpoint deletes the log that the first one still needed.
+    restart(driver);
+    deploy(1, { restore: true });
+    restart(driver);
+    expect(add()).toBe("v1: 3");
+    deploy(1, { restore: true });
+    expect(add()).toBe("v1: 4");
+  });
+});
+
+test("a late deployment of an earlier generation changes nothing", () => {
+  const { deploy, add } = twoVersions();
+  deploy(2, { generation: 5 });
+  deploy(1, { generation: 4 });
+  expect(add()).toBe("v2: 10");
+});
+
+test("the next step of a rollout does not reset the memory again", () => {
+  const { deploy, add } = twoVersions();
+  deploy(2, { resetMemory: true });
+  add();
+  deploy(2, { resetMemory: true });
+  expect(add()).toBe("v2: 20");
+});
+
+test("a manifest pins the existing actors, until their version is the agent's again", () => {
+  const { driver, deploy, add, share } = twoVersions("upgrade: { existingActors: pin }");
+  add();
+  deploy(2);
+  expect([add(), add(`${AGENT}/new`)]).toEqual(["v1: 2", "v2: 10"]);
+  expect(share().outdated).toMatchObject([{ reason: "pinned", examples: [ONE] }]);
+  deploy(1);
+  deploy(driver.announce([{ name: "counter", wasm: v2 }])[0]!);
+  expect(add()).toBe("v2: 12");
+});
+
+test("a restore helps a quarantined actor, and one that a plain rollback could not take back", () => {
+  const { control, deploy, add } = twoVersions();
+  const other = `${AGENT}/other`;
+  for (const revision of [2, 1]) {
+    for (const address of [ONE, other]) add(address);
+    deploy(revision);
+  }
+  expect(add()).toBe("v2: 21");
+  control({ kind: "hold", actor: other, code: "REPLAY_DIVERGED", reason: "a test" });
+  deploy(1, { restore: true });
+  expect([add(), add(other)]).toEqual(["v1: 2", "v1: 2"]);
+});
+
+test("the state from before an upgrade is deleted when its time has ended", () => {
+  const { driver, deploy, add } = twoVersions("upgrade: { keepPreviousMs: 1000 }");
+  const facts = () => driver.query({ kind: "actor", partition: 0, address: ONE });
+  add();
+  deploy(2);
+  add();
+  expect(facts()).toMatchObject({ restorableUntilMs: driver.nowMs + 1000 });
+  driver.nowMs += 1001;
+  deploy(1, { restore: true });
+  expect(add()).toBe("v2: 21");
+  driver.checkpoint();
+  expect(facts()).toMatchObject({ restorableUntilMs: undefined });
+});
+
+test("a rollout counts the messages of both versions, and a failed upgrade as a failure", () => {
+  const { driver, control, deploy, add, share } = twoVersions();
+  const pinned = `${AGENT}/pinned`;
+  for (let i = 0; i < 13; i++) add();
+  add(pinned);
+  control({ kind: "pin", actor: pinned });
+  deploy(1, { canary: { revision: 2, percent: 100 } });
+  for (const address of [ONE, pinned, `${AGENT}/new`]) driver.ask(address, "add");
+  expect(share().usage).toMatchObject({
+    stable: { messages: 2, failures: 0 },
+    canary: { messages: 2, failures: 1 },
+  });
+});
