@@ -4,6 +4,7 @@ import { EXIT, EXIT_TEXT, type ExitName } from "../src/base/exit-codes.ts";
 import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
 import { agentCommand } from "./commands/agent.ts";
+import { applyCommand } from "./commands/apply.ts";
 import { authCommand } from "./commands/auth.ts";
 import { backupCommand } from "./commands/backup.ts";
 import { clusterCommand } from "./commands/cluster.ts";
@@ -56,6 +57,7 @@ export function createProgram(showGlobalOptions = true): Command {
     .addHelpText("after", `\n${exitCodeHelp()}`);
   for (const command of [
     agentCommand(),
+    applyCommand(),
     rolloutCommand(),
     messageCommand(),
     actorCommand(),

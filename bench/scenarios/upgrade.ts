@@ -130,8 +130,9 @@ async function upgradeUnderLoad(wire: Wire, actors: number): Promise<Record<stri
   const deploying = deploy(wire, 1).then(() => (deployMs = performance.now() - start));
   const asking = async (): Promise<void> => {
     // A round that begins after the deployment reaches only the new version.
-    for (let isLast = false; !isLast && upgraded.size < actors; await askAll(during)) {
+    for (let isLast = false; !isLast && upgraded.size < actors;) {
       isLast = deployMs !== undefined;
+      await askAll(during);
     }
   };
   await Promise.all([deploying, asking()]);

@@ -13,6 +13,7 @@ export const EXIT = {
   exhausted: 7,
   timeout: 8,
   denied: 9,
+  differs: 10,
   interrupted: 130,
 } as const;
 
@@ -29,6 +30,7 @@ export const EXIT_TEXT: Readonly<Record<ExitName, string>> = {
   exhausted: "a limit is reached; try again later",
   timeout: "no answer before the deadline",
   denied: "the server refused the token, or what it was used for",
+  differs: "'apply --dry-run --exit-code' has found differences",
   interrupted: "interrupted by a signal, or a prompt was declined",
 };
 

@@ -494,7 +494,7 @@ test("these tests run every command that calls a server", () => {
     ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
   ];
   const elsewhere = [
-    ...["server", "storage", "agent init", "agent test", ...backups],
+    ...["server", "storage", "apply", "agent init", "agent test", ...backups],
     ...cluster.map((name) => `cluster ${name}`),
   ];
   const byBash = ["completion", "__complete"];

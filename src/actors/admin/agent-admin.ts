@@ -171,6 +171,7 @@ function describe(
     status,
     ...(reason === undefined ? {} : { reason }),
     deployedAtMs,
+    origin: record.origin ?? "",
     language,
     moduleBytes,
     manifest,

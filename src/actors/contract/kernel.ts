@@ -185,6 +185,8 @@ export interface AgentInfo {
   /** Reason for the suspension, if the agent is suspended. */
   readonly reason?: string;
   readonly deployedAtMs: number;
+  /** See DeployRequest. Empty if the agent has none. */
+  readonly origin: string;
   readonly language: string;
   readonly moduleBytes: number;
   readonly manifest: AgentManifest;
@@ -298,6 +300,8 @@ export interface DeployRequest {
   readonly again?: boolean | undefined;
   /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
   readonly isDryRun?: boolean | undefined;
+  /** Names the file that declares the agent. Only clients interpret it. */
+  readonly origin?: string | undefined;
 }
 
 export type DeployStageName = "static" | "sandbox" | "contract" | "resources";
@@ -331,6 +335,15 @@ export interface DeployResult {
   readonly impact: DeployImpact;
   /** Undefined if no existing actor gets the version. */
   readonly upgrade?: UpgradePreview | undefined;
+  /** Only a dry run has them. */
+  readonly differences?: readonly Difference[] | undefined;
+}
+
+/** A part of an agent that a deployment changes. Both texts are empty if they are left out. */
+export interface Difference {
+  readonly name: string;
+  readonly before: string;
+  readonly after: string;
 }
 
 export interface Page<T> {

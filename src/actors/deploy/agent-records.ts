@@ -30,6 +30,8 @@ export interface AgentRecord {
   readonly reason: string | undefined;
   /** True if the node suspended the agent, not an operator. The deployment of a new version then resumes the agent. */
   readonly isSuspendedByNode?: boolean;
+  /** Origin of the newest deployment, see DeployRequest. */
+  readonly origin?: string | undefined;
   readonly language: string;
   readonly moduleBytes: number;
   /** The versions that the agent ran before, the one that it left last first. Their revisions are kept. */

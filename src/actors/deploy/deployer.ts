@@ -14,6 +14,7 @@ import type {
   DeployStage,
   OutdatedReason,
   DeployImpact,
+  Difference,
 } from "../contract/kernel.ts";
 import { groupPartitionFindings } from "../agent/group-partitions.ts";
 import { SCRIPT_CALL_DEPTH_MAX, compileManifest } from "../agent/manifest.ts";
@@ -21,6 +22,7 @@ import type { AgentManifest } from "../agent/manifest.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
+import { differences } from "./differences.ts";
 import type { Rollouts } from "./rollouts.ts";
 import { Succession } from "./succession.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -44,6 +46,7 @@ export interface Deployed {
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
   readonly upgrade?: UpgradePreview | undefined;
+  readonly differences?: readonly Difference[] | undefined;
   /** The agent in each partition, after the deployment. */
   readonly shares: readonly AgentShareInfo[];
 }
@@ -100,7 +103,7 @@ export class Deployer {
       case "refused":
         throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
       case "unchanged":
-        return controller.alone(() => this.finish(manifest, newestRevision(before!)));
+        return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
       case "built":
         return controller.alone(() => this.register(request, manifest, outcome));
     }
@@ -108,14 +111,20 @@ export class Deployer {
 
   /**
    * Answers the repeat of a deployment. The first attempt may have ended after it wrote the agent's record. So this
-   * writes the deployment to the partitions that lack it.
+   * writes the deployment to the partitions that lack it. The same version may also come from another origin.
    */
-  private async finish(manifest: AgentManifest, revision: number): Promise<Deployed> {
+  private async finish(
+    { origin, isDryRun }: DeployRequest,
+    manifest: AgentManifest,
+    revision: number,
+  ): Promise<Deployed> {
     const { registry, controller } = this.ports;
     const agent = fullName(manifest);
-    const record = registry.find(manifest.namespace, manifest.name);
+    let record = registry.find(manifest.namespace, manifest.name);
     if (record === undefined || newestRevision(record) !== revision) throw conflict(agent);
-    await controller.reconcile(agent);
+    if (origin === undefined || origin === record.origin || isDryRun === true)
+      await controller.reconcile(agent);
+    else record = await controller.save(record, { ...record, origin }, "deploy");
     const shares = await controller.sharesOf(agent);
     return { record, changed: false, stages: [], impact: impactOf([], []), shares };
   }
@@ -140,7 +149,7 @@ export class Deployer {
     });
     const added = await succession.versionFor(built, manifest);
     const newest = before && registry.revision(newestRevision(before));
-    if (added.version === newest?.version) return this.finish(manifest, newest.id);
+    if (added.version === newest?.version) return this.finish(request, manifest, newest.id);
     const candidate = { ...request, version: added.version, manifest };
     if (before !== undefined) rollouts.checkDeployment(before, candidate);
     const language = source.kind === "source" ? source.language : "wasm";
@@ -156,15 +165,20 @@ export class Deployer {
       moduleBytes: added.original.length,
     };
     const { namespace, name } = manifest;
-    const next: AgentRecord = before
+    const deployed: AgentRecord = before
       ? rollouts.deployedOver(before, kept, candidate)
       : { namespace, name, ...kept, resetMemory: false, status: "running", reason: undefined };
+    const next = { ...deployed, origin: request.origin };
     const isDry = request.isDryRun === true;
     const record = isDry ? next : await controller.retarget(before, next, "deploy");
     await registry.endDeployment(revision.id);
     const shares = await controller.sharesOf(agent);
     const impact = isDry ? impactOf([], []) : impactOf(request.resetMemory ? existing : [], shares);
-    return { record, changed: true, stages, impact, upgrade, shares };
+    const result = { record, changed: true, stages, impact, upgrade, shares };
+    if (!isDry || before === undefined) return result;
+    const original = await registry.blob(newest!.originalSha256);
+    const old = { manifest: newest!.manifest, language: before.language, original };
+    return { ...result, differences: differences(old, { ...added, language }) };
   }
 
   /** Rejects if the revision would lose data of existing actors. The revision is then deleted later. */

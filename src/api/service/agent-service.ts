@@ -25,6 +25,7 @@ interface AgentName {
 /** Maximum number of concurrent deployments. Each deployment has a module or sources in memory. */
 const DEPLOYS_MAX = 8;
 const DEPLOY_RETRY_AFTER_MS = 1000;
+const ORIGIN_LENGTH_MAX = 2000;
 const SHOWN_PATH_LENGTH_MAX = 200;
 /** Matches paths with a backslash, a zero byte, or a part that is empty, `.` or `..`. */
 const NO_INNER_PATH = /(^|\/)\.{0,2}(\/|$)|[\\\0]/;
@@ -75,6 +76,9 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
 async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<DeployAgentResponse> {
   const findings: Finding[] =
     request.manifest === "" ? [{ at: "manifest", message: "is required" }] : [];
+  if ((request.origin ?? "").length > ORIGIN_LENGTH_MAX) {
+    findings.push({ at: "origin", message: `must have at most ${ORIGIN_LENGTH_MAX} characters` });
+  }
   const source = deploySource(request, findings);
   refuse(findings);
   const bytes = sourceBytes(source);
@@ -83,8 +87,8 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
     throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
   }
-  const { manifest, resetMemory, dryRun: isDryRun, again } = request;
-  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun, again };
+  const { manifest, resetMemory, dryRun: isDryRun, again, origin } = request;
+  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun, again, origin };
   const result = await api.kernel.agents.deploy(deployment);
   const { http, limits } = result.agent.manifest;
   return {
@@ -92,6 +96,7 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     warnings: routeWarnings(http, limits.messageBytesMax).map((each) => ({ hint: "", ...each })),
     changed: result.changed,
     rollout: result.rollout,
+    differences: [...(result.differences ?? [])],
     stages: result.stages.map(encodeStage),
     upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
     ...result.impact,

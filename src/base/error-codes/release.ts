@@ -30,6 +30,20 @@ export const RELEASE_ERRORS = define({
     text: "This version of the agent was rolled back.",
     hint: "Correct the code or the manifest. To try the same version once more, deploy it with 'caxton agent deploy --again'.",
   },
+  APPLY_REFUSED: {
+    grpc: "INVALID_ARGUMENT",
+    http: 400,
+    retryable: false,
+    text: "'caxton apply' has found errors, and has changed nothing.",
+    hint: "Correct the errors of each file, and apply again.",
+  },
+  PRUNE_REFUSED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "--prune would delete agents whose files are still there. Nothing was changed.",
+    hint: "Restore the name or the manifest. If you mean to delete the actors, run 'caxton agent delete' first.",
+  },
   CLUSTER_VERSION_TOO_OLD: {
     grpc: "FAILED_PRECONDITION",
     http: 409,

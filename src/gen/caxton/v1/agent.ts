@@ -304,7 +304,14 @@ export interface DeployAgentRequest {
     | boolean
     | undefined;
   /** Deploy the version even if it was rolled back. */
-  again?: boolean | undefined;
+  again?:
+    | boolean
+    | undefined;
+  /**
+   * Names the file that declares the agent, for `caxton apply --prune`. At most 2000 characters. It is not part of the
+   * version. A deployment of another version without an origin removes the agent's.
+   */
+  origin?: string | undefined;
 }
 
 export interface SourceBundle {
@@ -343,7 +350,22 @@ export interface DeployAgentResponse {
     | UpgradePreview
     | undefined;
   /** Set while this version is being rolled out. `agent` then has its version and manifest. */
-  rollout: Rollout | undefined;
+  rollout:
+    | Rollout
+    | undefined;
+  /** Only in a dry run: how the version differs from the newest one of the agent. */
+  differences: Difference[];
+}
+
+/** Both texts are empty for packages, for the runtime, and for files after the first megabyte. */
+export interface Difference {
+  /**
+   * "manifest", with a line for each value; "module", with its size and hash; or the path of a file. Files in TypeScript
+   * are JavaScript here.
+   */
+  name: string;
+  before: string;
+  after: string;
 }
 
 /** The result of upgrading copies of some actors. The lists have names. */
@@ -402,6 +424,8 @@ export interface Agent {
   outdatedActors: OutdatedActors[];
   /** The version that a rollout gives to a share of the keys; empty without a rollout. */
   canaryVersion: string;
+  /** The file that `caxton apply` has deployed the agent from; empty after other deployments. */
+  origin: string;
 }
 
 export interface OutdatedActors {
@@ -595,7 +619,14 @@ export interface StreamAgentLogResponse {
 }
 
 function createBaseDeployAgentRequest(): DeployAgentRequest {
-  return { manifest: "", source: undefined, resetMemory: false, dryRun: undefined, again: undefined };
+  return {
+    manifest: "",
+    source: undefined,
+    resetMemory: false,
+    dryRun: undefined,
+    again: undefined,
+    origin: undefined,
+  };
 }
 
 export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
@@ -619,6 +650,9 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     }
     if (message.again !== undefined) {
       writer.uint32(48).bool(message.again);
+    }
+    if (message.origin !== undefined) {
+      writer.uint32(58).string(message.origin);
     }
     return writer;
   },
@@ -684,6 +718,14 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
             message.again = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.origin = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -719,6 +761,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     message.resetMemory = object.resetMemory ?? false;
     message.dryRun = object.dryRun ?? undefined;
     message.again = object.again ?? undefined;
+    message.origin = object.origin ?? undefined;
     return message;
   },
 };
@@ -879,6 +922,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     warnings: [],
     upgrade: undefined,
     rollout: undefined,
+    differences: [],
   };
 }
 
@@ -910,6 +954,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     if (message.rollout !== undefined) {
       Rollout.encode(message.rollout, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.differences) {
+      Difference.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -999,6 +1046,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.rollout = Rollout.decode(reader, reader.uint32());
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.differences.push(Difference.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1029,6 +1084,86 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     message.rollout = (object.rollout !== undefined && object.rollout !== null)
       ? Rollout.fromPartial(object.rollout)
       : undefined;
+    message.differences = object.differences?.map((e) => Difference.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDifference(): Difference {
+  return { name: "", before: "", after: "" };
+}
+
+export const Difference: MessageFns<Difference> = {
+  encode(message: Difference, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.before !== "") {
+      writer.uint32(18).string(message.before);
+    }
+    if (message.after !== "") {
+      writer.uint32(26).string(message.after);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Difference {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDifference();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.before = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Difference>): Difference {
+    return Difference.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Difference>): Difference {
+    const message = createBaseDifference();
+    message.name = object.name ?? "";
+    message.before = object.before ?? "";
+    message.after = object.after ?? "";
     return message;
   },
 };
@@ -1424,6 +1559,7 @@ function createBaseAgent(): Agent {
     messagesFailed: 0,
     outdatedActors: [],
     canaryVersion: "",
+    origin: "",
   };
 }
 
@@ -1470,6 +1606,9 @@ export const Agent: MessageFns<Agent> = {
     }
     if (message.canaryVersion !== "") {
       writer.uint32(114).string(message.canaryVersion);
+    }
+    if (message.origin !== "") {
+      writer.uint32(122).string(message.origin);
     }
     return writer;
   },
@@ -1599,6 +1738,14 @@ export const Agent: MessageFns<Agent> = {
             message.canaryVersion = reader.string();
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.origin = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1632,6 +1779,7 @@ export const Agent: MessageFns<Agent> = {
     message.messagesFailed = object.messagesFailed ?? 0;
     message.outdatedActors = object.outdatedActors?.map((e) => OutdatedActors.fromPartial(e)) || [];
     message.canaryVersion = object.canaryVersion ?? "";
+    message.origin = object.origin ?? "";
     return message;
   },
 };
