@@ -35,6 +35,10 @@ export class Printer {
     return this.#output.kind === "json" || this.#output.kind === "yaml";
   }
 
+  get isTable(): boolean {
+    return this.#output.kind === "table" || this.isWide;
+  }
+
   get isWide(): boolean {
     return this.#output.kind === "wide";
   }

@@ -11,6 +11,7 @@ import { clusterCommand } from "./commands/cluster.ts";
 import { configCommand } from "./commands/config.ts";
 import { completeCommand, completionCommand } from "./commands/completion.ts";
 import { deadLetterCommand } from "./commands/dead-letter.ts";
+import { flagCommand } from "./commands/flag.ts";
 import { messageCommand } from "./commands/message.ts";
 import { healthCommand, nodeCommand } from "./commands/node.ts";
 import { rolloutCommand } from "./commands/rollout.ts";
@@ -64,6 +65,7 @@ export function createProgram(showGlobalOptions = true): Command {
     stateCommand(),
     deadLetterCommand(),
     scheduleCommand(),
+    flagCommand(),
     supervisorCommand(),
     nodeCommand(),
     clusterCommand(),

@@ -19,6 +19,7 @@ import {
 } from "../../src/gen/caxton/v1/message.ts";
 import { NodeServiceService } from "../../src/gen/caxton/v1/node.ts";
 import { ReleaseServiceService } from "../../src/gen/caxton/v1/release.ts";
+import { FlagServiceService } from "../../src/gen/caxton/v1/flag.ts";
 import { ScheduleServiceService } from "../../src/gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../src/gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
@@ -99,6 +100,7 @@ export class CaxtonClient {
   readonly state;
   readonly deadLetters;
   readonly schedules;
+  readonly flags;
   readonly supervisor;
   readonly node;
   readonly cluster;
@@ -126,6 +128,7 @@ export class CaxtonClient {
     this.state = callsOf(channel, StateServiceService);
     this.deadLetters = callsOf(channel, DeadLetterServiceService);
     this.schedules = callsOf(channel, ScheduleServiceService);
+    this.flags = callsOf(channel, FlagServiceService);
     this.supervisor = callsOf(channel, SupervisorServiceService);
     this.node = callsOf(channel, NodeServiceService);
     this.cluster = callsOf(channel, ClusterServiceService);

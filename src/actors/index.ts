@@ -45,6 +45,7 @@ export type { AgentName, RolloutCommand } from "./contract/releases.ts";
 export { TEXT_FIELDS } from "./message/envelope-codes.ts";
 export type { Message } from "./message/message.ts";
 export type { AgentCounts, Distribution } from "./contract/counts.ts";
+export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export { type AgentTopics, isTopic, matchesTopic } from "./agent/topics.ts";

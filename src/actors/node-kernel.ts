@@ -7,6 +7,7 @@ import type { AgentLog } from "./admin/agent-log.ts";
 import { AgentUpkeep } from "./admin/agent-upkeep.ts";
 import { BlobSweep } from "./admin/blob-sweep.ts";
 import { DeadLetterAdmin } from "./admin/dead-letter-admin.ts";
+import { FlagAdmin } from "./admin/flag-admin.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
 import { ReleaseAdmin } from "./admin/release-admin.ts";
@@ -40,6 +41,7 @@ export class LocalKernel implements RunningKernel {
   readonly actors: ActorAdmin;
   readonly deadLetters: DeadLetterAdmin;
   readonly schedules: ScheduleAdmin;
+  readonly flags: FlagAdmin;
   readonly node: NodeAdmin;
   readonly backups: OnlineBackup;
   readonly #options: KernelOptions;
@@ -94,6 +96,7 @@ export class LocalKernel implements RunningKernel {
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
+    this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
     this.node = new NodeAdmin(options, pool, own, health, cluster);
     this.backups = new OnlineBackup(hold, config.node.id, systemClock, () => {

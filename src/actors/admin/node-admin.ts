@@ -22,6 +22,7 @@ import { TURN_METRICS_LENGTH, turnCounts } from "../partition/state/turn-metrics
 import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
+import { flagReports } from "./flag-report.ts";
 
 /**
  * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
@@ -176,6 +177,7 @@ export class NodeAdmin implements NodeOperations {
           actors: shares.reduce((sum, share) => sum + share.actors, 0),
           memoryBytes: shares.reduce((sum, share) => sum + share.memoryBytes, 0),
           ...turnCounts(sums),
+          flags: flagReports(shares),
         };
       });
   }

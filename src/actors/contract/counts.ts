@@ -1,4 +1,5 @@
 /** Counts of nodes, partitions and agents, which the metrics show. */
+import type { FlagReport } from "./flags.ts";
 
 /** Counts of a node since its process started, or of a partition since this node opened it. */
 export interface NodeCounts {
@@ -36,4 +37,5 @@ export interface AgentCounts {
   readonly latencySeconds: Distribution;
   readonly durationSeconds: Distribution;
   readonly fuel: Distribution;
+  readonly flags: readonly FlagReport[];
 }

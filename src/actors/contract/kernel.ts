@@ -19,6 +19,7 @@ import type {
   AgentLogSubscriber,
   MessageSubscriber,
 } from "./watch.ts";
+import type { FlagOperations } from "./flags.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
@@ -431,6 +432,7 @@ export interface NodeKernel {
   readonly actors: ActorOperations;
   readonly deadLetters: DeadLetterOperations;
   readonly schedules: ScheduleOperations;
+  readonly flags: FlagOperations;
   readonly node: NodeOperations;
   readonly backups: BackupOperations;
   readonly secrets: Pick<SecretStore, "list" | "set" | "remove" | "read">;

@@ -105,7 +105,7 @@ export class AgentController {
   }
 
   /** `feature` begins the text of the error. */
-  requireGenerations(record: AgentRecord, feature: string): void {
+  requireGenerations(record: AgentRecord | undefined, feature: string): void {
     if (this.hasGenerations(record)) return;
     const text = `${feature} needs cluster version ${SIDE_BY_SIDE_CLUSTER_VERSION}, and the cluster has version ${this.clusterVersion}.`;
     throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);

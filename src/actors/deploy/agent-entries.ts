@@ -25,6 +25,9 @@ export function missingEntries(
       ...(restore && { restore }),
     });
   }
+  if (record.flags !== undefined && (share?.flagGeneration ?? 0) < record.flags.generation) {
+    controls.push({ kind: "flags", agent, ...record.flags });
+  }
   if (status === "suspended" && share?.suspended !== reason) {
     controls.push({ kind: "suspend", agent, reason });
   }
@@ -47,6 +50,8 @@ export function isSuperseded(control: Control, record: AgentRecord | undefined):
     // A revision that the record no longer lists may have been deleted.
     return record === undefined || !revisionsOf(record).includes(control.revision);
   }
+  // A partition ignores older flags itself. Those of a deleted agent must not reach a new one with its name.
+  if (control.kind === "flags") return record?.flags === undefined;
   if (control.kind === "suspend") return record?.status !== "suspended";
   if (control.kind === "resume") return record?.status !== "running";
   return control.kind === "remove" && record !== undefined;

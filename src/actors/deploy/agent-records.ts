@@ -8,6 +8,7 @@ import type { AgentLimits, AgentManifest } from "../agent/manifest.ts";
 import type { AgentStatus } from "../contract/kernel.ts";
 import type { RolloutState } from "../contract/releases.ts";
 import type { GuestKind } from "../wasm/guest-adapters.ts";
+import type { FlagOverrides } from "../agent/flags.ts";
 
 export interface AgentRecord {
   readonly namespace: string;
@@ -28,6 +29,8 @@ export interface AgentRecord {
   readonly deployedAtMs: number;
   readonly status: AgentStatus;
   readonly reason: string | undefined;
+  /** The flags that operators have set. Deployments and rollbacks keep them. */
+  readonly flags?: FlagOverrides;
   /** True if the node suspended the agent, not an operator. The deployment of a new version then resumes the agent. */
   readonly isSuspendedByNode?: boolean;
   /** Origin of the newest deployment, see DeployRequest. */

@@ -138,6 +138,9 @@ export class Deployer {
     const { source } = request;
     const agent = fullName(manifest);
     const before = registry.find(manifest.namespace, manifest.name);
+    if (manifest.variantFlags !== undefined) {
+      controller.requireGenerations(before, "A flag with variants (spec.flags)");
+    }
     // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
     await controller.reconcile(agent);
     const existing = await controller.sharesOf(agent);

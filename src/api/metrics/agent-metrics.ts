@@ -2,6 +2,7 @@
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { AgentCounts, Distribution } from "../../actors/index.ts";
 import { AgentHistogram } from "./agent-histogram.ts";
+import { registerFlagMetrics } from "./flag-metrics.ts";
 
 /** Maximum number of agents with metrics of their own. The metrics of all other agents are added up. */
 export const AGENTS_MAX = 200;
@@ -14,7 +15,10 @@ export class AgentMetrics {
   );
 
   constructor(registry: Registry) {
-    this.#updates = NUMBERS.map((metric) => register(metric, registry));
+    this.#updates = [
+      ...NUMBERS.map((metric) => register(metric, registry)),
+      registerFlagMetrics(registry),
+    ];
   }
 
   update(agents: readonly AgentCounts[]): void {

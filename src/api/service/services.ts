@@ -4,6 +4,7 @@ import { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
 import { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
 import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
+import { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import { NodeServiceService } from "../../gen/caxton/v1/node.ts";
 import { ReleaseServiceService } from "../../gen/caxton/v1/release.ts";
@@ -17,6 +18,7 @@ import { actorService } from "./actor-service.ts";
 import { agentService } from "./agent-service.ts";
 import { clusterService } from "./cluster-service.ts";
 import { deadLetterService } from "./dead-letter-service.ts";
+import { flagService } from "./flag-service.ts";
 import { messageService } from "./message-service.ts";
 import type { Methods } from "./method.ts";
 import { nodeService, supervisorService } from "./node-service.ts";
@@ -41,6 +43,7 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(StateServiceService, stateService(api)),
     serviceOf(DeadLetterServiceService, deadLetterService(api)),
     serviceOf(ScheduleServiceService, scheduleService(api)),
+    serviceOf(FlagServiceService, flagService(api)),
     serviceOf(SupervisorServiceService, supervisorService(api)),
     serviceOf(NodeServiceService, nodeService(api)),
     serviceOf(ClusterServiceService, clusterService(api)),

@@ -142,6 +142,13 @@ export const REQUEST_ERRORS = define({
     text: "The agent has no schedule with that name.",
     hint: "List them with 'caxton schedule list'.",
   },
+  FLAG_NOT_FOUND: {
+    grpc: "NOT_FOUND",
+    http: 404,
+    retryable: false,
+    text: "The agent has no flag with that name.",
+    hint: "List them with 'caxton flag list'.",
+  },
   MESSAGE_ID_REUSED: {
     grpc: "ALREADY_EXISTS",
     http: 422,
