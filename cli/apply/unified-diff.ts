@@ -25,8 +25,9 @@ function signedLines(before: readonly string[], after: readonly string[]): strin
   while (start + end < shorter && before.at(-1 - end) === after.at(-1 - end)) end++;
   const removed = before.slice(start, before.length - end);
   const added = after.slice(start, after.length - end);
+  // `diff` throws if both lists are empty.
   const middle =
-    removed.length + added.length > COMPARED_LINES_MAX
+    removed.length === 0 || removed.length + added.length > COMPARED_LINES_MAX
       ? [...signed("-", removed), ...signed("+", added)]
       : diff(removed, added).map(([change, line]) => SIGNS[change] + line);
   const last = before.slice(before.length - end);
