@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type CaxtonClient, CaxtonError } from "../sdk/client-ts/index.ts";
 import { CaxtonError as Refusal } from "../src/base/errors.ts";
+import type { DeployAgentRequest, DeployAgentResponse } from "../src/gen/caxton/v1/agent.ts";
 import type { Rollout } from "../src/gen/caxton/v1/release.ts";
 import { note, timeText } from "./output.ts";
 import { hasEnded, rolloutText } from "./rollout-text.ts";
@@ -16,20 +17,38 @@ const OUTAGE_MS_MAX = 300_000;
 export async function waitForRollout(client: CaxtonClient, first: Rollout): Promise<Rollout> {
   const progress = new Progress();
   let rollout = first;
-  let answeredAtMs = performance.now();
   while (!hasEnded(rollout)) {
     await delay(POLL_MS);
-    try {
-      rollout = await stateOf(client, rollout);
-      answeredAtMs = performance.now();
-      if (!hasEnded(rollout)) progress.print(progressText(rollout));
-    } catch (error) {
-      if (!isOutage(error) || performance.now() - answeredAtMs > OUTAGE_MS_MAX) throw error;
-      progress.print("  the server does not answer; trying again");
-    }
+    const last = rollout;
+    rollout = await ridingOut(() => stateOf(client, last));
+    if (!hasEnded(rollout)) progress.print(progressText(rollout));
   }
   if (rollout.state === "promoted") return rollout;
   throw new Refusal("VERSION_ROLLED_BACK", `${rolloutText(rollout)}: ${rollout.reason}.`);
+}
+
+/** Deploys. If the node fails meanwhile, repeats the request, which changes nothing if it had its effect. */
+export function deployPatiently(
+  client: CaxtonClient,
+  request: DeployAgentRequest,
+): Promise<DeployAgentResponse> {
+  return client.deploy(request).catch((error: unknown) => {
+    if (!isOutage(error) || !error.isSent) throw error;
+    return ridingOut(() => client.deploy(request));
+  });
+}
+
+async function ridingOut<T>(call: () => Promise<T>): Promise<T> {
+  const untilMs = performance.now() + OUTAGE_MS_MAX;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!isOutage(error) || performance.now() > untilMs) throw error;
+      if (attempt === 1) note(`  ${error.code}: trying again`);
+      await delay(POLL_MS);
+    }
+  }
 }
 
 function progressText({ step, steps, percent, reason, holdUntilMs }: Rollout): string {
@@ -53,7 +72,7 @@ async function stateOf(client: CaxtonClient, last: Rollout): Promise<Rollout> {
   return { ...last, state, reason, holdUntilMs: 0, stable: undefined, canary: undefined };
 }
 
-function isOutage(error: unknown): boolean {
+function isOutage(error: unknown): error is CaxtonError {
   return error instanceof CaxtonError && (!error.isAnswer || error.retryable);
 }
 

@@ -63,7 +63,8 @@ async function deploy(
   waits: boolean,
 ): Promise<void> {
   if (request.dryRun === true) await requireDryRuns(client, "--dry-run");
-  const answer = await client.deploy(request);
+  const { deployPatiently, waitForRollout } = await import("../rollout-wait.ts");
+  const answer = await (waits ? deployPatiently(client, request) : client.deploy(request));
   const headline = headlineOf(answer, request.dryRun === true);
   if (!waits || answer.rollout === undefined) {
     printer.sentence(headline, answer);
@@ -72,7 +73,6 @@ async function deploy(
   }
   note(headline);
   reportDeployment(answer, printer);
-  const { waitForRollout } = await import("../rollout-wait.ts");
   const rollout = await waitForRollout(client, answer.rollout);
   printer.sentence(rolloutText(rollout), { ...answer, rollout });
 }

@@ -108,6 +108,12 @@ groups:
         annotations:
           summary: Messages to {{ $labels.agent }} on {{ $labels.instance }} take more than 10 s
           description: caxton_agent_turn_duration_seconds shows whether its turns are slow or too many. Slow turns are in the log.
+      - alert: CaxtonVersionRolledBack
+        expr: increase(caxton_rollout_events_total{event="rolled-back"}[15m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} has rolled back a version of an agent"
+          description: The log line 'rolled back a rollout' has the agent and the reason. The messages that failed are dead letters.
       - alert: CaxtonLogLost
         expr: increase(caxton_log_lines_dropped_total[15m]) > 0
         labels: { severity: ticket }

@@ -22,6 +22,7 @@ afterAll(async () => {
 });
 
 const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
+const metrics = async () => (await fetch(`http://127.0.0.1:${server.httpPort}/metrics`)).text();
 const ask = async (address: string) => (await client.ask(`default/${address}`, "")).text;
 
 async function deploy(name: string, version: TallyVersion): Promise<string> {
@@ -136,13 +137,12 @@ test("`deploy --wait` ends with 0 after the last step, and with 5 when a bad ver
   expect(logged.map(({ msg }) => msg).filter((msg) => String(msg).endsWith("a rollout"))).toEqual(
     ["started", "rolled back", "started", "advanced", "promoted"].map((did) => `${did} a rollout`),
   );
-  const metrics = await fetch(`http://127.0.0.1:${server.httpPort}/metrics`);
-  expect(await metrics.text()).toContain('caxton_rollout_events_total{event="rolled-back"} 1');
+  expect(await metrics()).toContain('caxton_rollout_events_total{event="rolled-back"} 1');
 });
 
 test("a rollout says what it waits for, refuses other deployments, and obeys the operator", async () => {
   const steps = `steps: [{percent: 50, holdMs: ${HOUR_MS}}]`;
-  const canary = `{upgrade: {${steps}, rollbackIf: {}}}`;
+  const canary = `{publish: [sums], upgrade: {${steps}, rollbackIf: {}}}`;
   const stable = (await deployAdder("steered", "{}")).agent!.version;
   await expect(
     deployAdder("steered", `{durability: ephemeral, upgrade: {${steps}}}`),
@@ -156,8 +156,10 @@ test("a rollout says what it waits for, refuses other deployments, and obeys the
   ]);
   expect(first).toMatchObject({ value: { changed: true, rollout: { step: 1, percent: 50 } } });
   expect(second).toMatchObject({ reason: { code: "ROLLOUT_IN_PROGRESS" } });
-  const { changed, rollout } = await deployAdder("steered", canary);
+  const { changed, rollout, warnings } = await deployAdder("steered", canary);
   expect(changed).toBe(false);
+  expect(warnings).toMatchObject([{ at: "spec.publish" }]);
+  expect(await metrics()).toContain('caxton_agent_canary_percent{agent="default/steered"} 50');
   const { agent } = await client.agents.getAgent({ namespace: "default", name: "steered" });
   expect(agent).toMatchObject({ version: stable, canaryVersion: rollout!.version });
 

@@ -13,6 +13,6 @@ export function recordsInMemory(): Records {
       return { kind: "written", revision: revision + 1 };
     },
     delete: notUsed,
-    list: notUsed,
+    list: async (prefix) => [...records.values()].filter(({ key }) => key.startsWith(prefix)),
   };
 }

@@ -24,10 +24,8 @@ function filesOf(name: string, { label, isFaulty = false, spec, moreCode = HOOKS
       return "${label} " + ++count;
     }
     ${moreCode}`;
-  // Failures must not quarantine an actor.
-  const bearing = { attemptsMax: 1, supervision: { restartsMax: 1000 } };
   const head = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name } };
-  return { code, manifest: JSON.stringify({ ...head, spec: { ...bearing, ...spec } }) };
+  return { code, manifest: JSON.stringify({ ...head, spec: { attemptsMax: 1, ...spec } }) };
 }
 
 export function deployTally(client: CaxtonClient, name: string, version: TallyVersion, more = {}) {

@@ -174,6 +174,7 @@ export class NodeAdmin implements NodeOperations {
         return {
           agent,
           isSuspended: shares.some((share) => share.suspended !== undefined),
+          canaryPercent: Math.max(0, ...shares.map((share) => share.canaryPercent ?? 0)),
           actors: shares.reduce((sum, share) => sum + share.actors, 0),
           memoryBytes: shares.reduce((sum, share) => sum + share.memoryBytes, 0),
           ...turnCounts(sums),

@@ -69,14 +69,13 @@ export class ReleaseAdmin implements ReleaseOperations {
       controller.requireGenerations(before, "A rollback");
       const next = this.#rolledBack(before, request);
       const changed = next !== before;
-      // Finishes an interrupted rollback, and a reset of the memory that the next generation would hide.
-      await controller.reconcile(agent);
-      const sharesBefore = await controller.sharesOf(agent);
-      if (changed) await controller.retarget(before, next, "rollback");
-      const result = new AgentVersions(registry, next).outcome(
-        sharesBefore,
-        await controller.sharesOf(agent),
-      );
+      // Writes the record even if a partition does not answer. A repeated request finishes an interrupted one.
+      const [sharesBefore] = await Promise.all([
+        controller.sharesOf(agent),
+        changed ? controller.retarget(before, next, "rollback") : controller.reconcile(agent),
+      ]);
+      const shares = await controller.sharesOf(agent);
+      const result = new AgentVersions(registry, next).outcome(sharesBefore, shares);
       const { version, previousVersion } = result;
       const facts = { agent, version, previousVersion, restore: request.restore };
       if (changed) log.info(facts, "rolled back an agent");

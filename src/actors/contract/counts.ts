@@ -28,6 +28,8 @@ export interface AgentCounts {
   /** Name in the form `namespace/name`. */
   readonly agent: string;
   readonly isSuspended: boolean;
+  /** Share of the keys that a rollout gives to the new version. 0 without a rollout. */
+  readonly canaryPercent: number;
   readonly actors: number;
   /** Total linear memory of the agent's live actors, in bytes. */
   readonly memoryBytes: number;

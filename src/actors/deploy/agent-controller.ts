@@ -9,7 +9,7 @@ import type { AgentShareInfo } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
-import { type AgentRecord, fullName, NEXT_GENERATION } from "./agent-records.ts";
+import { type AgentRecord, fullName } from "./agent-records.ts";
 import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { reconcile } from "./reconcile.ts";
 import { rolloutEvent } from "./record-changes.ts";
@@ -25,6 +25,7 @@ export interface AgentControllerPorts {
   readonly watcher: KernelWatcher | undefined;
   readonly log: Logger;
   clusterVersion(): number;
+  nowMs(): number;
   faultPoint(name: string): void;
 }
 
@@ -58,7 +59,7 @@ export class AgentController {
   }
 
   /**
-   * Replaces the record `before`, and resolves with the stored one when all partitions follow it. Rejects with AGENT_CONFLICT
+   * Replaces the record `before`, and resolves with the new one when all partitions follow it. Rejects with AGENT_CONFLICT
    * if the agent has changed since the caller read `before`. `change` names the fault point.
    */
   async save(
@@ -69,12 +70,12 @@ export class AgentController {
     const { registry, announcer } = this.#ports;
     // The storage only compares with what the registry has read last, which may be newer than `before`.
     if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
-    const stored = await registry.put(record);
+    await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
     this.#report(before, record);
     announcer.announceEphemeral();
     await this.reconcile(fullName(record));
-    return stored;
+    return record;
   }
 
   #report(before: AgentRecord | undefined, record: AgentRecord): void {
@@ -95,8 +96,10 @@ export class AgentController {
     record: AgentRecord,
     change: string,
   ): Promise<AgentRecord> {
-    const next = this.hasGenerations(before) ? { ...record, generation: NEXT_GENERATION } : record;
-    return this.save(before, next, change);
+    if (!this.hasGenerations(before)) return this.save(before, record, change);
+    // The time keeps a new agent above a deleted one with its name. The storage's own revisions begin again in a restored backup.
+    const generation = Math.max((before?.generation ?? 0) + 1, Math.floor(this.#ports.nowMs()));
+    return this.save(before, { ...record, generation }, change);
   }
 
   /** Whether all nodes can run versions side by side. A record may show that before this node has heard it. */

@@ -16,8 +16,7 @@ export interface AgentRecord {
   /** The stable revision, which all actors outside the canary run. */
   readonly revision: number;
   /**
-   * Rises with each change of `revision` or `canary`, also when the agent is deleted and deployed again. Records that were
-   * written below cluster version 3 have none.
+   * Rises with each change of `revision`, `canary` or `restore`. Records that were written below cluster version 3 have none.
    */
   readonly generation?: number;
   /** The revision that a share of the keys runs during a rollout. */
@@ -65,12 +64,6 @@ export interface KeptVersion extends Pick<
   /** Why the version was taken back, if it was. */
   readonly rolledBack?: string;
 }
-
-/**
- * Stands for a generation that begins with this write of the record. The generation is the number that the storage gives to
- * the write, which is never used twice for a name.
- */
-export const NEXT_GENERATION = 0;
 
 export function fullName({ namespace, name }: Pick<AgentRecord, "namespace" | "name">): string {
   return `${namespace}/${name}`;

@@ -17,7 +17,6 @@ import { isSuperseded } from "./agent-entries.ts";
 import {
   type AgentRecord,
   fullName,
-  NEXT_GENERATION,
   readAgent,
   readRevision,
   type RevisionRecord,
@@ -81,17 +80,10 @@ export class AgentRegistry {
       known.delete(name);
       // Keeps a newer record that this node has written meanwhile. An unchanged record stays the same object.
       if (revision <= (this.agents.get(name)?.revision ?? 0)) continue;
-      this.hold(readAgent(value), revision);
+      this.agents.set(name, { value: readAgent(value), revision });
     }
     for (const [name, held] of known) if (this.agents.get(name) === held) this.agents.delete(name);
     return added;
-  }
-
-  private hold(record: AgentRecord, revision: number): AgentRecord {
-    const value =
-      record.generation === NEXT_GENERATION ? { ...record, generation: revision } : record;
-    this.agents.set(fullName(record), { value, revision });
-    return value;
   }
 
   /** Loads the module of a revision. Returns false if another node has deleted the revision meanwhile. */
@@ -336,13 +328,13 @@ export class AgentRegistry {
   }
 
   /** Writes an agent's record. Throws AGENT_CONFLICT if the stored record has changed since this registry read it. */
-  async put(record: AgentRecord): Promise<AgentRecord> {
+  async put(record: AgentRecord): Promise<void> {
     const name = fullName(record);
     const revision = this.agents.get(name)?.revision ?? 0;
     const key = AGENT_PREFIX + name;
     const written = await this.storage.records.put(key, writeAgent(record), revision);
     if (written.kind === "conflict") throw conflict(name);
-    return this.hold(record, written.revision);
+    this.agents.set(name, { value: record, revision: written.revision });
   }
 
   async remove(namespace: string, name: string): Promise<void> {

@@ -105,6 +105,7 @@ export interface AgentShareInfo {
   /** Counts the pinned actors among these. Nodes of earlier releases lack this field, `generation` and `usage`. */
   readonly pinnedByRevision?: readonly (readonly [revision: number, actors: number])[];
   readonly generation?: number;
+  readonly canaryPercent?: number | undefined;
   /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
   readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
   readonly openHandlers: number;
@@ -270,6 +271,7 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     suspended: share.suspended,
     revision: share.revision.id,
     generation: share.generation,
+    canaryPercent: share.canary?.percent,
     usage: structuredClone(share.usage),
     turnMetrics: share.metrics?.values,
     flagGeneration: flagGenerationOf(share),

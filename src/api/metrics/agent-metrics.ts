@@ -58,6 +58,11 @@ const NUMBERS: readonly MetricOf<number>[] = [
     read: ({ messagesFailed }) => messagesFailed,
   },
   {
+    name: "caxton_agent_canary_percent",
+    help: "Share of an agent's keys that a rollout gives to the new version; 0 without a rollout.",
+    read: ({ canaryPercent }) => canaryPercent,
+  },
+  {
     name: "caxton_agent_memory_bytes",
     help: "Linear memory of an agent's live actors.",
     read: ({ memoryBytes }) => memoryBytes,

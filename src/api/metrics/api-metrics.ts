@@ -119,6 +119,8 @@ export class ApiMetrics implements KernelWatcher {
 
   constructor() {
     this.#loopDelay.enable();
+    // An alert sees the first rollback only if the series exists before it.
+    this.#rollouts.inc({ event: "rolled-back" }, 0);
     collectDefaultMetrics({ register: this.#registry });
     // Removes default metrics that are gauges but have the names of counters.
     for (const what of ["handles", "requests", "resources"]) {

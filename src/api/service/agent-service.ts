@@ -1,4 +1,4 @@
-import { routeWarnings, SOURCE_LANGUAGES } from "../../actors/index.ts";
+import { rolloutWarnings, routeWarnings, SOURCE_LANGUAGES } from "../../actors/index.ts";
 import type { DeployRequest, DeploySource, SourceLanguage } from "../../actors/index.ts";
 import { CaxtonError, type Finding, shorten } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
@@ -90,10 +90,19 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
   const { manifest, resetMemory, dryRun: isDryRun, again, origin } = request;
   const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun, again, origin };
   const result = await api.kernel.agents.deploy(deployment);
-  const { http, limits } = result.agent.manifest;
+  const { namespace, name, manifest: deployed } = result.agent;
+  const stable =
+    result.rollout &&
+    api.kernel.agents
+      .manifests()
+      .find((each) => each.namespace === namespace && each.name === name);
+  const warnings = [
+    ...routeWarnings(deployed.http, deployed.limits.messageBytesMax),
+    ...rolloutWarnings(deployed, stable),
+  ];
   return {
     agent: encodeAgent(result.agent),
-    warnings: routeWarnings(http, limits.messageBytesMax).map((each) => ({ hint: "", ...each })),
+    warnings: warnings.map((each) => ({ hint: "", ...each })),
     changed: result.changed,
     rollout: result.rollout,
     differences: [...(result.differences ?? [])],

@@ -20,6 +20,18 @@ const deploy: Control = { kind: "deploy", agent, revision: 2, resetMemory: false
 
 test.each<[string, Control, AgentRecord | undefined, AgentRecord | undefined]>([
   ["a deployment after a newer one", deploy, running, { ...running, revision: 3 }],
+  [
+    "a deployment after a newer one and its rollback",
+    { ...deploy, generation: 5 },
+    { ...running, generation: 5 },
+    { ...running, generation: 7 },
+  ],
+  [
+    "a pin to a version that is no longer kept",
+    { kind: "pin", actor: `${agent}/a`, revision: 2 },
+    { ...running, revision: 3, earlier: [running] },
+    { ...running, revision: 3 },
+  ],
   ["a deployment after a deletion", deploy, suspended, undefined],
   ["a suspension after a resume", { kind: "suspend", agent, reason: "" }, suspended, running],
   ["a resume after a suspension", { kind: "resume", agent }, running, suspended],

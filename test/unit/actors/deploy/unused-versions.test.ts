@@ -112,3 +112,21 @@ test("removes versions that nothing needs after a restart", async () => {
     ]);
   });
 });
+
+test("keeps an earlier version for a rollback, although no partition needs it", async () => {
+  await withNode(SOON_MS, async ({ kernel, storage }) => {
+    await deploy(kernel, "adder", "first");
+    const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: "adder" } };
+    const source = { kind: "module", bytes: fixtureModule("echo") } as const;
+    await kernel.agents.deploy({ manifest: JSON.stringify(manifest), source, resetMemory: false });
+    await deploy(kernel, "asker", "deleted");
+    await kernel.agents.delete("default", "asker");
+    await deploy(kernel, "echo", "newest");
+    await until(async () => !(await revisions(storage)).includes(3));
+  });
+  await withNode(NEVER_MS, async ({ kernel }) => {
+    const request = { namespace: "default", name: "adder", to: undefined, restore: false };
+    await kernel.releases.rollback(request);
+    expect(await add(kernel)).toBe("1 1");
+  });
+});

@@ -1,0 +1,26 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Finding } from "../../base/errors.ts";
+import type { AgentManifest } from "./manifest.ts";
+
+/** Keys that belong to the agent as a whole. During a rollout, those of the stable version are in force. */
+const AGENT_KEYS = ["http", "tools", "schedules", "subscribe", "publish", "supervision"] as const;
+
+/** Names the settings of a deployment that have no effect, or none yet. `stable` is set if the deployment has a rollout. */
+export function rolloutWarnings(
+  manifest: AgentManifest,
+  stable: AgentManifest | undefined,
+): Finding[] {
+  const { steps = [], rollbackIf } = manifest.upgrade;
+  if (rollbackIf !== undefined && steps.length === 0) {
+    const message = "has no effect, because all actors get the version at once";
+    return [{ at: "spec.upgrade.rollbackIf", message, hint: "Add spec.upgrade.steps." }];
+  }
+  if (stable === undefined) return [];
+  return AGENT_KEYS.filter((key) => !isDeepStrictEqual(manifest[key] ?? [], stable[key] ?? [])).map(
+    (key) => ({
+      at: `spec.${key}`,
+      message: "changes only when the version is promoted",
+      hint: "If the new code needs it sooner, deploy this key first, without steps.",
+    }),
+  );
+}
