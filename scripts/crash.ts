@@ -1,6 +1,6 @@
 /**
  * Kills a server under load and checks that no acknowledged message was lost, duplicated or reordered.
- * Usage: node scripts/crash.ts [--kills N] [--seed S] [--storage embedded|jetstream]
+ * Usage: node scripts/crash.ts [--kills N] [--seed S] [--storage embedded|jetstream] [--at PATTERN]
  */
 import { parseArgs } from "node:util";
 import { natsServerPath } from "../examples/wordcount/nats-server.ts";
@@ -17,14 +17,19 @@ const KILLS_DEFAULT = 200;
 const IN_FLIGHT_MIN = 50;
 
 const { values } = parseArgs({
-  options: { kills: { type: "string" }, seed: { type: "string" }, storage: { type: "string" } },
+  options: {
+    kills: { type: "string" },
+    seed: { type: "string" },
+    storage: { type: "string" },
+    at: { type: "string" },
+  },
 });
 const kills = Number(values.kills ?? KILLS_DEFAULT);
 const seed = Number(values.seed ?? Math.floor(Math.random() * 2 ** 32));
 const storage = values.storage ?? "embedded";
 if (!Number.isInteger(kills) || kills < 1 || !Number.isInteger(seed) || !isEngine(storage)) {
   console.error(
-    "Usage: node scripts/crash.ts [--kills N] [--seed S] [--storage embedded|jetstream]",
+    "Usage: node scripts/crash.ts [--kills N] [--seed S] [--storage embedded|jetstream] [--at PATTERN]",
   );
   process.exit(2);
 }
@@ -35,6 +40,7 @@ const report = await runCampaign({
   storage,
   kills,
   seed,
+  at: new RegExp(values.at ?? "."),
   killed: ({ point, inFlight }, number) => {
     const text = `  kill ${number} of ${kills}: ${point}, ${inFlight} requests in flight`;
     if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
@@ -81,6 +87,7 @@ function table({ kills: all, ...report }: Report): string {
     `  nats-servers killed besides ${report.natsKills}`,
     `  orders outside ${report.orders}, killed in the middle of calls ${calls}, streams ${streams}, waits ${waits}`,
     `  deployments acknowledged ${report.deploys}, lost ${report.deploysLost}`,
+    `  steps of releases ${report.releases.steps}, upgrades of actors without hooks ${report.releases.upgrades}`,
   ].join("\n");
 }
 
@@ -96,7 +103,7 @@ function faultsIn(report: Report): string[] {
   const idle = report.kills.filter((kill) => kill.inFlight < IN_FLIGHT_MIN);
   if (idle.length > 0)
     faults.push(`${idle.length} kills with less than ${IN_FLIGHT_MIN} in flight`);
-  faults.push(...report.orderFaults);
+  faults.push(...report.orderFaults, ...report.releases.faults);
   if (report.awaits === 0) faults.push("no kill in the middle of an await");
   if (report.answered !== report.requests) faults.push("requests without answer");
   return faults;

@@ -16,6 +16,7 @@ import { ClientStream, isLoss } from "./client-stream.ts";
 import { COURIER } from "./courier.ts";
 import { Deploys } from "./deploys.ts";
 import { type Balance, balanceOf } from "./ledger.ts";
+import { RELEASE_POINTS, type ReleasePoint, type ReleaseReport, Releases } from "./releases.ts";
 import { type Interrupted, Shop } from "./shop.ts";
 
 /** Fault points that exist with every storage engine. */
@@ -30,6 +31,7 @@ const COMMON_POINTS = [
   "blob.before-delete",
   "blob.after-delete",
 ] as const;
+const RELEASES = Object.keys(RELEASE_POINTS) as ReleasePoint[];
 
 /**
  * Points at which the server is killed: at any moment, at one of its fault points, or together with its nats-server.
@@ -37,12 +39,13 @@ const COMMON_POINTS = [
 export const POINTS = {
   embedded: [
     ...COMMON_POINTS,
+    ...RELEASES,
     "log.before-append",
     "log.after-append-before-ack",
     "records.before-put",
     "records.after-put",
   ],
-  jetstream: [...COMMON_POINTS, "after its nats-server", "with its nats-server"],
+  jetstream: [...COMMON_POINTS, ...RELEASES, "after its nats-server", "with its nats-server"],
 } as const;
 export type Engine = keyof typeof POINTS;
 export type Point = (typeof POINTS)[Engine][number];
@@ -56,6 +59,11 @@ const MOMENTS: ReadonlySet<Point> = new Set([
   "after its nats-server",
   "with its nats-server",
 ]);
+/** Longest delays of kills after the server has acknowledged a step of a release. */
+const RELEASE_DELAYS_MS: Partial<Record<Point, number>> = {
+  "while actors are upgraded": 300,
+  "any moment of a release": 3000,
+};
 /** Fault points that the server passes without a request. */
 const SNAPSHOT_POINTS: ReadonlySet<Point> = new Set([
   "blob.before-store",
@@ -145,12 +153,16 @@ export interface Report extends Balance {
   readonly orders: number;
   readonly interrupted: Interrupted;
   readonly orderFaults: readonly string[];
+  /** Upgrades without hooks, rollbacks, rollouts and flags, see releases.ts. */
+  readonly releases: ReleaseReport;
 }
 
 export interface CampaignOptions {
   readonly storage: Engine;
   readonly kills: number;
   readonly seed: number;
+  /** Kills only at the points that match. */
+  readonly at?: RegExp;
   readonly killed: (kill: Kill, number: number) => void;
 }
 
@@ -158,10 +170,11 @@ export async function runCampaign({
   storage,
   kills,
   seed,
+  at = /./,
   killed,
 }: CampaignOptions): Promise<Report> {
   const random = new SeededRandom(seed);
-  const plan = planOf(storage, kills, random);
+  const plan = planOf(storage, kills, at, random);
   const reports: Report[] = [];
   const done: Kill[] = [];
   // Changes the data directory after some kills. Otherwise the log would grow, and each start would be slower.
@@ -174,17 +187,29 @@ export async function runCampaign({
 
 /**
  * Returns the points of all kills. Each round contains every point, in a random order that the seed determines. An
- * incomplete round contains the points that other engines lack, and as many of the common ones as there is room for.
+ * incomplete round contains the points that other engines lack, and as many of the others as there is room for. Those of
+ * releases come last, because they take longest.
  */
-function planOf(storage: Engine, kills: number, random: SeededRandom): Point[] {
+function planOf(storage: Engine, kills: number, at: RegExp, random: SeededRandom): Point[] {
   const common: readonly Point[] = COMMON_POINTS;
-  const own = POINTS[storage].filter((point) => !common.includes(point));
+  const own = POINTS[storage].filter((point) => !common.includes(point) && !isOfRelease(point));
   const plan: Point[] = [];
   while (plan.length < kills) {
-    const round = [...own, ...shuffled(common, random), ...MORE_PER_ROUND];
+    const all = [
+      ...own,
+      ...shuffled(common, random),
+      ...shuffled(RELEASES, random),
+      ...MORE_PER_ROUND,
+    ];
+    const round = all.filter((point) => at.test(point));
+    if (round.length === 0) throw new Error(`No point matches ${at}.`);
     plan.push(...shuffled(round.slice(0, kills - plan.length), random));
   }
   return plan;
+}
+
+function isOfRelease(point: Point): point is ReleasePoint {
+  return point in RELEASE_POINTS;
 }
 
 function shuffled<T>(items: readonly T[], random: SeededRandom): T[] {
@@ -215,6 +240,11 @@ function sumOf(a: Report, b: Report): Report {
       waits: a.interrupted.waits + b.interrupted.waits,
     },
     orderFaults: [...a.orderFaults, ...b.orderFaults],
+    releases: {
+      steps: a.releases.steps + b.releases.steps,
+      upgrades: a.releases.upgrades + b.releases.upgrades,
+      faults: [...a.releases.faults, ...b.releases.faults],
+    },
   };
 }
 
@@ -226,6 +256,7 @@ class Campaign {
   readonly #killed: (kill: Kill) => void;
   readonly #deploys = new Deploys();
   readonly #shop = new Shop();
+  readonly #releases = new Releases();
   #awaits = 0;
   #natsKills = 0;
   readonly #streams = Array.from({ length: STREAMS }, (_, i) => {
@@ -250,6 +281,7 @@ class Campaign {
         await wire.deploy(manifest("sequence"), fixtureModule("sequence"));
         await this.#deploys.deploy(wire);
         await this.#shop.deploy(wire);
+        if (plan.some(isOfRelease)) await this.#releases.deploy(wire);
       });
       for (const point of plan) {
         const kill = await this.#killAt(point);
@@ -284,6 +316,8 @@ class Campaign {
               // Otherwise many of these kills would come before an actor reads the receipt of its order.
               const ready = receipt.promise;
               if (MOMENTS.has(point)) void ready.then(() => this.#killSoon(server, point));
+              else if (isOfRelease(point))
+                deploying = ready.then(() => this.#releaseUntilDead(server, wire, point));
               else if (!COMMIT_POINTS.has(point) && !SNAPSHOT_POINTS.has(point))
                 deploying = ready.then(() => this.#deployUntilDead(wire));
             },
@@ -323,7 +357,7 @@ class Campaign {
   }
 
   #faultOf(point: Point): Record<string, string> {
-    if (MOMENTS.has(point)) return {};
+    if (MOMENTS.has(point) || point in RELEASE_DELAYS_MS) return {};
     return { CAXTON_FAULT_POINT: `${point}:${this.#passages(point)}` };
   }
 
@@ -347,6 +381,16 @@ class Campaign {
     }
   }
 
+  #releaseUntilDead(server: ServerProcess, wire: Wire, point: ReleasePoint): Promise<void> {
+    const changes = RELEASE_POINTS[point];
+    const delayMs = RELEASE_DELAYS_MS[point];
+    const next = () => changes[this.#random.below(changes.length)];
+    return this.#releases.run(wire, next, () => {
+      if (delayMs === undefined) return;
+      void sleep(this.#random.below(delayMs)).then(() => server.kill("SIGKILL"));
+    });
+  }
+
   /** Waits until all requests are answered and handled. Then compares the requests with the state of the actors. */
   async #audit(server: ServerProcess, wire: Wire): Promise<Omit<Report, "kills">> {
     await this.#deploys.check(wire);
@@ -356,6 +400,9 @@ class Campaign {
       ...running,
       this.#shop.run(wire, server.restPort, nothingNew, () => undefined),
     ]);
+    if ((await withTimeout(KILL_MS_MAX, this.#releases.finish(wire))) === undefined) {
+      throw new Error("The last release has not ended.");
+    }
     const balance = await this.#settled(wire);
     const requests = this.#streams.reduce((sum, stream) => sum + stream.sent, 0);
     const { deadLetters } = await facts(wire);
@@ -374,6 +421,7 @@ class Campaign {
       orders: this.#shop.answered,
       interrupted: this.#shop.interrupted,
       orderFaults: this.#shop.faults,
+      releases: this.#releases.report,
     };
   }
 

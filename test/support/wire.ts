@@ -13,6 +13,7 @@ import { ActorServiceClient } from "../../src/gen/caxton/v1/actor.ts";
 import { AgentServiceClient, type DeployAgentResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { DeadLetterServiceClient } from "../../src/gen/caxton/v1/dead_letter.ts";
 import { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
+import { FlagServiceClient } from "../../src/gen/caxton/v1/flag.ts";
 import {
   type AskResponse,
   MessageServiceClient,
@@ -20,6 +21,7 @@ import {
   type SendMessageResponse,
 } from "../../src/gen/caxton/v1/message.ts";
 import { NodeServiceClient } from "../../src/gen/caxton/v1/node.ts";
+import { ReleaseServiceClient } from "../../src/gen/caxton/v1/release.ts";
 import { StateServiceClient } from "../../src/gen/caxton/v1/state.ts";
 import { SupervisorServiceClient } from "../../src/gen/caxton/v1/supervisor.ts";
 import { HealthClient } from "../../src/gen/grpc/health/v1/health.ts";
@@ -54,6 +56,8 @@ export class Wire {
   readonly supervisor;
   readonly node;
   readonly health;
+  readonly releases;
+  readonly flags;
 
   constructor(endpoint: string, options: ChannelOptions = {}) {
     const channel = [endpoint, credentials.createInsecure(), options] as const;
@@ -64,6 +68,8 @@ export class Wire {
     this.deadLetters = new DeadLetterServiceClient(...channel);
     this.supervisor = new SupervisorServiceClient(...channel);
     this.node = new NodeServiceClient(...channel);
+    this.flags = new FlagServiceClient(...channel);
+    this.releases = new ReleaseServiceClient(...channel);
     this.health = new HealthClient(...channel);
   }
 
@@ -118,7 +124,18 @@ export class Wire {
 
   close(): void {
     const { agents, messages, actors, state, deadLetters, supervisor, node, health } = this;
-    for (const client of [agents, messages, actors, state, deadLetters, supervisor, node, health]) {
+    for (const client of [
+      agents,
+      messages,
+      actors,
+      state,
+      deadLetters,
+      supervisor,
+      node,
+      health,
+      this.flags,
+      this.releases,
+    ]) {
       client.close();
     }
   }

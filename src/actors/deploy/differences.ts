@@ -6,7 +6,9 @@ import type { Difference } from "../contract/kernel.ts";
 
 /** Maximum length of all texts of code in an answer. Further files are only named. */
 const TEXTS_LENGTH_MAX = 1024 * 1024;
+/** Names for all files of the runtime, and of packages. Their texts are left out. */
 const RUNTIME = "runtime of Caxton";
+const PACKAGES = "code of packages";
 /** Matches the comment that the bundler writes before the code of each file. */
 const FILE_COMMENT = /^ {2}\/\/ (.+\.(?:[cm]?[jt]sx?|json)|caxton:\S+)\n/m;
 
@@ -29,7 +31,7 @@ export function differences(before: Compared, after: Compared): Difference[] {
     const texts = { before: old.get(name) ?? "", after: fresh.get(name) ?? "" };
     if (texts.before === texts.after) continue;
     const length = texts.before.length + texts.after.length;
-    const isShown = name !== RUNTIME && !name.includes("node_modules/") && length <= left;
+    const isShown = name !== RUNTIME && name !== PACKAGES && length <= left;
     if (isShown) left -= length;
     found.push({ name, ...(isShown ? texts : { before: "", after: "" }) });
   }
@@ -63,7 +65,12 @@ function bundledFiles(program: string): Map<string, string> {
   const files = new Map([[RUNTIME, program.slice(0, start)]]);
   if (parts.length === 0) files.set("bundle", helpers);
   for (let at = 0; at < parts.length; at += 2) {
-    const name = parts[at]!.startsWith("caxton") ? RUNTIME : parts[at]!;
+    const path = parts[at]!;
+    const name = /^(caxton|node)[\w-]*:/.test(path)
+      ? RUNTIME
+      : path.includes("node_modules/")
+        ? PACKAGES
+        : path;
     append(files, name, parts[at + 1]!.replaceAll(/^ {2}/gm, ""));
   }
   return files;
@@ -77,7 +84,7 @@ function packedFiles(program: Buffer): Map<string, string> {
     const [, path, length] = /^(.*) (\d+)\n$/s.exec(program.toString("utf8", at, start)) ?? [];
     if (path === undefined) break;
     at = start + Number(length);
-    append(files, /^_?caxton\b/.test(path) ? RUNTIME : path, program.toString("utf8", start, at));
+    append(files, path.startsWith("caxton/") ? RUNTIME : path, program.toString("utf8", start, at));
   }
   return files;
 }
