@@ -16,6 +16,8 @@ import {
 } from "./record-changes.ts";
 import { type Evidence, judge, sumEvidence, type Verdict } from "./rollout-verdict.ts";
 
+const UPGRADE_KEYS = ["existingActors", "rename", "drop"] as const;
+
 export interface RolloutsPorts {
   readonly registry: AgentRegistry;
   readonly controller: AgentController;
@@ -48,6 +50,9 @@ export class Rollouts {
       const text = `Version ${shortVersion(version)} of ${fullName(before)} was rolled back: ${known.rolledBack}.`;
       throw new CaxtonError("VERSION_ROLLED_BACK", text);
     }
+    // Nodes of earlier releases would ignore these keys, and upgrade actors without them.
+    const key = UPGRADE_KEYS.find((each) => manifest.upgrade[each] !== undefined);
+    if (key !== undefined) controller.requireGenerations(before, `spec.upgrade.${key}`);
     if (stepsOf(candidate).length === 0) return;
     controller.requireGenerations(before, "A rollout (spec.upgrade.steps)");
     const { durability } = registry.revision(before.revision).manifest;
