@@ -18,7 +18,8 @@ type Call<M> = M extends { responseStream: true }
 export type Calls<D> = { readonly [Name in keyof D]: Call<D[Name]> };
 
 /** Names of methods that have the same effect when they are called twice as when they are called once. */
-const REPEATABLE = /^(get|list|trace|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$/;
+const REPEATABLE =
+  /^(get|list|trace|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$|^setFlag$/;
 
 export function callsOf<D extends ServiceDefinition>(channel: Channel, definition: D): Calls<D> {
   const calls = Object.entries(definition).map(([name, method]) => [

@@ -19,6 +19,7 @@
  * | wait ID MS                          | sets a timer and stays open until it is due                   | timer ID                 |
  * | now, random, self                   | random is multiplied by 2 ** 32 and cut                       |                          |
  * | config NAME, flag NAME              |                                                               | value or none; true or false |
+ * | variant FLAG, outcome NAME          | a component has no kit, and uses `config` and `emit`          | variant or none; ok      |
  * | count N                             | adds to a number in memory                                    | the number               |
  * | count-fail N                        | adds, then fails                                              |                          |
  * | refuse TEXT                         | refuses the message for good                                  |                          |
@@ -46,7 +47,7 @@ const modules = new Map(
 
 const SPEC = [
   "config: {colour: blue, empty: '', long: " + "c".repeat(3000) + "}",
-  "flags: {on: true, off: false}",
+  "flags: {on: true, off: false, prompt: {split: {a: 100, b: 0}, keys: {one: b}}}",
   "limits: {stateBytesMax: 300000, timersMax: 3, asksPendingMax: 3}",
 ].join(", ");
 
@@ -426,6 +427,17 @@ describe.each(PROBES)("%s", (name) => {
         "true",
         "false",
         "false",
+      ]);
+    });
+
+    test("its variants, and reports outcomes", () => {
+      const [variant, outcome] = isComponent
+        ? ["config caxton.variant.", "emit caxton.outcome."]
+        : ["variant ", "outcome "];
+      const flags = ["prompt", "on", "p".repeat(100)];
+      expect(flags.map((flag) => ask(variant + flag))).toEqual(["b", "none", "none"]);
+      expect(effectsOf(`${outcome}ordered `)).toEqual([
+        { kind: "emit", key: Buffer.from("caxton.outcome.ordered"), value: Buffer.alloc(0) },
       ]);
     });
 

@@ -9,6 +9,7 @@ import { hashAddressText } from "../../src/actors/message/address.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import { Actor, Handler } from "../../src/actors/partition/state/actor.ts";
+import { updateFlags } from "../../src/actors/partition/flags/agent-flags.ts";
 import { AgentShare } from "../../src/actors/partition/state/agent-share.ts";
 import { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import type { LogLine } from "../../src/actors/partition/turns/turn-batch.ts";
@@ -125,6 +126,7 @@ export class Solo {
       new AgentShare("default/solo", this.revision),
       { firstFrame: 0 } as never,
     );
+    updateFlags(this.actor.agent);
     this.loaded = loaded;
     this.turn = new TurnContext(new EffectRing(RING_BYTES), this.logs, 8);
     this.turn.idPrefix = messageIdPrefix(1, 0);

@@ -496,6 +496,7 @@ test("these tests run every command that calls a server", () => {
   const elsewhere = [
     ...["server", "storage", "apply", "agent init", "agent test", ...backups],
     ...cluster.map((name) => `cluster ${name}`),
+    ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
   ];
   const byBash = ["completion", "__complete"];
   const known = [...elsewhere, ...byBash];

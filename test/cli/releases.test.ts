@@ -197,7 +197,7 @@ test("a paused rollout stays at its step, but still takes back a bad version", a
   expect(stderr).toContain("is rolled back");
 });
 
-test("refuses rollouts, rollbacks and pins below cluster version 3", async () => {
+test("refuses rollouts, rollbacks, pins and flags below cluster version 3", async () => {
   const older = await startServerProcess({ sets: ["cluster.versionMax=2"] });
   onTestFinished(() => older.dispose());
   const limited = connect({ endpoint: older.endpoint, attemptsMax: 1 });
@@ -210,6 +210,8 @@ test("refuses rollouts, rollbacks and pins below cluster version 3", async () =>
     () => deployAdder("adder", "{upgrade: {steps: [{percent: 5}]}}", {}, limited),
     () => limited.releases.rollBackAgent({ namespace: "default", name: "adder" }),
     () => limited.releases.pinActor({ address: "default/adder/a" }),
+    () => limited.flags.setFlag({ namespace: "default", agent: "adder", name: "f", variant: "a" }),
+    () => deployAdder("adder", "{flags: {f: {split: {a: 100}}}}", {}, limited),
   ]) {
     await expect(call()).rejects.toMatchObject({ code: "CLUSTER_VERSION_TOO_OLD" });
   }

@@ -141,6 +141,12 @@ async def handle(message, ctx):
     return lines
 `;
 
+const TESTED = `
+def handle(message, ctx):
+    ctx.outcome(message.text)
+    return str(ctx.variant("prompt"))
+`;
+
 const folder = mkdtempSync(join(tmpdir(), "caxton-python-"));
 let server: ServerProcess;
 let wire: Wire;
@@ -204,6 +210,18 @@ describe("an agent in Python", () => {
     const { reply } = await wire.ask(order, 60_000);
     const answer: unknown = JSON.parse(Buffer.from(reply!.content).toString());
     expect(answer).toEqual({ price: 7, of: "apples", handled: 1 });
+  });
+
+  test("reads its variant and reports outcomes", async () => {
+    const caxton = (line: string) =>
+      runCommand(line.split(" "), { CAXTON_ENDPOINT: server.endpoint });
+    const ask = (outcome: string) => wire.askText("default/tested/x", outcome);
+    await deploy("tested.py", TESTED);
+    expect(await ask("early")).toBe("None");
+    await caxton("flag set tested prompt short");
+    expect(await ask("ordered")).toBe("short");
+    await expect(ask("größe")).rejects.toThrow('The outcome "größe" must be');
+    expect((await caxton("flag report tested prompt")).stdout).toMatch(/short .* ordered=1\n/);
   });
 
   test("gives each actor its own random numbers", async () => {

@@ -144,12 +144,13 @@ function varianceOf({ actors, sum, squares }: Sample): number {
   return actors < 2 ? 0 : Math.max(0, squares - sum ** 2 / actors) / (actors - 1);
 }
 
-/** Returns the probability that a standard normal value is further from 0 than `z` (Abramowitz and Stegun, 7.1.26). */
+/** Returns the probability that a standard normal value is further from 0 than `z`, to six decimals. */
 function bothTails(z: number): number {
+  if (z === 0) return 1;
   const x = z / Math.SQRT2;
   const t = 1 / (1 + 0.3275911 * x);
   const factors = [1.061405429, -1.453152027, 1.421413741, -0.284496736, 0.254829592];
-  return Math.min(1, factors.reduce((sum, factor) => (sum + factor) * t, 0) * Math.exp(-x * x));
+  return factors.reduce((sum, factor) => (sum + factor) * t, 0) * Math.exp(-x * x);
 }
 
 /** Adjusts the p-values by Holm's method, because among many comparisons one would look significant by chance. */
