@@ -179,6 +179,18 @@ export function compileFlags(given: Readonly<Record<string, unknown>>): Compiled
   return { flags, ...(rules.length > 0 && { variantFlags: rules }), findings };
 }
 
+/** Returns `spec.flags` as the manifest has it. */
+export function declaredFlags({
+  flags,
+  variantFlags = [],
+}: Omit<CompiledFlags, "findings">): object {
+  const declared = variantFlags.map(({ name, split, keys }) => {
+    const weights = Object.fromEntries(split.map((variant) => [variant.name, variant.weight]));
+    return [name, { split: weights, keys: Object.fromEntries(keys) }] as const;
+  });
+  return { ...flags, ...Object.fromEntries(declared) };
+}
+
 function shown(text: string): string {
   return shorten(text, SHOWN_LENGTH_MAX);
 }

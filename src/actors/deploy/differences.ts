@@ -1,6 +1,7 @@
 /** Tells a dry run what a deployment would change: the values of the manifest, and the files of the code. */
 import { createHash } from "node:crypto";
 import { BUNDLE_MARK } from "../../base/bundling/bundling.ts";
+import { declaredFlags } from "../agent/flags.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { Difference } from "../contract/kernel.ts";
 
@@ -39,7 +40,9 @@ export function differences(before: Compared, after: Compared): Difference[] {
 }
 
 /** Returns one line for each value, such as `spec.limits.timersMax: 1000`. Defaults are included. */
-function valuesOf({ namespace: _, name: __, description, ...spec }: AgentManifest): string {
+function valuesOf(manifest: AgentManifest): string {
+  const { namespace: _, name: __, description, variantFlags: ___, ...rest } = manifest;
+  const spec = { ...rest, flags: declaredFlags(manifest) };
   const lines = (path: string, value: unknown): string[] => {
     if (value === undefined) return [];
     if (typeof value !== "object" || value === null) return [`${path}: ${JSON.stringify(value)}\n`];

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { differences } from "../../../../src/actors/deploy/differences.ts";
 import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
 import { FlagTest } from "../../../../src/actors/partition/flags/flag-test.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
@@ -33,6 +34,17 @@ describe("a manifest", () => {
     ];
     expect(variantFlags).toEqual([{ name: "fast", split, keys: [["ann", "true"]] }]);
     expect(compile("audit: true")).not.toHaveProperty("variantFlags");
+  });
+
+  test("shows its weights in a dry run under the names that its author wrote", () => {
+    const [before, after] = ["a: 100", "a: 90, b: 10"].map((split) => {
+      return {
+        manifest: compile(`p: {split: {${split}}}`),
+        language: "wasm",
+        original: Buffer.of(),
+      };
+    });
+    expect(differences(before!, after!)[0]!.after).toContain("spec.flags.p.split.b: 10\n");
   });
 
   const list = (count: number, item: (i: number) => string) =>
