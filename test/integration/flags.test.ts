@@ -18,7 +18,7 @@ let seen = "";
 export async function onMessage({ text }: Message, ctx: Context) {
   if (text === "switch") return String(ctx.flag("fast"));
   if (text === "bad outcome") ctx.outcome("not a name");
-  if (text === "long") for (let i = 0; i < 300_000; i++) Math.sqrt(i);
+  if (text.startsWith("compute")) for (let i = Number(text.slice(7)); i > 0; i--) Math.sqrt(i);
   const variant = ctx.variant("prompt") ?? "-";
   seen += variant[0];
   if (text.startsWith("http")) {
@@ -123,14 +123,17 @@ test("keeps counts and variants over a kill, and finishes a change that the kill
   expect(await askAll()).toEqual(before.map((seen) => `${seen}s`));
 });
 
-test("gives long turns on the other thread the variant that their replay reads", async () => {
-  for (const variant of ["long", "short", "long"]) {
-    await printed(`flag set shop prompt --key thinker=${variant}`);
-    await ask("thinker", "long");
-  }
-  // The failure makes the node replay the actor.
-  expect((await refusal(ask("thinker", "bad outcome"))).message).toContain('outcome "not a name"');
-  expect(await ask("thinker")).toBe("lsll");
+test("replays long turns exactly, also if the flag has changed while they ran", async () => {
+  const name = (variant: string) => printed(`flag set shop prompt --key thinker=${variant}`);
+  await printed("flag set shop prompt --split long=0,short=100 --key thinker=long");
+  await ask("thinker", "compute 300000");
+  await name("short");
+  expect(await ask("thinker", "compute 300000")).toBe("ls");
+  await wire.send({ receiver: "default/shop/thinker", content: Buffer.from("compute 1000000") });
+  await name("long");
+  const seen = await ask("thinker");
+  await restart();
+  expect(await ask("thinker")).toBe(`${seen}l`);
 });
 
 test("lets what is set take precedence over deployments, until it is removed", async () => {
@@ -163,6 +166,10 @@ test.each([
   expect(code).not.toBe(0);
   expect(stderr).toContain(expected);
   expect(await printed("flag list -o json")).toBe(before);
+});
+
+test("fails a turn that reports an outcome without a valid name", async () => {
+  expect((await refusal(ask("new", "bad outcome"))).message).toContain('outcome "not a name"');
 });
 
 test("limits the flags of an agent, and deletes them with it", async () => {
