@@ -9,7 +9,7 @@ import { hashAddressText } from "../../src/actors/message/address.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import { Actor, Handler } from "../../src/actors/partition/state/actor.ts";
-import { updateFlags } from "../../src/actors/partition/flags/agent-flags.ts";
+import { updateFlags } from "../../src/actors/partition/state/flags/agent-flags.ts";
 import { AgentShare } from "../../src/actors/partition/state/agent-share.ts";
 import { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import type { LogLine } from "../../src/actors/partition/turns/turn-batch.ts";

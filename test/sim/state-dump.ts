@@ -1,5 +1,5 @@
 /** Compares the live state of a partition with the state recovered from its log, in a canonical form. */
-import { variantsNow } from "../../src/actors/partition/flags/actor-flags.ts";
+import { variantsNow } from "../../src/actors/partition/state/flags/actor-flags.ts";
 import type { Actor, HttpRequest } from "../../src/actors/partition/state/actor.ts";
 import type { ClientEntry } from "../../src/actors/partition/state/client-ids.ts";
 import type { RestorePoint } from "../../src/actors/partition/state/restore-point.ts";

@@ -5,7 +5,12 @@
  * cohort: after a change of the weights, one variant has more of the old actors, which have had more time.
  */
 import type { FlagComparison, FlagReport, VariantReport } from "../contract/flags.ts";
-import { type FlagCounts, MEASURES, NO_COHORT, type Sums } from "../partition/flags/flag-test.ts";
+import {
+  type FlagCounts,
+  MEASURES,
+  NO_COHORT,
+  type Sums,
+} from "../partition/state/flags/flag-test.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 
 /** Minimum number of actors in each of two variants. With fewer, the normal distribution is a poor approximation. */

@@ -6,10 +6,10 @@ import { type Finding, FINDINGS_MAX, shorten } from "../../base/errors.ts";
 import { KEY_BYTES_MAX } from "../message/address.ts";
 
 /** Maximum number of flags with variants in a manifest, and of those that operators have set for an agent. */
-export const FLAGS_MAX = 20;
-export const VARIANTS_MAX = 10;
+const FLAGS_MAX = 20;
+const VARIANTS_MAX = 10;
 /** Maximum size of these flags as JSON, with their named keys. They have to fit into the smallest frame. */
-export const FLAG_BYTES_MAX = 32 * 1024;
+const FLAG_BYTES_MAX = 32 * 1024;
 /** Maximum number of different outcomes that a partition counts for a flag. */
 export const OUTCOMES_MAX = 16;
 

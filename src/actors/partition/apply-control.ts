@@ -20,8 +20,8 @@ import { Outbox } from "./state/outbox.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
-import { updateFlags } from "./flags/agent-flags.ts";
-import { countUsage } from "./flags/flag-counting.ts";
+import { updateFlags } from "./state/flags/agent-flags.ts";
+import { countUsage } from "./state/flags/flag-counting.ts";
 
 export function applyControl(
   state: PartitionState,

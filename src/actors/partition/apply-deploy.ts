@@ -7,7 +7,7 @@ import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { applyRestorePoint, dropRestorePoint } from "./state/restore-point.ts";
-import { updateFlags } from "./flags/agent-flags.ts";
+import { updateFlags } from "./state/flags/agent-flags.ts";
 
 export type VersionControl = Extract<
   Control,

@@ -39,7 +39,7 @@ import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
-import { flagGenerationOf } from "./flags/agent-flags.ts";
+import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
 export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;

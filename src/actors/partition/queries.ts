@@ -25,8 +25,8 @@ import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import type { UsageCounts } from "./state/usage.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
-import { flagGenerationOf } from "./flags/agent-flags.ts";
-import type { FlagCounts } from "./flags/flag-test.ts";
+import { flagGenerationOf } from "./state/flags/agent-flags.ts";
+import type { FlagCounts } from "./state/flags/flag-test.ts";
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
 export interface AddressFilter {

@@ -34,7 +34,7 @@ import type {
   PostedFrame,
   ClientResults,
 } from "./worker-protocol.ts";
-import { hasFlags } from "../partition/flags/agent-flags.ts";
+import { hasFlags } from "../partition/state/flags/agent-flags.ts";
 
 export type Post = (message: FromWorker, transfer: readonly ArrayBuffer[]) => void;
 

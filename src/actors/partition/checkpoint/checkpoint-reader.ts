@@ -26,7 +26,7 @@ import { PendingMessage } from "../state/pending-message.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
 import { NO_TURN } from "../state/turn-index.ts";
-import { readFlags } from "../flags/flag-checkpoint.ts";
+import { readFlags } from "./flag-checkpoint.ts";
 
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no

@@ -14,7 +14,7 @@ import type { PendingMessage } from "../state/pending-message.ts";
 import type { Outbox } from "../state/outbox.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
-import { writeFlags } from "../flags/flag-checkpoint.ts";
+import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
 /** Cluster version 2 writes version 8. Cluster version 1 writes 7 if there are short requests, and otherwise 6. */

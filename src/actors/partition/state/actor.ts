@@ -10,7 +10,7 @@ import type { PendingMessage } from "./pending-message.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
-import type { ActorFlags } from "../flags/actor-flags.ts";
+import type { ActorFlags } from "./flags/actor-flags.ts";
 
 /**
  * Phases of an actor:

@@ -3,7 +3,7 @@ import { isInCanary } from "../../agent/canary.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { Actor } from "./actor.ts";
 import { Usage } from "./usage.ts";
-import type { AgentFlags } from "../flags/agent-flags.ts";
+import type { AgentFlags } from "./flags/agent-flags.ts";
 
 /**
  * Progress of a schedule. Every partition has it, but only the one with the schedule's actor runs the schedule. It changes in

@@ -53,8 +53,8 @@ import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { StreamCursor } from "./stream-cursor.ts";
-import { enterFlags } from "../flags/actor-flags.ts";
-import { countFlagFailure, countFlagTurn } from "../flags/flag-counting.ts";
+import { enterFlags } from "./flags/actor-flags.ts";
+import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
@@ -567,7 +567,7 @@ export class PartitionState {
     actor.revision = revision;
     for (const { turn, message, messageBytes } of parts)
       actor.turns.add(turn, message, messageBytes);
-    if (actor.agent.flags !== undefined) enterFlags(actor, actor.agent.flags, true);
+    enterFlags(actor, true);
   }
 
   /**

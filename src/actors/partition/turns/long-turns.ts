@@ -12,7 +12,7 @@ import { type Actor, type ActorPhase, IDLE, type LiveMemory, READY } from "../st
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
-import type { AgentFlags } from "../flags/agent-flags.ts";
+import type { AgentFlags } from "../state/flags/agent-flags.ts";
 
 /** A turn that has ended, and the actor's state when the turn began. */
 interface Ended extends EndedLongTurn {

@@ -37,7 +37,7 @@ import type { Actor, Handler } from "../state/actor.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import { countFlagFailure, countFuel, countOutcome } from "../flags/flag-counting.ts";
+import { countFlagFailure, countFuel, countOutcome } from "../state/flags/flag-counting.ts";
 
 export interface AppliedEffects {
   readonly sends: number;

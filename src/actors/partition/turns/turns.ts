@@ -42,8 +42,8 @@ import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/restore-point.ts";
 import { countFailure, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";
-import { hasFlags } from "../flags/agent-flags.ts";
-import { countUsage, withFuel } from "../flags/flag-counting.ts";
+import { hasFlags } from "../state/flags/agent-flags.ts";
+import { countUsage, withFuel } from "../state/flags/flag-counting.ts";
 
 /** Maximum number of messages that an actor handles before the next actor runs. */
 const QUANTUM = 16;

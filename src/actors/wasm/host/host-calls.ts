@@ -14,7 +14,7 @@ import { HostState } from "./host-state.ts";
 import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
-import { variantNow, variantReplayed } from "../../partition/flags/actor-flags.ts";
+import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 const FAIL_TEXT_BYTES_MAX = 8192;

@@ -8,7 +8,7 @@ import { TURN_LEFT_OPEN } from "../../partition/turns/turn-batch.ts";
 import type { LongTurn, LongTurnResult, TurnBatch } from "../../partition/turns/turn-batch.ts";
 import type { LoadedModule } from "../loaded-module.ts";
 import type { MemoryImage } from "../memory-delta.ts";
-import { ActorFlags, type Variant, variantsNow } from "../../partition/flags/actor-flags.ts";
+import { ActorFlags, type Variant, variantsNow } from "../../partition/state/flags/actor-flags.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { flagReports } from "../../../../src/actors/admin/flag-report.ts";
 import type { FlagRule } from "../../../../src/actors/agent/flags.ts";
-import { FlagTest } from "../../../../src/actors/partition/flags/flag-test.ts";
+import { FlagTest } from "../../../../src/actors/partition/state/flags/flag-test.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
 
 const rule = (a: number, keys: FlagRule["keys"] = []): FlagRule => ({

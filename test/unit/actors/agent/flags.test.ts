@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { differences } from "../../../../src/actors/deploy/differences.ts";
 import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
-import { FlagTest } from "../../../../src/actors/partition/flags/flag-test.ts";
+import { FlagTest } from "../../../../src/actors/partition/state/flags/flag-test.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import type { CaxtonError } from "../../../../src/base/errors.ts";
 

@@ -5,8 +5,8 @@
  *    turn itself has read the same variants, because no control entry is written between a turn's run and its entry.
  * 2. Variants that were replaced are kept until the actor's durable image includes all turns that have read them.
  */
-import type { Actor } from "../state/actor.ts";
-import type { TurnIndex } from "../state/turn-index.ts";
+import type { Actor } from "../actor.ts";
+import type { TurnIndex } from "../turn-index.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import { type FlagTest, type Group, MEASURES } from "./flag-test.ts";
 
@@ -67,9 +67,16 @@ export function variantReplayed({ flags: own }: Actor, flag: string): string | u
  * Gives the actor the variants that `variantNow` returns. Called for each log entry for which the actor's code has run.
  * `isRecorded` says that this entry is the newest one in `actor.turns`.
  */
-export function enterFlags(actor: Actor, flags: AgentFlags, isRecorded: boolean): ActorFlags {
+export function enterFlags(actor: Actor, isRecorded: boolean): ActorFlags | undefined {
+  const { flags } = actor.agent;
+  if (flags === undefined) return undefined;
+  const own = actor.flags;
+  const isCurrent = own === undefined ? flags.tests.length === 0 : own.seen === flags;
+  return isCurrent ? own : update(actor, flags, isRecorded);
+}
+
+function update(actor: Actor, flags: AgentFlags, isRecorded: boolean): ActorFlags {
   const own = (actor.flags ??= new ActorFlags());
-  if (own.seen === flags) return own;
   const memberships = flags.tests.map((test): Membership => {
     const before = membershipIn(own, test);
     const variant = test.variantFor(actor.address, before?.variant);

@@ -1,6 +1,6 @@
 /** The flags of an agent in one partition. They change only with a control entry of the log. */
-import { firstByName, type FlagOverrides } from "../../agent/flags.ts";
-import type { AgentShare } from "../state/agent-share.ts";
+import { firstByName, type FlagOverrides } from "../../../agent/flags.ts";
+import type { AgentShare } from "../agent-share.ts";
 import { FlagTest } from "./flag-test.ts";
 
 export interface AgentFlags {

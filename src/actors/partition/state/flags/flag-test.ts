@@ -6,9 +6,9 @@
  * 3. When a variant loses its weight, its actors leave and the others go on. So the comparison of their cohorts ends there.
  */
 import { hash } from "node:crypto";
-import { FLAG_NAME, OUTCOMES_MAX, partsOf, SPLIT_PARTS } from "../../agent/flags.ts";
-import type { FlagRule } from "../../agent/flags.ts";
-import { escapeKey } from "../../message/address.ts";
+import { FLAG_NAME, OUTCOMES_MAX, partsOf, SPLIT_PARTS } from "../../../agent/flags.ts";
+import type { FlagRule } from "../../../agent/flags.ts";
+import { escapeKey } from "../../../message/address.ts";
 
 /** The things that are counted for each actor, in the order of `Sums.totals`. */
 export const MEASURES = ["messages", "failures", "fuel", "modelTokens"] as const;

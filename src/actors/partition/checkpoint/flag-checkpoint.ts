@@ -3,8 +3,13 @@ import type { FlagOverrides } from "../../agent/flags.ts";
 import type { BinaryReader, BinaryWriter } from "../../message/binary.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { ActorFlags, forgetPast, type Membership, type Variant } from "./actor-flags.ts";
-import { type FlagCounts, FlagTest, MEASURES } from "./flag-test.ts";
+import {
+  ActorFlags,
+  forgetPast,
+  type Membership,
+  type Variant,
+} from "../state/flags/actor-flags.ts";
+import { type FlagCounts, FlagTest, MEASURES } from "../state/flags/flag-test.ts";
 
 interface StoredFlags {
   readonly overrides: FlagOverrides | undefined;

@@ -2,18 +2,22 @@
  * Counts what actors do for the variants that they have. Each count comes from an entry of the log, so recovery arrives at the
  * same numbers.
  */
-import { OUTCOME_PREFIX } from "../../agent/flags.ts";
+import { OUTCOME_PREFIX } from "../../../agent/flags.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_AT_SHORT,
   EFFECT_FUEL,
   EFFECT_FUEL_BYTES,
   EFFECT_KEYED_HEADER_BYTES,
-} from "../../message/effects.ts";
-import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
-import type { Control } from "../control.ts";
-import type { Actor } from "../state/actor.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+} from "../../../message/effects.ts";
+import {
+  FLAG_CANCEL,
+  FLAG_FAILURE,
+  FLAG_REPLY,
+  FLAG_TIMER,
+} from "../../../message/envelope-codes.ts";
+import type { Actor } from "../actor.ts";
+import type { PendingMessage } from "../pending-message.ts";
 import { type ActorFlags, enterFlags } from "./actor-flags.ts";
 import { MEASURES } from "./flag-test.ts";
 
@@ -26,21 +30,18 @@ const CONTINUES = FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER | FLAG_CANCEL;
 const FUEL_BYTES = EFFECT_FUEL_BYTES - EFFECT_AT_SHORT;
 
 export function countFlagTurn(actor: Actor, message: PendingMessage): void {
-  const { flags } = actor.agent;
-  if (flags === undefined) return;
-  const own = enterFlags(actor, flags, true);
-  if ((message.flags & CONTINUES) === 0) add(own, MESSAGES, 1);
+  const own = enterFlags(actor, true);
+  if (own !== undefined && (message.flags & CONTINUES) === 0) add(own, MESSAGES, 1);
 }
 
 /** Counts a failed turn, or a handler that has failed in the turn of another one. */
 export function countFlagFailure(actor: Actor): void {
-  const { flags } = actor.agent;
-  if (flags !== undefined) add(enterFlags(actor, flags, false), FAILURES, 1);
+  add(enterFlags(actor, false), FAILURES, 1);
 }
 
 export function countUsage(
   actor: Actor | undefined,
-  usage: Extract<Control, { kind: "flag-usage" }>,
+  usage: { readonly fuel?: number; readonly modelTokens?: number },
 ): void {
   add(actor?.flags, FUEL, usage.fuel ?? 0);
   add(actor?.flags, MODEL_TOKENS, usage.modelTokens ?? 0);
