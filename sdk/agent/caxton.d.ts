@@ -152,7 +152,7 @@ declare module "caxton" {
 
   /**
    * A timer that the previous version of the agent had set. If the new version exports `importTimers(timers)`, this
-   * function is called with the timers after `importState`. The function can set the timers again with setTimeout and
+   * function is called with the timers after the variables are set. The function can set the timers again with setTimeout and
    * setInterval.
    */
   export interface SetTimer {
@@ -164,6 +164,20 @@ declare module "caxton" {
     readonly dueMs: number;
     /** Period of an interval; undefined for a timer that fires once. */
     readonly everyMs?: number | undefined;
+  }
+
+  /**
+   * An entry of `export const migrations`. It runs once for each actor that an earlier version has started, at its upgrade. Add new
+   * entries at the end of the list, and never remove one.
+   */
+  export interface Migration {
+    /** Identifies the migration. Actors record it. */
+    readonly name: string;
+    /**
+     * Gets the actor's top-level variables by name, and changes, adds or deletes them. It can't be async and can't have effects.
+     * Declare the parameter with the types that the variables had.
+     */
+    run(variables: object): unknown;
   }
 
   /** Returns the address of an actor: the three parts, joined by slashes. The key is not escaped. */

@@ -219,11 +219,18 @@ export class Solo {
   }
 
   /** Returns the state that another version of the agent can import. */
-  exportState(): Buffer {
+  exportState(request?: Buffer): Buffer {
     this.beginControl();
-    const state = this.instance.adapter.exportState();
+    const state = this.instance.adapter.exportState(request);
     if (state === undefined) throw new Error("the agent exports no state");
     return Buffer.from(state);
+  }
+
+  /** Imports a state by the instructions in `request`. Returns the runtime's report. */
+  importCarried(request: Buffer, carried: Buffer): Buffer {
+    this.beginControl();
+    this.turn.carried = carried;
+    return this.instance.adapter.importCarried!(request);
   }
 
   /** False when the agent does not take it, whether it says so or fails. */

@@ -329,6 +329,11 @@ export function clearTimer(id: number): void {
   if (timers.delete(id)) host.timerCancel(id);
 }
 
+/** Keeps later timers from getting this id or a lower one. Returns the highest id that is used up. */
+export function skipTimerIds(last = 0): number {
+  return (lastTimer = Math.max(lastTimer, last));
+}
+
 /** Returns the timers that are set, for a new version of the program. */
 export function setTimers(): SetTimer[] {
   return [...timers.values(), ...(waiting?.values() ?? [])].flatMap(({ set }) => {

@@ -59,12 +59,17 @@ export interface HostFunctions {
   eventPath(ask: number): string;
   /** Ends an open handler that is not the turn's own. The handler has failed if there is a second argument. */
   endHandler(handler: number, error?: unknown): void;
+  /** Returns the next part of the state that is being imported. It is empty at the end. */
+  carried(): Uint8Array;
+  /** Returns 0 for a pending promise, 1 for a fulfilled one, and 2 for a rejected one. */
+  promiseState(promise: Promise<unknown>): number;
+  promiseResult(promise: Promise<unknown>): unknown;
   /** Registers the functions that the host calls. */
   serve(
     deliver: (message: Uint8Array) => void,
     settle: () => number,
-    exportState: () => Uint8Array | undefined,
-    importState: (bytes: Uint8Array) => boolean,
+    exportState: (request?: Uint8Array) => Uint8Array | undefined,
+    importState: (bytes: Uint8Array) => boolean | Uint8Array,
     rejected: (promise: unknown, ...reason: unknown[]) => void,
   ): void;
   /**

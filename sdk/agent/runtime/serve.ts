@@ -16,27 +16,40 @@ import {
   fired,
   rejected,
   setTimers,
+  skipTimerIds,
   withoutTurn,
 } from "./handlers.ts";
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
 import { IncomingMessage } from "./message.ts";
+import { exportVariables } from "./variables/export.ts";
+import { joined } from "./variables/frames.ts";
+import { importChecked } from "./variables/hooks.ts";
+import { importVariables } from "./variables/import.ts";
+import { migrationsOf } from "./variables/migrations.ts";
+import { started } from "./variables/program.ts";
+import { type Instructions, Report } from "./variables/report.ts";
 
 interface AgentModule {
   readonly onMessage?: (message: Message, ctx: Context) => unknown;
   readonly exportState?: () => unknown;
   readonly importState?: (state: unknown) => void;
   readonly importTimers?: (timers: readonly SetTimer[]) => void;
+  readonly migrations?: unknown;
 }
 
 /** First byte of an exported state. It tells whether the agent's own state is bytes or text. */
 const AS_BYTES = 0;
 const AS_TEXT = 1;
+/** First byte of a request to import, which has the host's instructions. */
+const WITH_INSTRUCTIONS = 2;
 /** Size of the header of an exported state: the format, and the length of the timers' text as a u32. */
 const HEADER_BYTES = 5;
+/** Ids that are left to timers of the top level. So an id that a handler has stored is never one of theirs in a later version. */
+const TOP_LEVEL_TIMERS = 1000;
 
 export function serve(agent: AgentModule): void {
-  const { onMessage, exportState, importState, importTimers } = agent;
+  const { onMessage } = agent;
   if (typeof onMessage !== "function") {
     throw new TypeError("the agent exports no function onMessage(message, ctx)");
   }
@@ -51,17 +64,49 @@ export function serve(agent: AgentModule): void {
     // The server reads the names at deployment.
     Object.assign(deliver, { exports: Object.keys(agent).join(",") }),
     finish,
-    () => exportState && packed(exportState()),
+    (request) => {
+      if (request === undefined) return agent.exportState && packed(agent.exportState());
+      return answer(agent, JSON.parse(host.decode(request)) as { kind: string });
+    },
     (bytes) => {
+      if (bytes[0] === WITH_INSTRUCTIONS) return importCarried(agent, bytes.subarray(1));
       const { state, timers } = unpacked(bytes);
       withoutTurn(() => {
-        importState?.(state);
-        importTimers?.(timers);
+        agent.importState?.(state);
+        agent.importTimers?.(timers);
       });
-      return importState !== undefined;
+      return agent.importState !== undefined;
     },
     rejected,
   );
+  skipTimerIds(TOP_LEVEL_TIMERS);
+  started();
+}
+
+function answer(agent: AgentModule, { kind }: { kind: string }): Uint8Array {
+  const migrations = migrationsOf(agent.migrations).map(({ name }) => name);
+  if (kind === "describe") return host.encode(JSON.stringify({ migrations }));
+  return exportVariables({ migrations, timers: timersText(), lastTimer: skipTimerIds() });
+}
+
+/** Imports a state that the host passes in parts. Returns the report. */
+function importCarried(agent: AgentModule, request: Uint8Array): Uint8Array {
+  const instructions = JSON.parse(host.decode(request)) as Instructions;
+  const report = new Report(instructions);
+  withoutTurn(() => {
+    if (instructions.kind === "variables") {
+      const { timers, lastTimer } = importVariables(migrationsOf(agent.migrations), report);
+      skipTimerIds(lastTimer);
+      agent.importTimers?.(stateFrom(timers) as SetTimer[]);
+      return;
+    }
+    const parts = [host.carried()];
+    while (parts.at(-1)!.length > 0) parts.push(host.carried());
+    const { state, timers } = unpacked(joined(parts.splice(0)));
+    importChecked(state, () => agent.importState?.(state), agent.exportState, report);
+    agent.importTimers?.(timers);
+  });
+  return host.encode(JSON.stringify(report));
 }
 
 function packed(state: unknown): Uint8Array {
@@ -90,9 +135,9 @@ function timersText(): string {
 function unpacked(bytes: Uint8Array): { state: unknown; timers: readonly SetTimer[] } {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const contentAt = HEADER_BYTES + view.getUint32(1, true);
-  const content = bytes.slice(contentAt);
+  const content = bytes.subarray(contentAt);
   return {
-    state: bytes[0] === AS_BYTES ? content : stateFrom(host.decode(content)),
+    state: bytes[0] === AS_BYTES ? content.slice() : stateFrom(host.decode(content)),
     timers: stateFrom(host.decode(bytes.subarray(HEADER_BYTES, contentAt))) as SetTimer[],
   };
 }

@@ -4,11 +4,15 @@
  */
 import { readFile } from "node:fs/promises";
 import { posix } from "node:path";
+import { parse, type Program } from "acorn";
 import type { Plugin } from "esbuild";
 import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling/bundling.ts";
 import { wrapAwaits, WRAPPERS } from "./awaits.ts";
+import { Insertions } from "./insertions.ts";
 import { localeModule } from "./locale-data.ts";
 import { timeZoneModule } from "./time-zones.ts";
+import { declareVariables } from "./variables/declare.ts";
+import type { MapOfBundle } from "./variables/original-names.ts";
 import { webGlobalsOf } from "./web-globals.ts";
 
 export interface LinkedProgram {
@@ -30,24 +34,45 @@ export async function withRuntime(bundle: string): Promise<LinkedProgram> {
   const globals = webGlobalsOf(code);
   const hasOwners = globals.some((file) => /\/(fetch|abort)\.ts$/.test(file));
   const runtime = (await runtimeFor(code, globals, hasOwners)) + (hasOwners ? WRAPPERS : "");
-  const { sources, mappings } = readSourceMap(map);
+  const sourceMap = readSourceMap(map);
+  const { sources, mappings } = sourceMap;
   const shift = ";".repeat(runtime.split("\n").length - 1);
   return {
-    program: Buffer.from(`${runtime}${hasOwners ? wrapAwaits(code) : code}\n`),
+    program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners)}\n`),
     sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
   };
 }
 
-/** Returns an empty map if the client has sent none or an invalid one. Only stack traces need it. */
-function readSourceMap(base64: string): { sources: readonly string[]; mappings: string } {
+/** Inserts the calls by which the runtime follows the program's awaits and reaches its variables. */
+function connected(code: string, sourceMap: MapOfBundle, hasOwners: boolean): string {
+  let program: Program;
   try {
-    const { sources, mappings } = JSON.parse(Buffer.from(base64, "base64").toString()) as {
+    program = parse(code, { ecmaVersion: "latest" });
+  } catch {
+    // QuickJS reports the error when it compiles the program.
+    return code;
+  }
+  const insertions = new Insertions(code);
+  if (hasOwners) wrapAwaits(program, insertions);
+  declareVariables(program, insertions, sourceMap);
+  return insertions.apply();
+}
+
+/** Returns an empty map if the client has sent none or an invalid one. */
+function readSourceMap(base64: string): MapOfBundle {
+  try {
+    const {
+      sources,
+      names = [],
+      mappings,
+    } = JSON.parse(Buffer.from(base64, "base64").toString()) as {
       sources: readonly unknown[];
+      names?: readonly unknown[];
       mappings: unknown;
     };
-    return { sources: sources.map(String), mappings: String(mappings) };
+    return { sources: sources.map(String), names: names.map(String), mappings: String(mappings) };
   } catch {
-    return { sources: [], mappings: "" };
+    return { sources: [], names: [], mappings: "" };
   }
 }
 
@@ -56,7 +81,7 @@ function runtimeFor(code: string, files: readonly string[], hasOwners: boolean):
   const globals = files.map((file) => `import "${file}";`);
   // Comes first, because the package for streams keeps the method `then` that it finds.
   if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
-  const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; ${globals.join(" ")}`;
+  const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;
   const locales = localeModule(code);
   const key = entry + locales;
   const known = runtimes.get(key);

@@ -35,6 +35,8 @@ export const HOST_FUNCTION_NAMES = [
   "eventPath",
   "write",
   "carried",
+  "promiseState",
+  "promiseResult",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

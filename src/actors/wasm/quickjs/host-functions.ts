@@ -48,6 +48,8 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
       return guest.stringValue(Buffer.from(text));
     },
     fail: (guest, [error]) => guest.failWith(error!),
+    promiseState: ({ calls }, [promise]) => calls.qjs_new_number(calls.qjs_promise_state(promise!)),
+    promiseResult: ({ calls }, [promise]) => calls.qjs_promise_result(promise!),
     ...standardFunctions(turn),
     serve: (guest, functions) => {
       guest.serve(functions);

@@ -22,6 +22,8 @@ export interface QuickJsExports {
   readonly qjs_call: (callee: Address, self: Address, count: number, args: Address) => Address;
   readonly qjs_is_job_pending: () => number;
   readonly qjs_execute_pending_job: () => number;
+  readonly qjs_promise_state: (promise: Address) => number;
+  readonly qjs_promise_result: (promise: Address) => Address;
   readonly qjs_is_exception: (value: Address) => number;
   readonly qjs_is_undefined: (value: Address) => number;
   readonly qjs_get_exception: () => Address;
@@ -64,6 +66,8 @@ const NAMES: Readonly<Record<keyof QuickJsExports, true>> = {
   qjs_call: true,
   qjs_is_job_pending: true,
   qjs_execute_pending_job: true,
+  qjs_promise_state: true,
+  qjs_promise_result: true,
   qjs_is_exception: true,
   qjs_is_undefined: true,
   qjs_get_exception: true,

@@ -1,0 +1,85 @@
+/**
+ * What the running program tells about itself. The node inserts the calls (src/actors/deploy/languages/variables).
+ *
+ * Owns the list of variables.
+ * 1. The first value of a variable is noted once: at the end of the top level, or when its file is loaded later.
+ */
+import { NONE } from "./contents.ts";
+import { remember } from "./initial.ts";
+import { ownFunctions, packages, restoring, shapes } from "./classes.ts";
+import { proxies } from "./uncarried.ts";
+
+/** A part of a first value that comes from random numbers or the time, and a digest of the code that makes it. */
+export type Chance = readonly [variable: string, path: readonly string[], digest: string];
+
+export interface SourceFile {
+  readonly path: string;
+  readonly names: readonly string[];
+  readonly chance: readonly Chance[];
+  /** Local variables that closures of the top level change. `variable` is "" if no variable holds the closures. */
+  readonly hidden: readonly (readonly [variable: string, locals: string])[];
+  /** Runs the top level of a file that is loaded on demand, unless it has run. */
+  readonly load?: () => void;
+}
+
+export interface Variable {
+  readonly file: string;
+  readonly name: string;
+  /** NONE if every value counts as one that the actor has set. */
+  initial: unknown;
+}
+
+export interface LoadedFile {
+  readonly variables: readonly Variable[];
+  readonly read: () => readonly unknown[];
+  readonly write: (index: number, value: unknown) => void;
+}
+
+/** The files that have run, by their index in `program.files`. */
+export const loadedFiles = new Map<number, LoadedFile>();
+/** Variables that this version lacks, kept since a rollback. */
+export const parked = new Map<Variable, unknown>();
+let hasStarted = false;
+
+export const program = Object.assign(restoring, {
+  files: [] as readonly SourceFile[],
+  shapes,
+  packages,
+  proxy(proxy: object): object {
+    (proxies.made ??= new WeakSet()).add(proxy);
+    return proxy;
+  },
+  loaded(index: number, read: LoadedFile["read"], write: LoadedFile["write"]): void {
+    const { path, names } = program.files[index]!;
+    const variables = names.map((name) => ({ file: path, name, initial: NONE }));
+    const file = { variables, read, write };
+    loadedFiles.set(index, file);
+    if (hasStarted) noteFirstValues([file]);
+  },
+});
+
+/** Called at the end of the top level. */
+export function started(): void {
+  hasStarted = true;
+  noteFirstValues([...loadedFiles.values()]);
+}
+
+function noteFirstValues(files: readonly LoadedFile[]): void {
+  const values = files.flatMap(({ read }) => read());
+  for (const value of values) if (typeof value === "function") ownFunctions.add(value);
+  const isKnown = remember(values);
+  for (const [i, variable] of files.flatMap(({ variables }) => variables).entries()) {
+    if (isKnown[i] === true) variable.initial = values[i];
+  }
+}
+
+/** Returns a function that gives the name by which authors know a variable. It has the file only if two files declare the name. */
+export function naming(): (file: string, name: string) => string {
+  const counts = new Map<string, number>();
+  const names = [
+    ...program.files.flatMap((file) => file.names),
+    ...[...parked.keys()].map(({ name }) => name),
+  ];
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  return (file, name) => (counts.get(name) === 1 ? name : `${file}:${name}`);
+}

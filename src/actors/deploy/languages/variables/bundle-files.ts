@@ -1,0 +1,137 @@
+/**
+ * Splits a bundle into the files that it was made of. The bundler writes the path of a file in a comment before its code.
+ * It wraps CommonJS files, and modules that are loaded on demand, in functions.
+ */
+import type { AnyNode, BlockStatement, Identifier, Pattern, Program, Statement } from "acorn";
+
+export interface Binding {
+  readonly id: Identifier;
+  /** The function or class that it declares, or the expression that gives it its first value. */
+  value: AnyNode | undefined;
+}
+
+export interface BundleFile {
+  readonly path: string;
+  /** True if the file is the author's, and not one of a package or of Caxton. */
+  readonly isOwn: boolean;
+  /** Statements of the file in the bundle's scope. They contain the wrapper. */
+  readonly statements: Statement[];
+  /** Statements that run when the file is loaded. */
+  readonly topLevel: Statement[];
+  readonly bindings: Binding[];
+  wrapper?: {
+    /** Name of the function that loads the file. */
+    readonly load: string;
+    readonly body: BlockStatement;
+    /** Only a CommonJS file has a scope of its own. */
+    readonly isCommonJs: boolean;
+    /** The expression for the exports of a CommonJS file. */
+    readonly exports: string | undefined;
+  };
+}
+
+const PATH_COMMENT = /^ {2}\/\/ (.+)$/m;
+const NOT_OWN = /(^|\/)node_modules\/|^(\(disabled\)|[a-z-]{2,}):|^</;
+
+/** Returns the function that contains the whole bundle. */
+export function bodyOf(program: Program): BlockStatement | undefined {
+  const last = program.body.at(-1);
+  if (last?.type !== "ExpressionStatement" || last.expression.type !== "CallExpression") return;
+  const { callee } = last.expression;
+  if (callee.type !== "ArrowFunctionExpression") return undefined;
+  return callee.body.type === "BlockStatement" ? callee.body : undefined;
+}
+
+export function filesOf(body: BlockStatement, code: string): BundleFile[] {
+  const files = new Map<string, BundleFile>();
+  let file: BundleFile | undefined;
+  let at = body.start;
+  for (const statement of body.body) {
+    const [, path] = PATH_COMMENT.exec(code.slice(at, statement.start)) ?? [];
+    at = statement.end;
+    if (path !== undefined) {
+      const isOwn = !NOT_OWN.test(path);
+      file = files.get(path) ?? { path, isOwn, statements: [], topLevel: [], bindings: [] };
+      // The code of a file may have several parts. The last one gives the order in which the files run.
+      files.delete(path);
+      files.set(path, file);
+    }
+    if (file === undefined) continue;
+    file.statements.push(statement);
+    if (!takeWrapper(file, statement)) take(file, statement);
+  }
+  return [...files.values()];
+}
+
+function takeWrapper(file: BundleFile, statement: Statement): boolean {
+  if (statement.type !== "VariableDeclaration") return false;
+  const { id, init } = statement.declarations[0]!;
+  const helper = /^__(esm|commonJS)\d*$/.exec(calledName(init))?.[1];
+  if (helper === undefined || init?.type !== "CallExpression" || id.type !== "Identifier")
+    return false;
+  const [object] = init.arguments;
+  const method = object?.type === "ObjectExpression" ? object.properties[0] : undefined;
+  if (method?.type !== "Property" || method.value.type !== "FunctionExpression") return false;
+  const { body, params } = method.value;
+  const [own, module] = params.flatMap(namesIn).map(({ name }) => name);
+  const exports = module === undefined ? own : `${module}.exports`;
+  file.wrapper = { load: id.name, body, isCommonJs: helper === "commonJS", exports };
+  for (const inner of body.body) take(file, inner);
+  return true;
+}
+
+function take(file: BundleFile, statement: Statement): void {
+  const { bindings } = file;
+  file.topLevel.push(statement);
+  if (statement.type === "FunctionDeclaration" || statement.type === "ClassDeclaration") {
+    bindings.push({ id: statement.id, value: statement });
+  } else if (statement.type === "VariableDeclaration") {
+    for (const { id, init } of statement.declarations) {
+      if (/^(__toESM|__toCommonJS|__require|require_)/.test(calledName(init))) continue;
+      for (const one of namesIn(id)) bindings.push({ id: one, value: init ?? undefined });
+    }
+  } else if (statement.type === "ExpressionStatement") {
+    const { expression } = statement;
+    if (expression.type === "CallExpression" && /^__export\d*$/.test(calledName(expression))) {
+      // The variable before this call is the bundler's object with the exports of the file.
+      bindings.pop();
+    }
+    if (expression.type !== "AssignmentExpression" || file.wrapper === undefined) return;
+    // The bundler declares the variables of a module outside of its wrapper, and assigns them inside.
+    for (const { name } of namesIn(expression.left)) {
+      const at = bindings.findIndex(({ id, value }) => id.name === name && value === undefined);
+      if (at < 0) continue;
+      if (calledName(expression.right).startsWith("__toESM")) bindings.splice(at, 1);
+      else bindings[at]!.value = expression.right;
+    }
+  }
+}
+
+/** Returns the name of the function that an expression calls, or "". */
+function calledName(node: AnyNode | null | undefined): string {
+  return node?.type === "CallExpression" && node.callee.type === "Identifier"
+    ? node.callee.name
+    : "";
+}
+
+export function namesIn(pattern: Pattern | null): Identifier[] {
+  if (pattern?.type === "Identifier") return [pattern];
+  if (pattern?.type === "AssignmentPattern") return namesIn(pattern.left);
+  if (pattern?.type === "RestElement") return namesIn(pattern.argument);
+  if (pattern?.type === "ArrayPattern") return pattern.elements.flatMap(namesIn);
+  if (pattern?.type !== "ObjectPattern") return [];
+  return pattern.properties.flatMap((one) => namesIn(one.type === "Property" ? one.value : one));
+}
+
+export const isFunction = (node: AnyNode | null | undefined): boolean =>
+  node?.type === "ArrowFunctionExpression" ||
+  node?.type === "FunctionExpression" ||
+  node?.type === "FunctionDeclaration";
+
+/** Returns the name of a property or a member of a class, if it is not computed. */
+export function keyOf(member: { key: AnyNode; computed: boolean }): string | undefined {
+  const { key, computed } = member;
+  if (key.type === "Literal") return String(key.value);
+  if (key.type === "PrivateIdentifier") return `#${key.name}`;
+  return key.type === "Identifier" && !computed ? key.name : undefined;
+}

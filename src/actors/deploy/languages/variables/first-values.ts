@@ -1,0 +1,149 @@
+/** Finds out from the text of a program what its running top level can't tell about the first value of a variable. */
+import { createHash } from "node:crypto";
+import { type AnyNode, tokenizer, tokTypes } from "acorn";
+import { ancestor, full, recursive } from "acorn-walk";
+import { isFunction, keyOf, namesIn } from "./bundle-files.ts";
+
+/** What the author's top-level names stand for. */
+export type Scope = ReadonlyMap<string, AnyNode | undefined>;
+
+const CHANCE = /random|uuid|nanoid|ulid|cuid|^v[147](_default)?\d*$|^(Date|performance)\.now$/i;
+const CHANGING_METHOD = /^(push|pop|shift|unshift|splice|set|add|delete|clear)$/;
+
+/** Calls `visit` for the nodes that run when the node is evaluated, and for all nodes of the author's code that they use. */
+function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => void): void {
+  const known = new Set<string>();
+  const due = [node];
+  const run = (code: AnyNode | undefined): void => {
+    if (code !== undefined && "body" in code && isFunction(code)) due.push(code.body as AnyNode);
+    if (code?.type !== "ClassExpression" && code?.type !== "ClassDeclaration") return;
+    for (const one of code.body.body) {
+      if (one.type === "PropertyDefinition" && one.value) due.push(one.value);
+      if (one.type === "MethodDefinition" && one.kind === "constructor") due.push(one.value.body);
+    }
+  };
+  const isNew = (name: string): boolean => !known.has(name) && known.add(name).size > 0;
+  for (const next of due) {
+    visit(next);
+    recursive(next, undefined, {
+      Function: () => undefined,
+      Class: () => undefined,
+      Identifier: ({ name }) => {
+        const value = scope.get(name);
+        if (value !== undefined && isNew(name)) due.push(value);
+      },
+      ...Object.fromEntries(
+        ["CallExpression", "NewExpression"].map((type) => [
+          type,
+          (call: AnyNode & { callee: AnyNode; arguments: AnyNode[] }) => {
+            if (call !== next) visit(call);
+            for (const part of [call.callee, ...call.arguments]) {
+              due.push(part);
+              const isCalled = part === call.callee;
+              if (part.type !== "Identifier")
+                run(isCalled || type === "CallExpression" ? part : undefined);
+              else if (isCalled && isNew(`${part.name}()`)) run(scope.get(part.name));
+            }
+          },
+        ]),
+      ),
+    });
+  }
+}
+
+/**
+ * Returns the parts of a first value that come from random numbers or the time. Each has its path and a digest of the code that
+ * makes it. An actor keeps such a part while this code stays the same.
+ */
+export function chanceIn(
+  value: AnyNode,
+  scope: Scope,
+  code: string,
+  path: readonly string[] = [],
+): [path: readonly string[], digest: string][] {
+  if (value.type === "ObjectExpression") {
+    return value.properties.flatMap((one) => {
+      const key = one.type === "Property" ? keyOf(one) : undefined;
+      if (one.type !== "Property" || key === undefined) return [];
+      return chanceIn(one.value, scope, code, [...path, key]);
+    });
+  }
+  const nodes: AnyNode[] = [];
+  follow(value, scope, (node) => nodes.push(node));
+  const textOf = ({ start, end }: AnyNode): string => code.slice(start, end);
+  const isChance = (node: AnyNode): boolean => {
+    if (node.type === "NewExpression") return textOf(node) === "new Date()";
+    if (node.type !== "CallExpression") return false;
+    const callee = textOf(node.callee);
+    return /^[\w$.]+$/.test(callee) && CHANCE.test(callee);
+  };
+  if (!nodes.some(isChance)) return [];
+  const hash = createHash("sha256");
+  for (const node of nodes) {
+    const text = textOf(node);
+    for (const { type, start, end } of tokenizer(`(${text})`, { ecmaVersion: "latest" })) {
+      const word = text.slice(start - 1, end - 1);
+      // The bundler may append a number to a name.
+      hash.update(`${type === tokTypes.name ? word.replace(/\d+$/, "") : word} `);
+    }
+  }
+  return [[path, hash.digest("base64").slice(0, 12)]];
+}
+
+/** Returns the local variables that stay alive in closures when the node is evaluated, and that these closures change. */
+export function hiddenIn(value: AnyNode, scope: Scope): string[] {
+  const hidden = new Set<string>();
+  follow(value, scope, (node) => {
+    if (node.type !== "CallExpression" && node.type !== "NewExpression") return;
+    const { callee } = node;
+    const called = callee.type === "Identifier" ? scope.get(callee.name) : callee;
+    if (called !== undefined && isFunction(called))
+      for (const name of changedByClosures(called)) hidden.add(name);
+  });
+  return [...hidden];
+}
+
+function changedByClosures(factory: AnyNode): string[] {
+  const locals = new Set<string>();
+  const parameters = new Set(
+    "params" in factory ? factory.params.flatMap(namesIn).map(({ name }) => name) : [],
+  );
+  ancestor(factory, {
+    VariableDeclarator: ({ id }, _, around) => {
+      if (around.findLast(isFunction) !== factory) return;
+      for (const { name } of namesIn(id)) locals.add(name);
+    },
+  });
+  const changed: string[] = [];
+  const check = (closure: AnyNode): void => {
+    full(closure, (node) => {
+      let target = changedBy(node);
+      const isDirect = target?.type === "Identifier";
+      while (target?.type === "MemberExpression") target = target.object;
+      if (target?.type !== "Identifier") return;
+      // An object that was passed as an argument is likely to be that of a top-level variable.
+      if (locals.has(target.name) || (isDirect && parameters.has(target.name)))
+        changed.push(target.name);
+    });
+  };
+  ancestor(factory, {
+    Function: (closure, _, around) => {
+      // The callback of a method such as `forEach` does not outlive the call.
+      const parent = around.at(-2);
+      const isCallback =
+        parent?.type === "CallExpression" && parent.callee.type === "MemberExpression";
+      if (closure !== factory && !isCallback) check(closure as AnyNode);
+    },
+  });
+  return changed;
+}
+
+function changedBy(node: AnyNode): AnyNode | undefined {
+  if (node.type === "AssignmentExpression") return node.left;
+  if (node.type === "UpdateExpression") return node.argument;
+  if (node.type !== "CallExpression" || node.callee.type !== "MemberExpression") return undefined;
+  const { property } = node.callee;
+  return property.type === "Identifier" && CHANGING_METHOD.test(property.name)
+    ? node.callee
+    : undefined;
+}

@@ -1,0 +1,313 @@
+/** What an actor has changed is kept, and the rest follows the edited code. */
+import { describe, expect, test } from "vitest";
+import { mapTrace } from "../../../src/actors/wasm/quickjs/stack-trace.ts";
+import { build, type Changes, type Files, Running } from "./versions.ts";
+
+/** The message "go" runs `change`. Every message is answered with the JSON of `shown`. */
+const agent = (topLevel: string, change: string, shown: string): string => `${topLevel}
+export async function onMessage(m, ctx) {
+  if (m.text === "go") { ${change} }
+  return JSON.stringify(${shown}, (_, v) => (v instanceof Map || v instanceof Set ? [...v] : v));
+}`;
+
+async function changed(files: Files): Promise<Running> {
+  const actor = new Running(await build(files));
+  actor.ask("go");
+  return actor;
+}
+
+const upgrade = async (actor: Running, files: Files, changes?: Changes): Promise<Running> =>
+  actor.upgrade(await build(files), changes);
+const shown = (actor: Running, text = ""): unknown => JSON.parse(actor.ask(text));
+const rename = (from: string, to: string, beforeMigration = 0) => ({ from, to, beforeMigration });
+
+describe("the merge", () => {
+  test("keeps changes and takes over edits, field by field", async () => {
+    const top = (v: number): string => `
+      const PROMPT = "p${v}", PRICES = Object.freeze({ tea: ${v} }), PLANS = { free: { seats: ${v} }, pro: { seats: ${v}0 } };
+      const settings = { model: "m${v}", calls: 0, trial: true, ${v === 1 ? "old: 1" : "added: [2]"} };
+      const history = [{ role: "system", content: PROMPT }${v === 1 ? "" : ', "example"'}], alias = history;
+      let copied = { model: "m${v}", calls: 0 }, again = [{ content: PROMPT }], plan = PLANS.free, other = PLANS.${v === 1 ? "free" : "pro"};
+      const stock = new Map([["tea", ${v}], ["jam", ${v}], ["gone", 1]]), tags = new Set(["v${v}", "x"]);
+      const players = [${v === 1 ? "" : '{ name: "new", score: 0 }, '}{ name: "ada", score: 0 }];
+      const size = ((list) => () => list.length)(history), pattern = /v${v}/g;
+      class Ids { static next = 0; static step = ${v}; static #used = 0; static use() { return ++Ids.#used; } }`;
+    const change = `settings.calls++; delete settings.trial; history.push("hi"); copied = { ...copied, calls: 1 };
+      again = [{ content: PROMPT }, "later"]; plan = PLANS.pro; stock.set("jam", 9).delete("gone"); tags.add("mine").delete("x");
+      players.at(-1).score = 3; pattern.test("v1"); Ids.next = 5; Ids.use(); globalThis.seen = 4;`;
+    const all = `{ PROMPT, PRICES, settings, history, same: alias === history && plan === PLANS.pro, copied, again, plan, other, stock, tags,
+      players, size: size(), pattern: pattern.source, ids: [Ids.next, Ids.step, m.text || Ids.use()], seen: globalThis.seen }`;
+    const actor = await upgrade(
+      await changed(agent(top(1), change, all)),
+      agent(top(2), change, all),
+    );
+    expect(shown(actor)).toEqual({
+      PROMPT: "p2",
+      PRICES: { tea: 2 },
+      settings: { model: "m2", calls: 1, added: [2] },
+      history: [{ role: "system", content: "p2" }, "example", "hi"],
+      same: true,
+      copied: { model: "m2", calls: 1 },
+      again: [{ content: "p2" }, "later"],
+      plan: { seats: 20 },
+      other: { seats: 20 },
+      stock: [
+        ["tea", 2],
+        ["jam", 9],
+      ],
+      tags: ["mine", "v2"],
+      players: [
+        { name: "new", score: 0 },
+        { name: "ada", score: 3 },
+      ],
+      size: 3,
+      pattern: "v2",
+      ids: [5, 2, 2],
+      seen: 4,
+    });
+    expect(actor.report).toMatchObject({ lost: [], notes: [], added: [], gone: [] });
+    expect(actor.report!.kept).not.toContain("PROMPT");
+  });
+
+  test("keeps a choice that was the first value of a version in between", async () => {
+    const version = (mode: string): string =>
+      agent(`let mode = "${mode}"; const o = { mode };`, `mode = o.mode = "b";`, "[mode, o.mode]");
+    const [a, b] = [await build(version("a")), await build(version("b"))];
+    const actor = new Running(a);
+    actor.ask("go");
+    expect(shown(actor.upgrade(b).upgrade(a))).toEqual(["b", "b"]);
+  });
+
+  test("keeps random first values while the code that makes them stays", async () => {
+    const version = (v: number): string =>
+      agent(
+        `const newId = () => crypto.randomUUID(); const id = newId(), me = { luck: Math.random(), model: ${v} },
+           deck = [1, 2, 3, 4, 5, 6, 7, 8].sort(() => Math.random() - 0.5), prompt = "p${v} " + id;`,
+        "",
+        "[id, me.luck, deck, me.model, prompt.slice(0, 2)]",
+      );
+    const before = await changed(version(1));
+    expect(shown(await upgrade(before, version(2)))).toEqual([
+      ...(shown(before) as unknown[]).slice(0, 3),
+      2,
+      "p2",
+    ]);
+  });
+
+  test("gives objects the new fields of their class, and names private data that it lacks", async () => {
+    const version = (members: string, body: string): string =>
+      agent(
+        `const carts = new Map(); let ids = 0;
+         class Cart { ${members} constructor(owner, limit = 3) { this.owner = owner; ${body} } }`,
+        `carts.set("a", new Cart("ada").add()); delete carts.get("a").note;`,
+        `[carts, carts.get("a").items?.(), ids]`,
+      );
+    const items = (name: string): string =>
+      `${name} = []; add() { this.${name}.push(1); return this; } items() { return this.${name}; }`;
+    const before = await changed(version(`note = "n"; ${items("#items")}`, ""));
+    const grown = version(
+      `note = "n"; id = ++ids; ${items("#items")}`,
+      "this.limit = limit; this.text = `a\n${this.owner}`;",
+    );
+    expect(shown(await upgrade(before, grown))).toEqual([
+      [["a", { owner: "ada", id: 1, limit: 3, text: "a\nada" }]],
+      [1],
+      1,
+    ]);
+    const renamed = await build(version(items("#lines"), ""));
+    expect(before.upgrade(renamed).report!.lost).toEqual([
+      { name: "Cart.#items", reason: "gone", detail: "" },
+    ]);
+    const after = before.upgrade(renamed, { renames: [rename("Cart.#items", "Cart.#lines")] });
+    expect(shown(after)).toEqual([[["a", { owner: "ada" }]], [1], 0]);
+  });
+
+  test("leaves a large table out of the export, and takes the new one", async () => {
+    const version = (v: number): string =>
+      agent(
+        `const TABLE = Array.from({ length: 2000 }, (_, i) => ({ i, text: "row ${v}" })), TEXT = "${v}".repeat(99999); let row;`,
+        "row = TABLE[7]; TABLE[9].seen = true;",
+        "[row, row === TABLE[7], TABLE[9], TEXT[0]]",
+      );
+    const before = await changed(version(1));
+    expect(before.exported().length).toBeLessThan(20_000);
+    expect(shown(await upgrade(before, version(2)))).toEqual([
+      { i: 7, text: "row 2" },
+      true,
+      { i: 9, text: "row 2", seen: true },
+      "2",
+    ]);
+  });
+});
+
+describe("variables", () => {
+  test("have the author's names in all kinds of files, also when they move", async () => {
+    const counter = "let history = 0; export const count = (n) => (history += n);";
+    const files = (moved: string): Files => ({
+      "index.ts": agent(
+        `import { count } from "./a.ts"; import { use } from "./${moved}"; import old from "./old.cjs"; let history = 0;`,
+        `history++; count(2); use(3); old.count(4); (await import("./lazy.ts")).count(5);`,
+        `[history, count(0), use(0), old.count(0), (await import("./lazy.ts")).count(0)]`,
+      ),
+      "a.ts": counter,
+      "lazy.ts": counter,
+      [moved]: "let used2 = 0; export const use = (n) => (used2 += n);",
+      "old.cjs": "const history = []; exports.count = (n) => (n && history.push(n), history[0]);",
+    });
+    const actor = await upgrade(await changed(files("b.ts")), files("lib/c.ts"));
+    expect(shown(actor)).toEqual([1, 2, 3, 4, 5]);
+    expect(actor.report!.kept.toSorted()).toEqual([
+      "a.ts:history",
+      "index.ts:history",
+      "lazy.ts:history",
+      "old.cjs:history",
+      "used2",
+    ]);
+  });
+
+  test("are named when their data would be lost, and can be renamed or dropped", async () => {
+    const version = (list: string, Class: string, more: string): string =>
+      agent(
+        `class ${Class} { #n = 0; add() { return ++this.#n; } } const ${list} = []; ${more}`,
+        `${list}.push(new ${Class}()); ${list}[0].add(); note = "x";`,
+        `[${list}.length, ${list}[0]?.add?.(), note, unused]`,
+      );
+    const before = await changed(version("history", "Turn", "let note = '', unused = 1;"));
+    const next = await build(version("turns", "Step", "let note = 'new', unused = 2;"));
+    const lost = (changes: Changes): unknown => before.upgrade(next, changes).report!.lost;
+    expect(lost({})).toEqual([{ name: "history", reason: "gone", detail: "" }]);
+    const renames = [rename("history", "turns")];
+    expect(lost({ renames })).toEqual([{ name: "Turn", reason: "class", detail: "turns[0]" }]);
+    expect(lost({ renames, drop: ["Turn"] })).toEqual([]);
+    expect(shown(before.upgrade(next, { renames: [...renames, rename("Turn", "Step")] }))).toEqual([
+      1,
+      3,
+      "x",
+      2,
+    ]);
+    const dropped = before.upgrade(next, { drop: ["history", "note"] });
+    expect(dropped.report).toMatchObject({ lost: [], added: ["turns"], gone: ["history", "note"] });
+    expect(shown(dropped)).toEqual([0, null, "new", 2]);
+  });
+
+  test("are parked at a rollback, with their classes, and return later", async () => {
+    const b = (v: number): string =>
+      agent(
+        `class Note { #text = ""; set(t) { this.#text = t; return this; } get text() { return this.#text; } }
+        const all = [], notes = ["first ${v}"];`,
+        `notes.push(new Note().set("n")); all.push(notes[1]);`,
+        "[notes[0], notes[1].text, notes.length, all[0] === notes[1]]",
+      );
+    const a = await build(agent("const all = [];", "", "all.length"));
+    const back = (await changed(b(1))).upgrade(a, { isRollback: true });
+    const later = back.upgrade(a);
+    expect([back.report!.lost, later.report!.lost, shown(later)]).toEqual([[], [], 1]);
+    expect(shown(await upgrade(later, b(2)))).toEqual(["first 2", "n", 2, true]);
+  });
+
+  test("with state in closures or weak maps are noted", async () => {
+    const source = agent(
+      `function makeCounter() { let n = 0; return () => ++n; } const twice = (f) => (x) => f(f(x));
+       const next = makeCounter(), pure = twice(Math.abs), meta = new WeakMap(), users = [];`,
+      "next(); users.push({}); meta.set(users[0], pure(1));",
+      "0",
+    );
+    const { report } = await upgrade(await changed(source), source);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["meta", "next"]);
+  });
+
+  test("keep timer ids that hit no new timer, and timers go to importTimers", async () => {
+    const version = (top: string): string =>
+      agent(
+        `let id, taken; function tick() {} ${top} export function importTimers(timers) { taken = timers.map((t) => t.name); }`,
+        "id = setInterval(tick, 50);",
+        "[id, taken, m.text || setTimeout(tick, 1), typeof early === 'number' && early]",
+      );
+    const actor = await upgrade(
+      await changed(version("")),
+      version("const early = setTimeout(tick, 9);"),
+    );
+    const [id, taken, ...others] = shown(actor) as unknown[];
+    expect([taken, new Set([id, ...others]).size]).toEqual([["tick"], 3]);
+  });
+});
+
+describe("migrations", () => {
+  const first = agent(
+    `let name = ""; const list = [];`,
+    `name = "Ada Lovelace"; list.push("a");`,
+    "0",
+  );
+  const SPLIT = `{ name: "split", run(v) { [v.first, v.last] = v.name.split(" "); delete v.name; } }`;
+  const INDEX = `{ name: "index", run(v) { v.items = new Map(v.items.map((x) => [x, v.first])); } }`;
+  const last = (list: string): string =>
+    agent(
+      `let first = "", last = "?"; const items = new Map(), size = ((map) => () => map.size)(items); export const migrations = [${list}];`,
+      "",
+      "[first, last, items, size()]",
+    );
+  const renames = [rename("list", "items", 1)];
+
+  test("run in order and once, on the old variables", async () => {
+    const [before, code] = [await changed(first), await build(last(`${SPLIT}, ${INDEX}`))];
+    const actor = before.upgrade(code, { renames });
+    expect(actor.report).toMatchObject({ lost: [], migrations: ["split", "index"] });
+    const again = actor.upgrade(code);
+    expect([shown(again), again.report!.migrations]).toEqual([
+      ["Ada", "Lovelace", [["a", "Ada"]], 1],
+      [],
+    ]);
+    const reordered = await build(last(`${INDEX}, ${SPLIT}`));
+    expect(() => actor.upgrade(reordered)).toThrow(/has run the migration "split".*at its end/);
+    expect(() => before.upgrade(reordered)).toThrow(/the migration "index" failed/);
+  });
+
+  test("are asked for when the form of the data changes", async () => {
+    const { report } = await upgrade(await changed(first), last(SPLIT), { renames });
+    expect(report!.lost).toEqual([
+      {
+        name: "items",
+        reason: "value",
+        detail: expect.stringContaining("is an array, but a Map") as string,
+      },
+    ]);
+  });
+
+  test.each([
+    [`${SPLIT}, ${SPLIT}`, /split.* twice/],
+    [`{ name: "a" }`, /migrations\[0\] needs a name and a function/],
+    [`{ name: "a", async run() {} }`, /must not be async/],
+  ])("are checked at the build: %#", async (list, error) => {
+    await expect(build(last(list))).rejects.toThrow(error);
+  });
+});
+
+test("a key that importState neither reads nor exports again is lost", async () => {
+  const version = (name: string): string =>
+    agent(
+      `let ${name} = []; export const exportState = () => ({ ${name} }); export const importState = (s) => void (${name} = s.${name} ?? []);`,
+      `${name}.push(1);`,
+      name,
+    );
+  const [before, next] = [await changed(version("history")), await build(version("turns"))];
+  expect(before.upgrade(next, { kind: "hooks" }).report).toMatchObject({
+    lost: [{ name: "history", reason: "gone" }],
+    added: ["turns"],
+  });
+  expect(
+    shown(before.upgrade(next, { kind: "hooks", renames: [rename("history", "turns")] })),
+  ).toEqual([1]);
+});
+
+test("stack traces keep their lines", async () => {
+  const code = await build(
+    `class A {\n  #a = [\n    1];\n  f = () => {\n    throw new Error("x");\n  };\n}\nconst a = new A();\nexport const onMessage = () => a.f();`,
+  );
+  let trace = "";
+  try {
+    new Running(code).ask();
+  } catch (error) {
+    trace = mapTrace(String(error), code.sourceMap!);
+  }
+  expect(trace).toMatch(/index\.ts:5:.*\n.*index\.ts:9:/);
+});

@@ -1,0 +1,117 @@
+/** Builds versions of an agent in TypeScript, and upgrades an actor from one to the next in real QuickJS instances. */
+import { createHash } from "node:crypto";
+import { compileManifest } from "../../../src/actors/agent/manifest.ts";
+import type { VariablesReport } from "../../../src/actors/contract/upgrades.ts";
+import { compileTypeScript, readQuickJs } from "../../../src/actors/deploy/languages/typescript.ts";
+import { deployPipeline } from "../../../src/actors/deploy/pipeline/pipeline.ts";
+import { FLAG_WANTS_REPLY } from "../../../src/actors/message/envelope-codes.ts";
+import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
+import { decodeDelta } from "../../../src/actors/wasm/memory-delta.ts";
+import { withMemoryLimit } from "../../../src/actors/wasm/rewrite/memory-limit.ts";
+import { EXPORT_VARIABLES, parseReport } from "../../../src/actors/wasm/upgrade-form.ts";
+import { loadConfig } from "../../../src/base/config/config.ts";
+import { manifest } from "../../support/wire.ts";
+import { Solo } from "../solo.ts";
+
+const { limits } = loadConfig({});
+const AGENT_LIMITS = compileManifest(manifest("script"), limits, 10_000).limits;
+const SPEC = `limits: { fuelPerMessage: ${limits.fuelPerMessageMax} }`;
+const EXPORT_PAGES = 4096;
+
+/** The text of index.ts, or all files by their paths. */
+export type Files = string | Readonly<Record<string, string>>;
+
+let modules: { normal: WebAssembly.Module; large: WebAssembly.Module } | undefined;
+
+export async function build(files: Files): Promise<LoadedModule> {
+  const sources = new Map(
+    Object.entries(typeof files === "string" ? { "index.ts": files } : files),
+  );
+  const bundled = await compileTypeScript(sources, limits.bundleBytesMax);
+  if (bundled.kind === "failed") throw new Error(JSON.stringify(bundled.findings));
+  const { program: text, sourceMap } = bundled;
+  const outcome = deployPipeline(readQuickJs(), AGENT_LIMITS, limits, {
+    guestKind: "quickjs",
+    text,
+    sourceMap,
+  });
+  if (!outcome.passed)
+    throw new Error(JSON.stringify(outcome.stages.flatMap(({ findings }) => findings)));
+  const { module, guestKind, template } = outcome.code;
+  const large = (): Uint8Array =>
+    withMemoryLimit(module.bytes, AGENT_LIMITS.memoryPagesMax, EXPORT_PAGES);
+  modules ??= {
+    normal: new WebAssembly.Module(Uint8Array.from(module.bytes)),
+    large: new WebAssembly.Module(Uint8Array.from(large())),
+  };
+  return {
+    module: modules.normal,
+    guestKind,
+    globals: module.info.mutableGlobals.map(({ exportName }) => exportName),
+    replayOnly: false,
+    template: decodeDelta(template!, createHash("sha256").update(module.bytes).digest("hex")),
+    sourceMap,
+  };
+}
+
+export interface Changes {
+  readonly kind?: "variables" | "hooks";
+  readonly renames?: readonly { from: string; to: string; beforeMigration: number }[];
+  readonly drop?: readonly string[];
+  readonly isRollback?: boolean;
+}
+
+let seed = 0;
+
+export class Running {
+  readonly solo: Solo;
+  report: VariablesReport | undefined;
+  private readonly code: LoadedModule;
+
+  constructor(code: LoadedModule) {
+    this.code = code;
+    this.solo = new Solo(code, { spec: SPEC });
+    this.solo.seed = ++seed;
+  }
+
+  /** Returns the text of the reply. */
+  ask(content = ""): string {
+    const reply = this.solo
+      .deliver({ content, flags: FLAG_WANTS_REPLY })
+      .effects.find(({ kind }) => kind === "reply");
+    return reply !== undefined && "message" in reply
+      ? Buffer.from(reply.message.content).toString()
+      : "";
+  }
+
+  /** Returns a copy with more memory, as a node uses it for an export. */
+  copy(): Solo {
+    const copy = new Solo({ ...this.code, module: modules!.large }, { spec: SPEC });
+    copy.load(this.solo.save(), "image");
+    return copy;
+  }
+
+  exported(): Buffer {
+    return this.copy().exportState(EXPORT_VARIABLES);
+  }
+
+  /** Returns the upgraded actor. This one stays as it is. */
+  upgrade(code: LoadedModule, changes: Changes = {}): Running {
+    const exported = changes.kind === "hooks" ? this.copy().exportState() : this.exported();
+    const next = new Running(code);
+    next.take(exported, changes);
+    return next;
+  }
+
+  take(exported: Buffer, changes: Changes = {}): void {
+    const instructions = {
+      kind: "variables",
+      renames: [],
+      drop: [],
+      isRollback: false,
+      ...changes,
+    };
+    const request = Buffer.from(`\x02${JSON.stringify(instructions)}`);
+    this.report = parseReport(this.solo.importCarried(request, exported));
+  }
+}
