@@ -132,8 +132,8 @@ async function typeScript(folder: string, entry: string): Promise<Source> {
 }
 
 function python(folder: string, entry: string): Source {
-  const files = reading(join(folder, entry), () => pythonFiles(folder, entry));
-  return { $case: "bundle", value: { language: "python", files } };
+  const { files, ownFiles } = reading(join(folder, entry), () => pythonFiles(folder, entry));
+  return { $case: "bundle", value: { language: "python", files, ownFiles: { paths: ownFiles } } };
 }
 
 /**

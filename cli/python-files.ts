@@ -3,7 +3,7 @@
  * packages of a virtual environment.
  */
 import { existsSync, globSync, readFileSync, readdirSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { pythonEntry } from "../src/base/bundling/python-entry.ts";
 import { readText } from "../src/base/read-text.ts";
 import { isStandardModule } from "../src/base/bundling/python-modules.ts";
@@ -31,14 +31,22 @@ export function pythonEntryIn(folder: string): string | undefined {
   );
 }
 
-/** Returns the texts of the files by their paths. A file of compiled code is empty: the server only explains it. */
-export function pythonFiles(folder: string, entry: string): Record<string, string> {
+/**
+ * Returns the texts of the files by their paths, and the paths of those that no package manager has installed. A file of
+ * compiled code is empty: the server only explains it.
+ */
+export function pythonFiles(
+  folder: string,
+  entry: string,
+): { files: Record<string, string>; ownFiles: string[] } {
   const roots = [folder, ...packageFolders(folder)];
   const files: Record<string, string> = {};
+  const ownFiles: string[] = [];
   const add = (path: string, root: string): void => {
     if (Object.hasOwn(files, path)) return;
     const text = readText(join(root, path));
     files[path] = text;
+    if (root === folder || basename(root) !== "site-packages") ownFiles.push(path);
     const around = path.split("/").slice(0, -1);
     for (const name of importedBy(text, around)) find(name);
     if (!COMPUTED_IMPORT.test(text)) return;
@@ -67,7 +75,7 @@ export function pythonFiles(folder: string, entry: string): Record<string, strin
     }
   };
   add(entry, folder);
-  return files;
+  return { files, ownFiles };
 }
 
 /** Returns the end of the path of a module's source file; undefined if there is none. */

@@ -289,6 +289,8 @@ export type DeploySource =
        * only file. In Python it is the file with the function `handle`.
        */
       readonly files: ReadonlyMap<string, string>;
+      /** In Python, the paths that do not belong to packages. Earlier clients send none. */
+      readonly ownFiles?: readonly string[] | undefined;
     };
 
 export interface DeployRequest {

@@ -118,7 +118,8 @@ function deploySource(request: DeployAgentRequest, findings: Finding[]): DeployS
   if (source?.$case === "bundle") {
     findings.push(...bundleFindings(source.value));
     const language = source.value.language as SourceLanguage;
-    return { kind: "source", language, files: new Map(Object.entries(source.value.files)) };
+    const files = new Map(Object.entries(source.value.files));
+    return { kind: "source", language, files, ownFiles: source.value.ownFiles?.paths };
   }
   const bytes = source?.value ?? new Uint8Array();
   if (bytes.length === 0) {

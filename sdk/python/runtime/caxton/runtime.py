@@ -13,16 +13,19 @@ from . import codes, handlers, standard
 from .context import Context
 from .failure import REFUSED, how_failed, release_reserve
 from .message import Message
+from .upgrade import files, initial
+from .upgrade.migrations import migrations_of
+from .upgrade.receive import Import
+from .upgrade.shapes import ABSENT
 
 # Numbers of the functions that the host calls, as in src/actors/wasm/python/python-guest.ts.
 _FAILED, _START, _DELIVER, _EXPORT_STATE, _IMPORT_STATE = 0, 3, 4, 5, 6
 
-# The first byte of an exported state tells whether the agent's own state is bytes or JSON. Then come the length of the
-# timers, which only agents in TypeScript have, and the timers.
-_AS_BYTES, _AS_JSON = 0, 1
-_NO_TIMERS = b"\x02\x00\x00\x00[]"
+# First byte of an import whose exported state the host gives in parts.
+_WITH_INSTRUCTIONS = 2
 
 _agent = None
+_migrations = {}
 
 
 def _fail(error):
@@ -33,7 +36,7 @@ def _fail(error):
 
 def _start(_):
     """Runs the top level of the agent's files. Each actor starts with a copy of the memory after it."""
-    global _agent
+    global _agent, _migrations
     _caxton.serve(_START, None)
     _agent = importlib.import_module(_entry)
     if not callable(getattr(_agent, "handle", None)):
@@ -41,6 +44,8 @@ def _start(_):
     for name in ("export_state", "import_state"):
         if asyncio.iscoroutinefunction(getattr(_agent, name, None)):
             raise TypeError(f"{name} must not be async")
+    _migrations = migrations_of(_agent)
+    initial.start(_agent.migrations if _migrations else ABSENT)
     # The collector would write to each object, so that an actor's image had most of the memory.
     gc.collect()
     gc.freeze()
@@ -63,29 +68,42 @@ def _deliver(data):
     return handlers.run()
 
 
-def _export_state(_):
-    export = getattr(_agent, "export_state", None)
-    if export is None:
-        return None
-    state = export()
-    if isinstance(state, (bytes, bytearray)):
-        return bytes((_AS_BYTES,)) + _NO_TIMERS + state
-    return bytes((_AS_JSON,)) + _NO_TIMERS + json.dumps(state, allow_nan=False).encode()
+def _export_state(request):
+    """docs/storage-format.md describes the requests. Without one, the agent's own function exports."""
+    if not request:
+        from .upgrade.hooks import packed
+
+        return packed(_agent.export_state()) if hasattr(_agent, "export_state") else None
+    if json.loads(request)["kind"] == "describe":
+        return json.dumps({"migrations": [*_migrations]}).encode()
+    from .upgrade.export import export_variables
+
+    return export_variables([*_migrations])
 
 
 def _import_state(data):
-    take = getattr(_agent, "import_state", None)
-    if take is None:
+    request = json.loads(data[1:]) if data[0] == _WITH_INSTRUCTIONS else None
+    if request is not None and request["kind"] == "variables":
+        return json.dumps(Import(request, _migrations).run(_pull)).encode()
+    from .upgrade.hooks import import_checked, unpacked
+
+    if request is not None:
+        return json.dumps(import_checked(_agent, request, _pull)).encode()
+    if not hasattr(_agent, "import_state"):
         return 0
-    content = data[5 + int.from_bytes(data[1:5], "little") :]
-    take(content if data[0] == _AS_BYTES else json.loads(content))
+    _agent.import_state(unpacked(data, []))
     return 1
+
+
+def _pull():
+    return _caxton.config_get(b"\0carried")
 
 
 _entry = sys.modules["_caxton_boot"].Program.entry
 events._set_running_loop(handlers.loop)
 sys.set_asyncgen_hooks(finalizer=handlers.loop.finish_generator)
 standard.install()
+files.install(initial.add_late)
 for number, function in (
     (_FAILED, _fail),
     (_START, _start),

@@ -13,6 +13,7 @@ import time
 import _caxton
 
 from .failure import traced
+from .upgrade.files import note_draw
 
 _INFO, _WARNING, _ERROR = 1, 2, 3
 
@@ -64,11 +65,13 @@ class _Random(random.Random):
         super().seed(*arguments, **options)
 
     def random(self):
+        note_draw()
         if not self._is_seeded:
             self.seed()
         return super().random()
 
     def getrandbits(self, bits):
+        note_draw()
         if not self._is_seeded:
             self.seed()
         return super().getrandbits(bits)

@@ -33,7 +33,16 @@ const NO_ENTRY: Finding = {
   hint: "Write 'async def handle(message, ctx)' in one file. If several files have it, name the right one agent.py.",
 };
 
-export function collectPython(files: ReadonlyMap<string, string>, bytesMax: number): ProgramResult {
+/** Matches what installed packages say about themselves. */
+const OF_A_PACKAGE = /\b__(?:version|author|license)__\b|^#.*\b(?:Copyright|SPDX-License)/m;
+const SINGLE_FILE_PACKAGES = ["six.py", "typing_extensions.py"];
+
+/** `ownFiles` has the paths of the author's files, whose variables an upgrade carries. Earlier clients send none. */
+export function collectPython(
+  files: ReadonlyMap<string, string>,
+  bytesMax: number,
+  ownFiles: readonly string[] = [],
+): ProgramResult {
   const findings = [...checkSourceFiles(files), ...hidingFiles(files)];
   const entry = pythonEntry(files);
   if (entry === undefined) findings.push(NO_ENTRY);
@@ -47,7 +56,7 @@ export function collectPython(files: ReadonlyMap<string, string>, bytesMax: numb
     return { kind: "failed", findings };
   }
   const text = files.get(entry)!;
-  const program = packed([[entry, text], ...files, ...runtimeFiles()]);
+  const program = packed([[entry, text], ...files, ...runtimeFiles(), ownList(files, ownFiles)]);
   if (program.length > bytesMax) {
     const message = `The program has ${program.length} bytes; limits.bundleBytesMax is ${bytesMax}.`;
     const hint = `Import less, or raise the limit in the server's configuration. The largest packages: ${largest(files)}.`;
@@ -65,6 +74,22 @@ export function collectPython(files: ReadonlyMap<string, string>, bytesMax: numb
     sourceMap,
     exports: exports.map((name) => EXPORTS[name]!),
   };
+}
+
+/**
+ * Returns the file that tells the runtime which files are the author's. If the upload does not say, these are all but those
+ * of evident packages, and upgrades name the packages that were left out.
+ */
+function ownList(files: ReadonlyMap<string, string>, named: readonly string[]): [string, string] {
+  const paths = [...files.keys()].sort();
+  const topOf = (path: string): string => path.split("/")[0]!;
+  const isPackage = (top: string): boolean =>
+    SINGLE_FILE_PACKAGES.includes(top) || OF_A_PACKAGE.test(files.get(`${top}/__init__.py`) ?? "");
+  const guessed = named.length > 0 ? [] : [...new Set(paths.map(topOf))].filter(isPackage);
+  const listed = new Set(named.length > 0 ? [...named, pythonEntry(files)] : paths);
+  const own = paths.filter((path) => listed.has(path) && !guessed.includes(topOf(path)));
+  const text = `OWN = {*${JSON.stringify(own)}}\nGUESSED = ${JSON.stringify(guessed)}\n`;
+  return ["caxton/upgrade/own.py", text];
 }
 
 /** Returns the names and sizes of the largest packages. */

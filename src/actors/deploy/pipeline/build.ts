@@ -125,7 +125,7 @@ async function compile(source: DeploySource, limits: NodeLimits): Promise<Compil
       return { kind: "compiled", original: text, module: readQuickJs(), program, bundle };
     }
     case "python": {
-      const collected = collectPython(source.files, limits.bundleBytesMax);
+      const collected = collectPython(source.files, limits.bundleBytesMax, source.ownFiles);
       if (collected.kind === "failed") return collected;
       const { module, program: text, sourceMap, exports } = collected;
       const program = { guestKind: "python", text, sourceMap, exports } as const;

@@ -323,11 +323,20 @@ export interface SourceBundle {
    * the file with the function handle.
    */
   files: { [key: string]: string };
+  /**
+   * For Python: the author's own files, whose variables an upgrade carries. The others belong to packages. Without it,
+   * the server guesses.
+   */
+  ownFiles?: FileList | undefined;
 }
 
 export interface SourceBundle_FilesEntry {
   key: string;
   value: string;
+}
+
+export interface FileList {
+  paths: string[];
 }
 
 export interface DeployAgentResponse {
@@ -767,7 +776,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
 };
 
 function createBaseSourceBundle(): SourceBundle {
-  return { language: "", files: {} };
+  return { language: "", files: {}, ownFiles: undefined };
 }
 
 export const SourceBundle: MessageFns<SourceBundle> = {
@@ -778,6 +787,9 @@ export const SourceBundle: MessageFns<SourceBundle> = {
     globalThis.Object.entries(message.files).forEach(([key, value]: [string, string]) => {
       SourceBundle_FilesEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
     });
+    if (message.ownFiles !== undefined) {
+      FileList.encode(message.ownFiles, writer.uint32(26).fork()).join();
+    }
     return writer;
   },
 
@@ -813,6 +825,14 @@ export const SourceBundle: MessageFns<SourceBundle> = {
             }
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ownFiles = FileList.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -840,6 +860,9 @@ export const SourceBundle: MessageFns<SourceBundle> = {
       },
       {},
     );
+    message.ownFiles = (object.ownFiles !== undefined && object.ownFiles !== null)
+      ? FileList.fromPartial(object.ownFiles)
+      : undefined;
     return message;
   },
 };
@@ -907,6 +930,61 @@ export const SourceBundle_FilesEntry: MessageFns<SourceBundle_FilesEntry> = {
     const message = createBaseSourceBundle_FilesEntry();
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseFileList(): FileList {
+  return { paths: [] };
+}
+
+export const FileList: MessageFns<FileList> = {
+  encode(message: FileList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FileList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFileList();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.paths.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FileList>): FileList {
+    return FileList.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FileList>): FileList {
+    const message = createBaseFileList();
+    message.paths = object.paths?.map((e) => e) || [];
     return message;
   },
 };

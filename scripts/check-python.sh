@@ -1,0 +1,16 @@
+#!/bin/sh
+# Checks format, lint and types of the Python that carries variables. Installs its tools into .cache/ at the first run.
+set -eu
+cd "$(dirname "$0")/../sdk/python"
+
+tools="ruff==0.17.8 mypy==2.5.0"
+environment=../../.cache/python-tools
+if [ "$(cat $environment/installed 2>/dev/null)" != "$tools" ]; then
+  python3 -m venv --clear $environment
+  # shellcheck disable=SC2086 # This is a list.
+  $environment/bin/pip install --quiet --disable-pip-version-check $tools
+  echo "$tools" >$environment/installed
+fi
+$environment/bin/ruff format --check --no-cache runtime/caxton/upgrade
+$environment/bin/ruff check --no-cache runtime/caxton/upgrade
+$environment/bin/mypy --cache-dir $environment/cache runtime/caxton/upgrade

@@ -1,0 +1,240 @@
+"""Finds the new code's classes and functions for those of the old code, and gives old objects the new classes' fields."""
+
+import importlib
+from collections import namedtuple
+from collections.abc import Container, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, cast
+
+from .fields import COMPUTED, REQUIRED, Default, fields_of, private_prefix
+from .files import assigned, files
+from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
+
+# Reason, name and the end of the sentence, as in the report for the host.
+Problem = tuple[str, str, str]
+
+
+class Missing:
+    """Stands for an object that could not be carried. After a rollback it is exported again as it came."""
+
+    _caxton_recipe = True
+
+    def __init__(self, recipe: list[Any], what: str, name: str = "", is_class: bool = False) -> None:
+        self.recipe = recipe
+        self.what = what
+        self.name = name
+        self.is_class = is_class
+
+
+def is_stand_in(cls: Any) -> bool:
+    """Whether this stands for a class that the new code lacks. Migrations can read the attributes of its objects."""
+    return isinstance(cls, type) and "_caxton_class" in vars(cls)
+
+
+class _Plan:
+    """What becomes of the attributes of those objects of a class that have the same ones."""
+
+    def __init__(self) -> None:
+        # The new name of each attribute. None if the class has no place for it.
+        self.names: list[str | None] = []
+        # The new name and the old default of these, by their positions.
+        self.removed: dict[int, tuple[str, Any]] = {}
+        self.defaults: dict[str, Default] = {}
+        self.is_plain = False
+
+
+class Classes:
+    def __init__(self, renames: list[tuple[str, str]], drop: list[str], is_rollback: bool) -> None:
+        self._renames = renames
+        self._drop = drop
+        self._is_rollback = is_rollback
+        # The names of the old code's top level.
+        self.old_names: Container[str] = ()
+        # The old name of each class, and its old fields with their defaults.
+        self._before: dict[type, tuple[str, dict[str, Any]]] = {}
+        self._plans: dict[tuple[type, tuple[str, ...]], _Plan] = {}
+        # By the id of an object: the object, and its data in fields that its class no longer has.
+        self.removed: dict[int, tuple[Any, dict[str, Any]]] = {}
+        # New fields without a default, which each object of a class needs.
+        self._needed: dict[type, dict[str, str]] = {}
+        # The classes whose objects can have a problem.
+        self.doubtful: set[type] = {Missing}
+        self._removed_names: set[tuple[type, str]] = set()
+
+    def find(self, file: str, module: str, name: str) -> Any:
+        """Returns ABSENT if there is no such definition. One of the author's may have moved to another file."""
+        if not file:
+            try:
+                return follow(importlib.import_module(module), name)
+            except ImportError:
+                return ABSENT
+        for old, new in self._renames:
+            old = old.removeprefix(f"{file}:")
+            if (name == old or name.startswith(f"{old}.")) and new not in self.old_names:
+                file, _, new = new.rpartition(":") if ":" in new else (file, "", new)
+                name = new + name[len(old) :]
+        top = name.partition(".")[0]
+        homes = [one for one in files.values() if top in vars(one.module)]
+        homes = [one for one in homes if one.path == file] or [one for one in homes if top in one.declared] or homes
+        found = {id(value): value for value in (follow(one.module, name) for one in homes)}
+        return found.popitem()[1] if len(found) == 1 else ABSENT
+
+    def find_class(self, recipe: list[Any]) -> type:
+        _, file, module, name, base, fields = recipe
+        cls = self.find(file, module, name)
+        if isinstance(cls, type):
+            shape = shapes[cls]
+            if shape.base is base or (base is tuple and fields and shape.kind == OBJECT):
+                self._before[cls] = (name, fields)
+                return cls
+        return self._stand_in(recipe)
+
+    def _stand_in(self, recipe: list[Any]) -> type:
+        _, _, module, name, base, fields = recipe
+        if base is tuple and fields:
+            base = cast(Any, namedtuple)("Old", fields, rename=True)
+        values = {"_caxton_class": recipe, "__module__": module, "__qualname__": name}
+        cls = type(name.rpartition(".")[2], (base if isinstance(base, type) else object,), values)
+        self.doubtful.add(cls)
+        return cls
+
+    def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
+        """Follows renames such as `Cart.items: Cart.lines`, and the rename of a class in its private names."""
+        owners = {one.__qualname__ for one in cls.__mro__} | {self._before.get(cls, ("",))[0]}
+        for old, new in self._renames:
+            (owner, _, field), new_field = old.rpartition("."), new.rpartition(".")[2]
+            if owner and owner in owners and name == field and name not in present:
+                name = new_field
+            elif new in owners and name.startswith(private_prefix(field)):
+                name = private_prefix(new_field) + name.removeprefix(private_prefix(field))
+        return name
+
+    def reserve(self, first: Any, names: tuple[str, ...]) -> None:
+        """Python stores attributes compactly only if the first objects of their class have had them."""
+        if names and "__dict__" not in names:
+            plan = self._plan(type(first), names)
+            for value in (None, ABSENT):
+                for name in filter(None, (*plan.names, *plan.defaults)):
+                    set_attribute(first, name, value)
+
+    def fill(self, target: Any, names: tuple[str, ...], values: list[Any]) -> None:
+        plan = self._plans.get((type(target), names)) or self._plan(type(target), names)
+        if plan.is_plain:
+            any(map(partial(object.__setattr__, target), names, values))
+            return
+        for name, value in self._adapted(target, plan, values).items():
+            set_attribute(target, name, value)
+        for name, default in plan.defaults.items():
+            set_attribute(target, name, default(target))
+
+    def initial_attributes(self, target: Any, before: dict[str, Any]) -> dict[str, Any]:
+        """Adapts the attributes that an object had after the old top level. The fields that are new count as unchanged."""
+        plan = self._plan(type(target), tuple(before))
+        found = {name: value for name, value in zip(plan.names, before.values(), strict=True) if name is not None}
+        removed = self.removed.get(id(target), (None, {}))[1]
+        for at, value in enumerate(before.values()):
+            if at in plan.removed and type(value) in ATOMS and removed.get(plan.removed[at][0], ABSENT) == value:
+                del removed[plan.removed[at][0]]
+        new = plan.defaults.keys() - self._before.get(type(target), ("", {}))[1].keys()
+        return found | {name: value for name, value in attributes_of(target).items() if name in new}
+
+    def forget_constants(self, key: int) -> None:
+        """Takes the id of an initial object that the actor has not changed."""
+        found = self.removed[key][1]
+        for name in [name for name in found if type(found[name]) in ATOMS and not name.startswith(" ")]:
+            found[f" {name}"] = found.pop(name)
+
+    def compose(self, cls: Any, items: list[Any]) -> Any:
+        """Matches the items of a named tuple by their names."""
+        names = tuple(self._before.get(cls, ("", {}))[1])
+        if not names or names == getattr(cls, "_fields", None):
+            return compose(cls, items)
+        if shapes[cls].kind == OBJECT:
+            target = object.__new__(cls)
+            self.fill(target, names, items)
+            return target
+        plan = self._plan(cls, names)
+        found = dict(zip(plan.names, items, strict=True)) | {name: make(None) for name, make in plan.defaults.items()}
+        target = compose(cls, [found.get(name, _UNSET) for name in cls._fields])
+        self._adapted(target, plan, items)
+        return target
+
+    def _adapted(self, target: Any, plan: _Plan, values: list[Any]) -> dict[str, Any]:
+        for at, (name, default) in plan.removed.items():
+            value = values[at]
+            is_empty = type(value) in (*ATOMS, list, dict, set, tuple) and (not value or value == default)
+            # Migrations can read all of them. Only those with data count as a loss.
+            self.removed.setdefault(id(target), (target, {}))[1][f" {name}" if is_empty else name] = value
+        return {name: value for name, value in zip(plan.names, values, strict=True) if name is not None}
+
+    def _plan(self, cls: type, names: tuple[str, ...]) -> _Plan:
+        if (cls, names) in self._plans:
+            return self._plans[cls, names]
+        plan = self._plans[cls, names] = _Plan()
+        shape = shapes[cls]
+        old_fields = self._before.get(cls, ("", {}))[1]
+        fields = fields_of(cls) if cls in self._before else {}
+        for at, old in enumerate(names):
+            name = self.renamed_field(cls, old, fields)
+            has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
+            is_gone = old in old_fields and name not in fields and name not in assigned and not self._is_rollback
+            is_dropped = f"{cls.__qualname__}.{name}" in self._drop
+            if has_place and not is_gone and not is_dropped:
+                plan.names.append(name)
+                continue
+            plan.names.append(None)
+            if name not in fields:
+                plan.removed[at] = (name, old_fields.get(old))
+                self._removed_names.add((cls, name))
+                self.doubtful.add(cls)
+        for name, default in fields.items():
+            is_new = name not in old_fields or name in names
+            if name in plan.names or not is_new:
+                continue
+            if callable(default):
+                plan.defaults[name] = default
+            elif default in (REQUIRED, COMPUTED) and (default == REQUIRED or not hasattr(cls, name) or name in shape.slots):
+                self._needed.setdefault(cls, {})[name] = default
+                self.doubtful.add(cls)
+        is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
+        plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described
+        return plan
+
+    @contextmanager
+    def showing_removed_fields(self) -> Iterator[None]:
+        """Lets migrations read the fields that classes no longer have. What they have read is no loss."""
+
+        def read(name: str, target: Any) -> Any:
+            found = self.removed.get(id(target), (None, {}))[1]
+            if name in found:
+                found[f" {name}"] = found.pop(name)
+            if f" {name}" not in found:
+                raise AttributeError(f"{type(target).__name__} has no attribute {name}")
+            return found[f" {name}"]
+
+        shown = [(cls, name, vars(cls).get(name, ABSENT)) for cls, name in self._removed_names]
+        for cls, name, _ in shown:
+            type.__setattr__(cls, name, property(partial(read, name), None, partial(read, name)))
+        yield
+        for cls, name, before in shown:
+            type.__delattr__(cls, name) if before is ABSENT else type.__setattr__(cls, name, before)
+
+    def problems_of(self, value: Any) -> Iterator[Problem]:
+        """Takes an object of a class in `doubtful`. The name is empty if it is that of the variable."""
+        cls = type(value)
+        if cls is Missing:
+            yield ("class", value.name, "") if value.is_class else ("value", "", f" is {value.what}")
+        elif is_stand_in(cls):
+            yield "class", cls.__qualname__, ""
+        for name in self.removed.get(id(value), (None, {}))[1]:
+            if not name.startswith(" ") and f"{cls.__qualname__}.{name}" not in self._drop:
+                yield "gone", f"{cls.__qualname__}.{name}", f".{name}"
+        for name in self._needed.get(cls, ()):
+            if (getattr(value, name) if isinstance(value, tuple) else attributes_of(value).get(name, _UNSET)) is _UNSET:
+                text = f"the new field {name} of {cls.__qualname__}: give the field a default, or set it in a migration"
+                yield "value", "", f" lacks {text}"
+
+
+# In a named tuple, in place of a new field that has no default.
+_UNSET = Missing(["missing", "a field without a value"], "a new field without a default")

@@ -1,0 +1,120 @@
+"""Finds the fields that the objects of a class have, and their defaults."""
+
+import dataclasses
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from .files import instructions, is_own
+from .shapes import ATOMS, shapes
+
+# Makes the default of a field for an object.
+Default = Callable[[Any], Any]
+# In place of a default: every object must have the field.
+REQUIRED = "required"
+# In place of a default: methods assign the field, so an object may lack it.
+OPTIONAL = "optional"
+# In place of a default: `__init__` computes the field.
+COMPUTED = "computed"
+
+
+def fields_of(cls: Any) -> dict[str, Default | str]:
+    """Knows dataclasses, named tuples, attrs, pydantic, and what `__init__` assigns."""
+    if issubclass(cls, tuple):
+        defaults = getattr(cls, "_field_defaults", {})
+        return {name: _constant(defaults[name]) if name in defaults else REQUIRED for name in getattr(cls, "_fields", ())}
+    if not is_own(cls):
+        return {}
+    fields: dict[str, Default | str] = dict.fromkeys(shapes[cls].slots, OPTIONAL)
+    for one in filter(is_own, reversed(cls.__mro__)):
+        for name in vars(one).get("__static_attributes__", ()):
+            is_private = name.startswith("__") and not name.endswith("__")
+            fields.setdefault(private_prefix(one.__name__) + name[2:] if is_private else name, OPTIONAL)
+        for method in ("__init__", "__post_init__", "__attrs_post_init__"):
+            fields.update(_assigned_by(vars(one).get(method)))
+    for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
+        if field.default is not dataclasses.MISSING:
+            fields[field.name] = _constant(field.default)
+        elif field.default_factory is not dataclasses.MISSING:
+            fields[field.name] = partial(_call, field.default_factory)
+        elif field.init or field.name not in fields:
+            fields[field.name] = REQUIRED if field.init else OPTIONAL
+    for attribute in getattr(cls, "__attrs_attrs__", ()):
+        default = attribute.default
+        if hasattr(default, "takes_self"):
+            fields[attribute.name] = default.factory if default.takes_self else partial(_call, default.factory)
+        elif repr(default) != "NOTHING":
+            fields[attribute.name] = _constant(default)
+        elif attribute.init:
+            fields[attribute.name] = REQUIRED
+    if hasattr(cls, "__private_attributes__"):
+        for name, model_field in {**cls.__fields__, **cls.__private_attributes__}.items():
+            is_required = getattr(model_field, "required", False)
+            fields[name] = REQUIRED if is_required else partial(_call, model_field.get_default)
+    return fields
+
+
+def plain_defaults(cls: Any) -> dict[str, Any]:
+    """Returns all fields, each with its default if that is a number or text, and otherwise with None."""
+    return {
+        name: default.args[0] if _is_constant(default) and type(default.args[0]) in ATOMS else None  # type: ignore[union-attr]
+        for name, default in fields_of(cls).items()
+    }
+
+
+def private_prefix(class_name: str) -> str:
+    return f"_{class_name.lstrip('_')}__"
+
+
+def _call(factory: Callable[[], Any], _: Any) -> Any:
+    return factory()
+
+
+def _give(value: Any, _: Any) -> Any:
+    return value
+
+
+def _constant(value: Any) -> Default:
+    return partial(_give, value)
+
+
+def _is_constant(default: Default | str) -> bool:
+    return type(default) is partial and default.func is _give
+
+
+def _assigned_by(method: Any) -> dict[str, Default | str]:
+    """Finds `self.name = …`. A constant, an empty collection or a parameter with a default gives the field a default."""
+    code = getattr(method, "__code__", None)
+    if code is None or not code.co_argcount or code.co_filename.startswith("<"):
+        return {}
+    parameters = reversed(code.co_varnames[: code.co_argcount])
+    defaults = dict(zip(parameters, reversed(method.__defaults__ or ()), strict=False)) | (method.__kwdefaults__ or {})
+    steps = [(operation, argument) for _, operation, argument in instructions(code)]
+    fields: dict[str, Default | str] = {}
+    is_straight = True
+    for at, (operation, argument) in enumerate(steps):
+        # After a branch or another assignment of a parameter, the instruction before need not have given the value.
+        is_straight &= "JUMP" not in operation and not operation.startswith("STORE_FAST")
+        if operation != "STORE_ATTR":
+            continue
+        (making, made), (loading, loaded) = steps[at - 2], steps[at - 1]
+        name = code.co_names[argument]
+        default: Default | str = COMPUTED
+        if loading == "LOAD_FAST_LOAD_FAST" and loaded & 15 == 0:
+            parameter = code.co_varnames[loaded >> 4]
+            if is_straight and parameter in defaults:
+                default = _constant(defaults[parameter])
+        elif loading not in ("LOAD_FAST", "LOAD_DEREF") or loaded != 0:
+            continue
+        elif steps[at - 3][0] not in ("RESUME", "STORE_ATTR", "POP_TOP", "STORE_FAST") and making != "CALL":
+            pass
+        elif making == "LOAD_CONST":
+            default = _constant(code.co_consts[made])
+        elif making in ("BUILD_LIST", "BUILD_MAP") and made == 0:
+            default = partial(_call, list if making == "BUILD_LIST" else dict)
+        elif (making, made, steps[at - 3][0]) == ("CALL", 0, "LOAD_GLOBAL"):
+            factory = method.__globals__.get(called := code.co_names[steps[at - 3][1] >> 1], set if called == "set" else None)
+            if isinstance(factory, type):
+                default = partial(_call, factory)
+        fields[name] = COMPUTED if name in fields else default
+    return fields

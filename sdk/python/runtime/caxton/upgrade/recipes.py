@@ -1,0 +1,161 @@
+"""Says how the new version can find or make an object that it can't just fill. `makers` is the other side."""
+
+import asyncio
+import copyreg
+import logging
+import marshal
+import sys
+import threading
+import weakref
+from enum import Enum, Flag
+from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from ..context import Context, State
+from . import initial
+from .fields import plain_defaults
+from .files import files, is_own
+from .shapes import ABSENT, COMPOSITE, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
+
+# The name of a maker, and its arguments.
+Recipe = list[Any]
+_ITEMS_MAX = 256
+
+
+class Recipes:
+    def __init__(self) -> None:
+        # File and name of the first variable that held each function, class or `object()`.
+        self._bound = {
+            id(one.initial): (one.file, one.name)
+            for one in reversed(initial.variables)
+            if one.origin is None and (shapes[type(one.initial)].kind == NAMED or type(one.initial) is object)
+        }
+        self._globals: dict[str, dict[int, str]] = {}
+        self._own: dict[type, bool] = {}
+        # Ids of the functions that a defaultdict calls.
+        self.factories: set[int] = set()
+
+    def is_fillable(self, value: Any) -> bool:
+        cls = type(value)
+        kind = shapes[cls].kind
+        if kind != OBJECT:
+            return kind > OBJECT
+        if cls not in self._own:
+            self._own[cls] = is_own(cls)
+        return self._own[cls] or not (cls in (object, Context, State) or "_caxton_recipe" in vars(cls) or self._global(value))
+
+    def of(self, value: Any) -> tuple[Recipe, list[Any]]:
+        """Also returns what `__reduce__` adds afterwards: state, items and pairs. That is empty if there is nothing."""
+        try:
+            recipe = self._special(value)
+            return (recipe, []) if recipe else self._reduced(value)
+        except MemoryError:
+            raise
+        except Exception:
+            return ["missing", _describe(value)], []
+
+    def _special(self, value: Any) -> Recipe | None:
+        cls = type(value)
+        shape = shapes[cls]
+        if value is ABSENT:
+            return ["absent"]
+        if "_caxton_recipe" in vars(cls):
+            return list(value.recipe)
+        if isinstance(value, Enum):
+            return ["member", cls, value._value_ if isinstance(value, Flag) else value._name_]
+        if shape.kind == NAMED or (cls is BuiltinFunctionType and isinstance(value.__self__, ModuleType)):
+            return self._named(value)
+        if cls is MethodType or cls is BuiltinFunctionType:
+            name = value.__name__
+            return ["call", getattr, value.__self__, name] if getattr(value.__self__, name) == value else None
+        if shape.kind == COMPOSITE:
+            items = [*items_of(value)]
+            return ["composite", cls, *items] if len(items) <= _ITEMS_MAX else ["long", cls, items]
+        if isinstance(value, logging.Logger):
+            return ["call", logging.getLogger, value.name]
+        if isinstance(value, asyncio.AbstractEventLoop):
+            return ["call", asyncio.get_running_loop]
+        if isinstance(value, (asyncio.Semaphore, threading.Semaphore)):
+            return ["call", cls, getattr(value, "_bound_value", None) or value._value]
+        if isinstance(value, LOCKS):
+            return ["call", {"lock": threading.Lock, "RLock": threading.RLock}.get(cls.__name__, cls)]
+        if isinstance(value, asyncio.Future) and value.done():
+            if value.cancelled():
+                return ["future"]
+            return ["future", value.exception(), None if value.exception() else value.result()]
+        if cls is weakref.ref and value.__callback__ is None:
+            return ["reference", value()]
+        if id(value) in self._bound:
+            return self._named(value)
+        if found := self._global(value):
+            return ["name", "", *found]
+        if cls in (Context, State):
+            raise TypeError
+        return None
+
+    def _reduced(self, value: Any) -> tuple[Recipe, list[Any]]:
+        cls = type(value)
+        if isinstance(value, BaseException) and cls.__module__ != "builtins":
+            # Their constructors rarely take their own `args`.
+            return ["new", cls, *value.args], [dict(attributes_of(value)), None, None]
+        reducer = copyreg.dispatch_table.get(cls)
+        reduced: Any = reducer(value) if reducer else value.__reduce_ex__(4)
+        if isinstance(reduced, str):
+            return ["name", "", getattr(value, "__module__", "builtins"), reduced], []
+        function, arguments, state, items, pairs = (*reduced, None, None, None)[:5]
+        is_new = function is vars(copyreg)["__newobj__"]
+        recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
+        rest = [dict(state) if type(state) is dict else state, items and list(items), pairs and list(pairs)]
+        return recipe, rest if any(part is not None for part in rest) else []
+
+    def _named(self, value: Any) -> Recipe:
+        if isinstance(value, ModuleType):
+            return ["name", "", value.__name__, ""]
+        if isinstance(value, type) and "_caxton_class" in vars(value):
+            return list(vars(value)["_caxton_class"])
+        if value is type(None):
+            return ["call", type, None]
+        module = getattr(value, "__module__", None) or getattr(value, "__objclass__", object).__module__
+        name = getattr(value, "__qualname__", "")
+        path = getattr(sys.modules.get(module), "__file__", "")
+        if not name or follow(sys.modules.get(module), name) is not value:
+            if id(value) in self._bound:
+                path, name = self._bound[id(value)]
+                module = files[path].module.__name__
+            elif type(value) is FunctionType and id(value) in self.factories and not value.__closure__:
+                code = marshal.dumps(value.__code__)
+                return ["factory", module, sys.implementation.cache_tag, code, value.__defaults__]
+            elif not isinstance(value, type):
+                raise TypeError
+            elif module == "builtins":
+                module, name = "types", self._globals_of("types")[id(value)]
+        path = path if path in files else ""
+        if isinstance(value, type) and shapes[value].base is not value:
+            return ["class", path, module, name, shapes[value].base, plain_defaults(value)]
+        return ["name", path, module, name]
+
+    def _global(self, value: Any) -> tuple[str, str] | None:
+        """Finds an object that a package has only once, such as a marker for missing values."""
+        for module in [*sys.modules] if type(value) is object else [type(value).__module__]:
+            if name := self._globals_of(module).get(id(value)):
+                return module, name
+        return None
+
+    def _globals_of(self, module: str) -> dict[int, str]:
+        if module not in self._globals:
+            values = getattr(sys.modules.get(module), "__dict__", {})
+            values = {} if values.get("__file__") in files else values
+            self._globals[module] = dict(zip(map(id, values.values()), values, strict=True))
+        return self._globals[module]
+
+
+def _describe(value: Any) -> str:
+    if isinstance(value, asyncio.Future):
+        return f"a {'task' if isinstance(value, asyncio.Task) else 'future'} that is not done"
+    if isinstance(value, (Context, State)):
+        return "the context of a handler"
+    if type(value) is FunctionType:
+        return f"a function without a top-level name ({value.__qualname__})"
+    if type(value).__name__ in ("generator", "async_generator", "coroutine"):
+        return f"a {type(value).__name__.removeprefix('async_')}"
+    return f"an object of the class {type(value).__name__}, which does not give out its state"

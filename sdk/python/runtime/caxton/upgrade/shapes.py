@@ -1,0 +1,240 @@
+"""Takes objects apart and fills them, without running code of their classes."""
+
+import asyncio
+import gc
+import logging
+import sys
+import threading
+from collections import OrderedDict, defaultdict, deque
+from collections.abc import Iterable
+from enum import Enum
+from functools import partial
+from itertools import chain
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    GeneratorType,
+    MappingProxyType,
+    MemberDescriptorType,
+    MethodType,
+    ModuleType,
+    NoneType,
+    SimpleNamespace,
+)
+from typing import Any
+
+from .files import is_own
+
+# The kinds of objects:
+# - LEAF is immutable and compared by value.
+# - NAMED is found by its name: classes, functions and modules.
+# - REMADE has no state that outlasts a handler, such as a lock.
+# - OPAQUE has state that only its class can give out.
+# - COMPOSITE is immutable and made of other objects: tuples, bound methods.
+# - The others can be made empty, and filled later. Each may have attributes.
+LEAF, NAMED, REMADE, OPAQUE, COMPOSITE, OBJECT, MAPPING, SEQUENCE, SET = range(9)
+
+# Stands for a variable or field that does not exist, and for an initial value that is not known.
+ABSENT: Any = object()
+ATOMS = frozenset((NoneType, bool, int, float, str, bytes))
+
+_FILLABLE: dict[type, int] = {
+    **dict.fromkeys((object, SimpleNamespace), OBJECT),
+    **dict.fromkeys((dict, OrderedDict, defaultdict), MAPPING),
+    **dict.fromkeys((list, deque), SEQUENCE),
+    set: SET,
+}
+_COMPOSITES = (tuple, frozenset, MethodType, BuiltinFunctionType, partial, MappingProxyType)
+_LEAF_MODULES = ("datetime", "decimal", "uuid", "zoneinfo", "re", "typing", "fractions", "ipaddress", "pathlib")
+LOCKS = (
+    *(asyncio.Lock, asyncio.Condition, asyncio.Semaphore),
+    *(type(threading.Lock()), type(threading.RLock()), threading.Condition, threading.Semaphore),
+)
+# Flags of classes: those that are written in Python have the last one alone.
+_NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
+
+
+class Shape:
+    """What all objects of one class have in common."""
+
+    __slots__ = ("base", "has_dict", "kind", "slots")
+
+    def __init__(self, cls: type) -> None:
+        # The nearest class that is written in C.
+        self.base: Any = next(filter(_is_native, cls.__mro__))
+        self.kind = _kind_of(cls, self.base)
+        self.has_dict = cls.__dictoffset__ != 0
+        self.slots: dict[str, Any] = {
+            name: member
+            for one in reversed(cls.__mro__)
+            if one is defaultdict or not _is_native(one)
+            for name, member in vars(one).items()
+            if type(member) is MemberDescriptorType and member.__objclass__ is one
+        }
+
+
+class _Shapes(dict[type, Shape]):
+    def __missing__(self, cls: type) -> Shape:
+        return self.setdefault(cls, Shape(cls))
+
+
+shapes = _Shapes()
+
+
+def _is_native(cls: type) -> bool:
+    has_own_new = type(vars(cls).get("__new__")) is BuiltinFunctionType
+    return has_own_new or cls.__flags__ & (_NO_INSTANCES | _IMMUTABLE | _BASE) != _BASE
+
+
+def _kind_of(cls: type, base: type) -> int:
+    if cls in ATOMS or issubclass(cls, (Enum, complex, range)) or cls.__module__.partition(".")[0] in _LEAF_MODULES:
+        return LEAF
+    if base in _COMPOSITES:
+        return COMPOSITE
+    is_foreign = not is_own(cls)
+    if issubclass(cls, (type, ModuleType)) or (is_foreign and hasattr(cls, "__get__")):
+        return NAMED
+    if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)):
+        return REMADE
+    kind = _FILLABLE.get(base, OPAQUE)
+    reducers = [one for one in cls.__mro__[:-1] if "__reduce__" in vars(one) or "__reduce_ex__" in vars(one)]
+    return OPAQUE if base is object and is_foreign and reducers else kind
+
+
+def is_hashed(cls: Any) -> bool:
+    """Whether the hash of an object depends on its contents."""
+    return cls.__hash__ not in (None, object.__hash__)
+
+
+def follow(start: Any, path: str) -> Any:
+    """Returns the attribute with this dotted name, or ABSENT."""
+    for name in filter(None, path.split(".")):
+        start = getattr(start, name, ABSENT)
+    return start
+
+
+def attributes_of(value: Any) -> dict[str, Any]:
+    """Returns a dict that the caller must not change."""
+    shape = shapes[type(value)]
+    found: dict[str, Any] = object.__getattribute__(value, "__dict__") if shape.has_dict else {}
+    if found is value:
+        return {"__dict__": value}
+    if shape.slots:
+        found = dict(found)
+        for name, member in shape.slots.items():
+            try:
+                found[name] = member.__get__(value)
+            except AttributeError:
+                continue
+    return found
+
+
+def set_attribute(target: Any, name: str, value: Any) -> None:
+    """Deletes the attribute if the value is ABSENT."""
+    cls = type(target)
+    member = shapes[cls].slots.get(name)
+    if member is not None:
+        member.__delete__(target) if value is ABSENT else member.__set__(target, value)
+    elif value is ABSENT:
+        del vars(target)[name]
+    elif name != "__dict__" and any(hasattr(type(vars(one).get(name)), "__set__") for one in cls.__mro__):
+        vars(target)[name] = value
+    else:
+        object.__setattr__(target, name, value)
+
+
+def items_of(value: Any) -> Iterable[Any]:
+    """A mapping gives all its keys, and then its values."""
+    shape = shapes[type(value)]
+    if shape.kind == MAPPING:
+        return chain(shape.base.keys(value), shape.base.values(value))
+    if shape.kind == OBJECT:
+        return ()
+    if type(value) is MethodType or type(value) is BuiltinFunctionType:
+        return value.__self__, getattr(value, "__func__", value.__name__)
+    if shape.base is partial:
+        return value.func, value.args, value.keywords
+    items: Iterable[Any] = gc.get_referents(value) if shape.base is MappingProxyType else shape.base.__iter__(value)
+    return items
+
+
+def add_items(target: Any, items: list[Any]) -> None:
+    """Takes the items in the order of `items_of`."""
+    shape = shapes[type(target)]
+    if shape.kind == MAPPING:
+        pairs = zip(items, items[len(items) // 2 :], strict=False)
+        if shape.base is OrderedDict:
+            for key, value in pairs:
+                OrderedDict.__setitem__(target, key, value)
+        else:
+            dict.update(target, pairs)
+    elif shape.kind == SEQUENCE:
+        shape.base.extend(target, items)
+    elif shape.kind == SET:
+        set.update(target, items)
+
+
+def compose(cls: Any, items: list[Any]) -> Any:
+    """Makes an object of the kind COMPOSITE."""
+    base = shapes[cls].base
+    if base is MethodType:
+        return MethodType(items[1], items[0])
+    if base is BuiltinFunctionType:
+        return getattr(*items)
+    if base is partial:
+        return cls(items[0], *items[1], **items[2])
+    return MappingProxyType(items[0]) if base is MappingProxyType else base.__new__(cls, items)
+
+
+def content_of(value: Any) -> list[Any]:
+    """Returns the number of attributes, their names, their values, and the items. Takes no LEAF, NAMED or REMADE."""
+    if type(value) is dict:
+        return [0, *value, *value.values()]
+    shape = shapes[type(value)]
+    if shape.kind == OPAQUE:
+        # Interned, because contents are compared by identity.
+        return [0, sys.intern(str(_digest(value)))]
+    found = {} if shape.kind == COMPOSITE else attributes_of(value)
+    return [len(found), *found, *found.values(), *items_of(value)]
+
+
+def split(content: list[Any]) -> tuple[dict[str, Any], list[Any]]:
+    """Returns the attributes and the items."""
+    count = content[0]
+    return dict(zip(content[1 : 1 + count], content[1 + count :], strict=False)), content[1 + 2 * count :]
+
+
+def _digest(opaque: Any) -> int:
+    """Returns a number that changes with the state of an object of the kind OPAQUE."""
+    digest = 0
+    seen: dict[int, Any] = {}
+    todo = [opaque]
+    while todo:
+        value = todo.pop()
+        kind = shapes[type(value)].kind
+        if type(value) in ATOMS:
+            digest = hash((digest, value))
+        elif kind > REMADE and id(value) not in seen:
+            seen[id(value)] = value
+            todo += _state_of(value) if kind == OPAQUE else content_of(value)
+    return digest
+
+
+def _state_of(value: Any) -> list[Any]:
+    if type(value) is CellType:
+        return gc.get_referents(value)
+    if type(value) is GeneratorType:
+        frame: Any = value.gi_frame
+        return [frame.f_lasti, *gc.get_referents(value)] if frame else []
+    if isinstance(value, asyncio.Future):
+        return [value.done()]
+    if shapes[type(value)].base.__module__ in ("builtins", "array") and hasattr(value, "__buffer__"):
+        import binascii
+
+        return [binascii.crc32(value)]
+    try:
+        return [value.digest()] if hasattr(value, "hexdigest") else [value.__reduce_ex__(4)]
+    except MemoryError:
+        raise
+    except Exception:
+        return []

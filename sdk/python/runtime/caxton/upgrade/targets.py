@@ -1,0 +1,58 @@
+"""Finds the variable of the new code that gets the value of an old one."""
+
+from collections import Counter
+
+from . import initial
+from .files import assigned, files
+from .initial import Variable
+from .shapes import ABSENT
+
+
+def names_of(variables: list[tuple[str, str, bool]]) -> list[str]:
+    """Takes file, name and whether the file only imports it. A name has its file in front if it would be ambiguous."""
+    declared = Counter(name for _, name, is_imported in variables if not is_imported)
+    everywhere = Counter(name for _, name, _ in variables)
+    return [
+        name if (everywhere if is_imported else declared)[name] == 1 else f"{file}:{name}"
+        for file, name, is_imported in variables
+    ]
+
+
+class Targets:
+    def __init__(self) -> None:
+        self._by_name: dict[str, list[Variable]] = {}
+        for variable in initial.variables:
+            self._by_name.setdefault(variable.name, []).append(variable)
+        self.used: dict[Variable, str] = {}
+
+    def exact(self, key: str, file: str, name: str, is_imported: bool) -> Variable | None:
+        """Finds a variable that has stayed in its file."""
+        found = [one for one in self._by_name.get(name, ()) if one.file == file and (is_imported or one.origin is None)]
+        return self._use(key, found)
+
+    def moved(self, key: str, file: str, name: str) -> Variable | None:
+        """Finds a variable in another file, or one that exists only after a function has assigned it."""
+        named = [one for one in self._by_name.get(name, ()) if one not in self.used]
+        # A file that imports the name says where it has moved to.
+        origins = [one.origin for one in named if one.file == file and one.origin not in (None, ABSENT)]
+        declared = [one for one in origins if one is not None and one not in self.used]
+        declared = declared or [one for one in named if one.origin is None]
+        return self._use(key, declared or [one for one in named if one.file == file] or _unassigned(file, name))
+
+    def _use(self, key: str, found: list[Variable]) -> Variable | None:
+        if len(found) != 1 or found[0] in self.used:
+            return None
+        self.used[found[0]] = key
+        return found[0]
+
+
+def _unassigned(file: str, name: str) -> list[Variable]:
+    prefix, dot, key = name.rpartition(".")
+    found = [
+        Variable(path, name, holder, key)
+        for path, start, holder in initial.namespaces
+        if start == prefix + dot
+        and (key in assigned if dot else key in files[path].rebound or (path == file and key in assigned))
+    ]
+    found = [one for one in found if one.initial is ABSENT]
+    return [one for one in found if one.file == file] or found

@@ -1,0 +1,150 @@
+/**
+ * Actors in the real interpreter, without a server. The runtime is compiled once, so that a version of a program costs
+ * only its own files and its top level.
+ */
+import { collectPython } from "../../src/actors/deploy/languages/python.ts";
+import { sandboxHost } from "../../src/actors/deploy/pipeline/sandbox-imports.ts";
+import { runStaticStage } from "../../src/actors/deploy/pipeline/static-stage.ts";
+import type { VariableChanges } from "../../src/actors/agent/lineage.ts";
+import type { VariablesReport } from "../../src/actors/contract/upgrades.ts";
+import { FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
+import { WasmInstance } from "../../src/actors/wasm/instance.ts";
+import { largerModule, type LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
+import { deltaOf } from "../../src/actors/wasm/memory-delta.ts";
+import {
+  EXPORT_VARIABLES,
+  parseReport,
+  splitInstructions,
+  withInstructions,
+} from "../../src/actors/wasm/upgrade-form.ts";
+import { Solo } from "../agents/solo.ts";
+
+/** The code of agent.py, or files by their paths. Those that OWN_FILES does not list belong to packages. */
+export type Program = string | Readonly<Record<string, string>>;
+
+const OWN_FILES = ["agent.py", "state.py", "other.py"];
+const PAGES = 256;
+const FUEL = 10n ** 12n;
+
+/** Runs each message as code in agent.py, and answers with the value of its last line. */
+const HANDLER = `
+def handle(message, ctx):
+    *statements, last = message.text.split("\\n")
+    exec("\\n".join(statements), globals(), scope := {"ctx": ctx, "message": message})
+    return repr(eval(last, globals() | scope))
+`;
+
+const runtime = collectPython(
+  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : ""])),
+  Infinity,
+);
+if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);
+const limits = {
+  memoryPagesMax: PAGES,
+  tableElementsMax: 100_000,
+  callDepthMax: 10_000,
+  moduleBytesMax: Infinity,
+};
+const { bytes, info } = runStaticStage(runtime.module, limits, "python").module!;
+const interpreter: LoadedModule = {
+  module: new WebAssembly.Module(bytes),
+  bytes,
+  guestKind: "python",
+  globals: info.mutableGlobals.map(({ exportName }) => exportName),
+};
+const host = sandboxHost("python");
+
+function instantiate(): WasmInstance {
+  const instance = new WasmInstance(interpreter, host.imports);
+  host.attach(instance);
+  instance.begin(FUEL);
+  return instance;
+}
+
+const fresh = instantiate().image().pages;
+const compiler = instantiate();
+compiler.initialize(FUEL);
+const initialised = compiler.image();
+const compiledRuntime = compiler.adapter.compile!(runtime.program);
+const preparing = instantiate();
+preparing.restore(initialised);
+preparing.adapter.prepare!(compiledRuntime);
+const prepared = preparing.image();
+
+/** Does what a deployment does. Throws if the top level fails. */
+export function build(program: Program): LoadedModule {
+  const files = typeof program === "string" ? { "agent.py": program } : program;
+  const packed = Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! }).map(
+    ([path, text]) => `${path} ${Buffer.byteLength(text)}\n${text}`,
+  );
+  host.attach(compiler);
+  compiler.begin(FUEL);
+  const compiled = compiler.adapter.compile!(Buffer.from(packed.join("")));
+  const instance = instantiate();
+  instance.restore(prepared);
+  instance.adapter.prepare!(compiled);
+  const unstarted = instance.image();
+  const isRandom = host.drawsRandom(1, () => instance.adapter.start!(Number(FUEL)));
+  const { pages, globals } = isRandom ? unstarted : instance.image();
+  return { ...interpreter, template: deltaOf(fresh, pages, globals) };
+}
+
+let seed = 0;
+
+export class PythonActor {
+  private solo: Solo;
+  private version: LoadedModule;
+
+  constructor(program: Program) {
+    this.version = build(program);
+    this.solo = start(this.version);
+  }
+
+  get memoryBytes(): number {
+    return this.solo["instance"].memoryBytes;
+  }
+
+  /** Statements assign globals only after `global`. Returns `repr` of the last line. */
+  run(...lines: string[]): string {
+    const { effects } = this.solo.deliver({ content: lines.join("\n"), flags: FLAG_WANTS_REPLY });
+    const reply = effects.find((effect) => effect.kind === "reply")!;
+    return "message" in reply ? Buffer.from(reply.message.content).toString() : "";
+  }
+
+  /** Exports from a copy with more memory. */
+  export(kind: "variables" | "hooks" = "variables"): Buffer {
+    const copy = start({ ...this.version, module: largerModule(interpreter, PAGES, 16 * PAGES) });
+    copy["instance"].restore(this.solo.image());
+    return control(copy).exportState(kind === "variables" ? EXPORT_VARIABLES : undefined)!;
+  }
+
+  /** As on a node, the actor keeps its version if the import fails or would lose data. */
+  upgrade(
+    program: Program,
+    changes: Partial<VariableChanges> = {},
+    kind: "variables" | "hooks" = "variables",
+  ): VariablesReport {
+    const version = build(program);
+    const all = { renames: [], drop: [], isRollback: false, ...changes };
+    const { request, carried } = splitInstructions(withInstructions(kind, all, this.export(kind)))!;
+    const next = start(version);
+    const adapter = control(next);
+    next["turn"].carried = carried;
+    const report = parseReport(adapter.importCarried!(request));
+    if (report.lost.length === 0) [this.solo, this.version] = [next, version];
+    return report;
+  }
+}
+
+function start(version: LoadedModule): Solo {
+  const solo = new Solo(version, { spec: "limits: {fuelPerMessage: 5000000000}" });
+  solo.seed = ++seed;
+  solo.nowMs += 1000 * seed;
+  return solo;
+}
+
+function control(solo: Solo): WasmInstance["adapter"] {
+  solo["beginControl"]();
+  solo["instance"].begin(FUEL);
+  return solo["instance"].adapter;
+}
