@@ -102,9 +102,10 @@ class Recipes:
         reduced: Any = reducer(value) if reducer else value.__reduce_ex__(4)
         if isinstance(reduced, str):
             return ["name", "", getattr(value, "__module__", "builtins"), reduced], []
-        function, arguments, state, items, pairs = (*reduced, None, None, None)[:5]
+        function, arguments = reduced[:2]
+        state, items, pairs = [*reduced, None, None, None][2:5]
         is_new = function is vars(copyreg)["__newobj__"]
-        recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
+        recipe: Recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
         rest = [dict(state) if type(state) is dict else state, items and list(items), pairs and list(pairs)]
         return recipe, rest if any(part is not None for part in rest) else []
 
