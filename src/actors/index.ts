@@ -14,7 +14,7 @@ export {
   type RequestSignature,
   routeWarnings,
 } from "./agent/http-routes.ts";
-export { rolloutWarnings } from "./agent/rollout-warnings.ts";
+export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
 export type { RunningKernel } from "./node-kernel.ts";

@@ -144,9 +144,10 @@ test("a rollout says what it waits for, refuses other deployments, and obeys the
   const steps = `steps: [{percent: 50, holdMs: ${HOUR_MS}}]`;
   const canary = `{publish: [sums], upgrade: {${steps}, rollbackIf: {}}}`;
   const stable = (await deployAdder("steered", "{}")).agent!.version;
-  await expect(
-    deployAdder("steered", `{durability: ephemeral, upgrade: {${steps}}}`),
-  ).rejects.toMatchObject({ code: "INVALID_MANIFEST", findings: [{ at: "spec.durability" }] });
+  const unfit = "{durability: ephemeral, upgrade: {steps: [{percent: 100}], rollbackIf: {}}}";
+  await expect(deployAdder("steered", unfit)).rejects.toMatchObject({
+    findings: [{ at: "spec.durability" }, { at: "spec.upgrade.steps.0.percent" }],
+  });
   expect((await deployAdder("steered", canary, { dryRun: true })).rollout!.steps).toBe(1);
   expect(await caxton("rollout", "status", "steered")).toMatchObject({ code: 3 });
 
@@ -165,6 +166,9 @@ test("a rollout says what it waits for, refuses other deployments, and obeys the
 
   const steer = async (command: string) => (await caxton("rollout", command, "steered")).stdout;
   expect(await steer("status")).toContain("the new version has handled 0 of 100 (messagesMin)");
+  const rest = `http://127.0.0.1:${server.restPort}/api/v1`;
+  const overRest = await fetch(`${rest}/rollouts/default/steered`);
+  expect(await overRest.json()).toMatchObject({ rollout: { state: "running", percent: 50 } });
   expect(await steer("pause")).toContain("is paused: step 1 of 1, 50 % of keys");
   expect(await steer("resume")).toContain("is rolling out");
   expect([await steer("abort"), await steer("abort")]).toEqual(

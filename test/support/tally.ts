@@ -14,9 +14,7 @@ export interface TallyVersion {
   readonly moreCode?: string;
 }
 
-const HOOKS = `export const exportState = () => count, importState = (old) => { count = old; };`;
-
-function filesOf(name: string, { label, isFaulty = false, spec, moreCode = HOOKS }: TallyVersion) {
+function filesOf(name: string, { label, isFaulty = false, spec, moreCode = "" }: TallyVersion) {
   const code = `
     let count = 0;
     export function onMessage(message) {

@@ -52,12 +52,12 @@ export class RolloutDriver extends PeriodicCheck {
 
   async #drive(record: RollingRecord): Promise<void> {
     const { controller, rollouts } = this.#ports;
-    const { verdict } = await rollouts.assess(record);
+    const { verdict, evidence } = await rollouts.assess(record);
     if (verdict.kind === "wait") return;
     this.#ports.faultPoint("rollout.after-verdict");
     const next = (nowMs: number): AgentRecord =>
       verdict.kind === "pass"
-        ? passStep(record, nowMs)
+        ? passStep(record, evidence.stable, nowMs)
         : takeBack(record, "rolled-back", verdict.reason, nowMs);
     await controller.alone(() => controller.retarget(record, next(this.#ports.nowMs()), "rollout"));
   }

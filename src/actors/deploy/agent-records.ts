@@ -7,6 +7,7 @@ import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentLimits, AgentManifest } from "../agent/manifest.ts";
 import type { AgentStatus } from "../contract/kernel.ts";
 import type { RolloutState } from "../contract/releases.ts";
+import type { UsageCounts } from "../partition/state/usage.ts";
 import type { GuestKind } from "../wasm/guest-adapters.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 
@@ -52,6 +53,8 @@ export interface Rollout {
   readonly step: number;
   /** Time at which the step began, or at which the rollout ended. */
   readonly changedAtMs: number;
+  /** Counts of the old version in the step before. A step of 100 % is compared with them. */
+  readonly baseline?: UsageCounts;
   /** Why the rollout has ended. */
   readonly reason?: string;
 }

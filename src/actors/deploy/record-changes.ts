@@ -6,6 +6,7 @@
  * 3. `earlier[0]` is the version that the agent left last.
  */
 import type { RolloutEvent, RolloutState } from "../contract/releases.ts";
+import type { UsageCounts } from "../partition/state/usage.ts";
 import type { AgentRecord, KeptVersion, Rollout } from "./agent-records.ts";
 
 /** Maximum number of earlier versions that a record keeps. Each node has their modules in memory. */
@@ -33,12 +34,12 @@ export function startRollout(
   return atStep(settled(before), { ...rollout, state: "running", step: 0, changedAtMs });
 }
 
-/** Goes on to the next step, or promotes the version after the last one. */
-export function passStep(before: RollingRecord, nowMs: number): AgentRecord {
+/** Goes on to the next step, or promotes the version after the last one. `baseline` has the old version's counts. */
+export function passStep(before: RollingRecord, baseline: UsageCounts, nowMs: number): AgentRecord {
   const { rollout } = before;
   const step = rollout.step + 1;
   if (step === rollout.steps.length) return promote(before, "all steps have passed", nowMs);
-  return atStep(before, { ...rollout, step, changedAtMs: nowMs });
+  return atStep(before, { ...rollout, step, baseline, changedAtMs: nowMs });
 }
 
 export function promote(before: RollingRecord, reason: string, nowMs: number): AgentRecord {

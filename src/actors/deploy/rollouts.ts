@@ -1,6 +1,7 @@
 /** Decides whether a deployment starts a rollout, and how a rollout is doing. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
+import { rolloutFindings } from "../agent/rollout-findings.ts";
 import type { RolloutInfo } from "../contract/releases.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -55,14 +56,8 @@ export class Rollouts {
     if (key !== undefined) controller.requireGenerations(before, `spec.upgrade.${key}`);
     if (stepsOf(candidate).length === 0) return;
     controller.requireGenerations(before, "A rollout (spec.upgrade.steps)");
-    const { durability } = registry.revision(before.revision).manifest;
-    if (durability === manifest.durability) return;
-    const finding = {
-      at: "spec.durability",
-      message: `must stay "${durability}" in a rollout, because both versions run at the same time`,
-      hint: "Change it in a deployment without spec.upgrade.steps.",
-    };
-    throw new CaxtonError("INVALID_MANIFEST", undefined, { findings: [finding] });
+    const findings = rolloutFindings(manifest, registry.revision(before.revision).manifest);
+    if (findings.length > 0) throw new CaxtonError("INVALID_MANIFEST", undefined, { findings });
   }
 
   /** Returns the record after a deployment over `before`. */
@@ -91,7 +86,9 @@ export class Rollouts {
     const shares = answers
       .flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))
       .filter((share) => share.name === fullName(record) && share.generation === generation);
-    const evidence = sumEvidence(shares.map(({ usage }) => usage!));
+    const counted = sumEvidence(shares.map(({ usage }) => usage!));
+    const baseline = record.canary?.percent === 100 ? rollout.baseline : undefined;
+    const evidence = { ...counted, stable: baseline ?? counted.stable };
     const verdict = judge(rollbackIf, evidence, this.#ports.nowMs() >= holdUntilMs(record));
     const reason = obstacle(record, partitions.count - shares.length);
     if (verdict.kind === "roll-back" || reason === undefined) return { evidence, verdict };

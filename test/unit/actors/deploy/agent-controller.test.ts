@@ -27,12 +27,17 @@ const STABLE = {
   language: "wasm",
   moduleBytes: 1,
 } as const;
-const steps = [10, 50].map((percent) => ({ percent, holdMs: 0 }));
+const steps = [10, 100].map((percent) => ({ percent, holdMs: 0 }));
 const upgrade = { steps, rollbackIf: { failedPercentAbove: 1, messagesMin: 100 } };
 
 let storage: Storage;
 let nowMs: number;
-let shares: { generation?: number; canary?: object; failures: number; isDown: boolean }[];
+let shares: {
+  generation?: number;
+  canary?: { percent: number };
+  failures: number;
+  isDown: boolean;
+}[];
 
 function startNode() {
   const registry = new AgentRegistry(storage, true);
@@ -41,10 +46,10 @@ function startNode() {
     ids: [0, 1],
     count: 2,
     query: async ({ partition }: { partition: number }) => {
-      const { generation, failures, isDown } = shares[partition]!;
+      const { generation, canary, failures, isDown } = shares[partition]!;
       if (isDown) throw new Error("unreachable");
       const usage = {
-        stable: Object.assign(new Usage(), { messages: 1000 }),
+        stable: Object.assign(new Usage(), { messages: canary?.percent === 100 ? 0 : 1000 }),
         canary: Object.assign(new Usage(), { messages: 100, failures }),
       };
       return [{ name: "default/shop", revision: 1, generation, usage }];
@@ -112,7 +117,7 @@ test("passes a step only when all partitions have reported it", async () => {
   expect(node.record().rollout.step).toBe(0);
   await node.controller.reconcile("default/shop");
   await node.driver.check();
-  expect(shares).toMatchObject([{ canary: { percent: 50 } }, { canary: { percent: 50 } }]);
+  expect(shares).toMatchObject([{ canary: { percent: 100 } }, { canary: { percent: 100 } }]);
 });
 
 test("takes a bad version back although a partition does not answer", async () => {
@@ -129,4 +134,11 @@ test("a paused rollout does not pass its step", async () => {
   await node.controller.save(before, { ...before, rollout }, "");
   await node.driver.check();
   expect(node.record().rollout).toMatchObject({ state: "paused", step: 0 });
+});
+
+test("compares a step of 100 % with the old version in the step before", async () => {
+  await node.driver.check();
+  shares[0]!.failures = 20;
+  await node.driver.check();
+  expect(node.record().rollout).toMatchObject({ state: "rolled-back", step: 1 });
 });

@@ -1,9 +1,31 @@
+/** Checks the manifest of a rollout against that of the stable version. */
 import { isDeepStrictEqual } from "node:util";
 import type { Finding } from "../../base/errors.ts";
 import type { AgentManifest } from "./manifest.ts";
 
 /** Keys that belong to the agent as a whole. During a rollout, those of the stable version are in force. */
 const AGENT_KEYS = ["http", "tools", "schedules", "subscribe", "publish", "supervision"] as const;
+
+/** Names the settings with which a rollout can't run. */
+export function rolloutFindings(manifest: AgentManifest, stable: AgentManifest): Finding[] {
+  const findings: Finding[] = [];
+  if (manifest.durability !== stable.durability) {
+    findings.push({
+      at: "spec.durability",
+      message: `must stay "${stable.durability}" in a rollout, because both versions run at the same time`,
+      hint: "Change it in a deployment without spec.upgrade.steps.",
+    });
+  }
+  const { steps, rollbackIf } = manifest.upgrade;
+  if (rollbackIf !== undefined && steps?.[0]?.percent === 100) {
+    findings.push({
+      at: "spec.upgrade.steps.0.percent",
+      message: "leaves no keys to the old version, with which rollbackIf compares the new one",
+      hint: "Begin with a smaller step.",
+    });
+  }
+  return findings;
+}
 
 /** Names the settings of a deployment that have no effect, or none yet. `stable` is set if the deployment has a rollout. */
 export function rolloutWarnings(
