@@ -206,6 +206,22 @@ describe("the paths", () => {
     expect(json["schedules"]).toMatchObject([{ name: "rare", paused: false }]);
   });
 
+  test("set, report and remove a flag", async () => {
+    const flag = "/api/v1/flags/default/probe/prompt.v2";
+    const split = [{ name: "a", weight: 100 }, { name: "b" }];
+    expect((await call("POST", flag, { split, keys: { named: "b" } })).status).toBe(200);
+    const ask = { receiver: "default/probe/named", content: "outcome ordered" };
+    await call("POST", "/api/v1/messages:ask", ask);
+    expect((await call("GET", `${flag}/report`)).json).toMatchObject({
+      variants: [{ actors: 0 }, { actors: 1, outcomes: [{ name: "ordered", count: 1 }] }],
+      comparisons: [],
+    });
+    const { flags } = (await call("GET", "/api/v1/flags?agent=probe")).json;
+    expect(flags).toMatchObject([{ name: "prompt.v2", keys: { named: "b" }, set: true }]);
+    expect((await call("DELETE", flag)).status).toBe(200);
+    expect((await call("DELETE", flag)).status).toBe(404);
+  });
+
   test("show the node, its version and its supervision tree", async () => {
     const node = await call("GET", "/api/v1/node");
     expect(node.json["status"]).toMatchObject({ ready: true, workers: 1 });

@@ -13,7 +13,10 @@ function seedsFrom(first: number, last: number): number[] {
 const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds 1061 to 1074", seedsFrom(1061, 1074)],
   ["seeds 1075 to 1088", seedsFrom(1075, 1088)],
-  ["seeds with rare branches", [1093, 1107, 1139, 1165, 1176, 1207, 1317, 1353, 1418]],
+  [
+    "seeds with rare branches",
+    [1093, 1107, 1139, 1165, 1176, 1207, 1277, 1293, 1317, 1353, 1362, 1418],
+  ],
   ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
 ];
 
