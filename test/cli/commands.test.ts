@@ -497,6 +497,8 @@ test("these tests run every command that calls a server", () => {
     ...["server", "storage", "apply", "agent init", "agent test", ...backups],
     ...cluster.map((name) => `cluster ${name}`),
     ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
+    ...["agent versions", "agent rollback", "actor pin", "actor unpin"],
+    ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
   ];
   const byBash = ["completion", "__complete"];
   const known = [...elsewhere, ...byBash];

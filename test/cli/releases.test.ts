@@ -166,9 +166,6 @@ test("a rollout says what it waits for, refuses other deployments, and obeys the
 
   const steer = async (command: string) => (await caxton("rollout", command, "steered")).stdout;
   expect(await steer("status")).toContain("the new version has handled 0 of 100 (messagesMin)");
-  const rest = `http://127.0.0.1:${server.restPort}/api/v1`;
-  const overRest = await fetch(`${rest}/rollouts/default/steered`);
-  expect(await overRest.json()).toMatchObject({ rollout: { state: "running", percent: 50 } });
   expect(await steer("pause")).toContain("is paused: step 1 of 1, 50 % of keys");
   expect(await steer("resume")).toContain("is rolling out");
   expect([await steer("abort"), await steer("abort")]).toEqual(

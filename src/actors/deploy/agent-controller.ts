@@ -15,7 +15,7 @@ import { reconcile } from "./reconcile.ts";
 import { rolloutEvent } from "./record-changes.ts";
 
 /** The first cluster version in which the actors of an agent can have different targets. */
-export const SIDE_BY_SIDE_CLUSTER_VERSION = 3;
+const SIDE_BY_SIDE_CLUSTER_VERSION = 3;
 
 export interface AgentControllerPorts {
   readonly registry: AgentRegistry;
