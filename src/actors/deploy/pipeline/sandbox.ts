@@ -96,7 +96,8 @@ class Sandbox {
       seen = { ...seen, exports, memoryBytes: instance.memoryBytes };
       if (program === undefined) return seen;
       instance.begin(this.fuel);
-      return { ...seen, migrations: this.step("migrations", () => migrationsOf(instance)) };
+      const described = this.step("migrations", () => instance.adapter.exportState(DESCRIBE));
+      return { ...seen, migrations: described && parseDescription(described) };
     } catch (error) {
       if (error instanceof StepFailed) return { ...seen, failure: error.failure };
       throw error;
@@ -171,16 +172,6 @@ class Sandbox {
       hint: "Run the module's initialisation on your machine; without a message it must succeed.",
     };
   }
-}
-
-function migrationsOf({ adapter }: WasmInstance): readonly string[] | undefined {
-  let answer: Buffer | undefined;
-  try {
-    answer = adapter.exportState(DESCRIBE);
-  } catch (error) {
-    if (/migration/i.test(String(error))) throw error;
-  }
-  return answer?.toString("latin1", 0, 1) === "{" ? parseDescription(answer) : undefined;
 }
 
 /**
