@@ -1,4 +1,5 @@
 import type { FlagOverrides } from "../agent/flags.ts";
+import type { TurnControl } from "./turns/turn-host.ts";
 
 /** Rare changes of a partition's state, such as deployments and quarantines. Each change is a log entry in JSON. */
 export type Control =
@@ -24,15 +25,9 @@ export type Control =
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }
-  /** Replaces the flags that operators have set. This kind and the next need cluster version 3. */
+  /** Replaces the flags that operators have set. Needs cluster version 3. */
   | ({ readonly kind: "flags"; readonly agent: string } & FlagOverrides)
-  /** Counts for an actor's variants what no entry of a turn has: the fuel of a failed turn, or the tokens of a model. */
-  | {
-      readonly kind: "flag-usage";
-      readonly address: string;
-      readonly fuel?: number;
-      readonly modelTokens?: number;
-    }
+  | TurnControl
   /** Quarantines the actor. */
   | {
       readonly kind: "hold";
@@ -49,18 +44,9 @@ export type Control =
       readonly reason: string;
     }
   | { readonly kind: "release"; readonly actor: string }
-  /** Keeps the actor on a revision, by default on its present one. This kind and the next three need cluster version 3. */
+  /** Keeps the actor on a revision, by default on its present one. This kind and the next need cluster version 3. */
   | { readonly kind: "pin"; readonly actor: string; readonly revision?: number | undefined }
   | { readonly kind: "unpin"; readonly actor: string }
-  /** Keeps the actor on its revision until it gets another target than `revision`, or is released. */
-  | {
-      readonly kind: "upgrade-failed";
-      readonly actor: string;
-      readonly revision: number;
-      readonly reason: string;
-    }
-  /** Gives the actor the state of its restore point (see state/restore-point.ts). */
-  | { readonly kind: "restore"; readonly actor: string }
   /**
    * Written when the wall clock was set to another time. This entry changes no state. Its frame records the new wall
    * clock, from which the next start computes how long no node ran.

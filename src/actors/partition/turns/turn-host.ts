@@ -1,7 +1,6 @@
 /** The parts of a partition's processor (processor.ts) that the files in this folder use. */
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeededRandom } from "../../../base/random.ts";
-import type { Control } from "../control.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
 import type { Actor } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
@@ -10,6 +9,25 @@ import type { FairShares } from "./fair-shares.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
 
+/** The control entries that this folder writes (see ../control.ts). All of them need cluster version 3. */
+export type TurnControl =
+  /** Counts for an actor's variants what no entry of a turn has: the fuel of a failed turn, or the tokens of a model. */
+  | {
+      readonly kind: "flag-usage";
+      readonly address: string;
+      readonly fuel?: number;
+      readonly modelTokens?: number;
+    }
+  /** Keeps the actor on its revision until it gets another target than `revision`, or is released. */
+  | {
+      readonly kind: "upgrade-failed";
+      readonly actor: string;
+      readonly revision: number;
+      readonly reason: string;
+    }
+  /** Gives the actor the state of its restore point (see ../state/restore-point.ts). */
+  | { readonly kind: "restore"; readonly actor: string };
+
 export interface TurnHost extends MailHost {
   readonly mail: Mail;
   readonly pressure: BackPressure;
@@ -17,7 +35,7 @@ export interface TurnHost extends MailHost {
   readonly turns: MailHost["turns"] & { requestReplay(actor: Actor): void };
   readonly crashSuspects: CrashGuard;
   readonly ports: TurnPorts;
-  control(control: Control): void;
+  control(control: TurnControl): void;
   backOff(actor: Actor, retryAtMs: number): void;
   quarantine(actor: Actor, code: string, reason: string): void;
   endHandlers(actor: Actor, code: ErrorCode, reason: string): void;
