@@ -92,6 +92,12 @@ const SETS = [
   "retention.logMs=0",
   "limits.liveActorsMax=8",
 ];
+/** With the settings above, the large diary would be stored and loaded so often that other requests time out. */
+const RELEASE_SETS = [
+  "snapshots.turnsMax=1000",
+  "snapshots.intervalMs=1000",
+  "limits.liveActorsMax=48",
+];
 /** Number of answers between the start of the server and the kill or the deployment. */
 const ANSWERS_MIN = 20;
 const ANSWERS_SPAN = 200;
@@ -288,9 +294,13 @@ class Campaign {
         kills.push(kill);
         this.#killed(kill);
       }
-      return await this.#withServer(NO_FAULT, async (server, wire) => {
-        return { kills, ...(await this.#audit(server, wire)) };
-      });
+      return await this.#withServer(
+        NO_FAULT,
+        async (server, wire) => {
+          return { kills, ...(await this.#audit(server, wire)) };
+        },
+        plan.some(isOfRelease) ? RELEASE_SETS : [],
+      );
     } finally {
       this.#shop.close();
       rmSync(this.#directory, { recursive: true, force: true });
@@ -320,6 +330,8 @@ class Campaign {
                 deploying = ready.then(() => this.#releaseUntilDead(server, wire, point));
               else if (!COMMIT_POINTS.has(point) && !SNAPSHOT_POINTS.has(point))
                 deploying = ready.then(() => this.#deployUntilDead(wire));
+              // Ends the streams, after which the failure is thrown.
+              deploying?.catch(() => server.kill("SIGKILL"));
             },
           ),
         );
@@ -340,6 +352,7 @@ class Campaign {
           duplicates: after.duplicates - before.duplicates,
         };
       },
+      isOfRelease(point) ? RELEASE_SETS : [],
     );
   }
 
@@ -469,8 +482,9 @@ class Campaign {
   async #withServer<T>(
     faultOf: () => Readonly<Record<string, string>>,
     run: (server: ServerProcess, wire: Wire) => Promise<T>,
+    moreSets: readonly string[] = [],
   ): Promise<T> {
-    const sets = [...SETS, ...this.#shop.sets, `storage.engine=${this.#storage}`];
+    const sets = [...SETS, ...moreSets, ...this.#shop.sets, `storage.engine=${this.#storage}`];
     const server = await this.#start(sets, faultOf);
     const wire = new Wire(server.endpoint);
     try {

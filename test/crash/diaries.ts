@@ -2,13 +2,15 @@
  * Actors in TypeScript without hooks, and the clients that write to them. Each client asks its actor one number after the
  * other, and knows from the earlier replies what the next one must be.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { bytes, type Wire } from "../support/wire.ts";
 import { isLoss } from "./client-stream.ts";
 
 export const DIARY = "diary";
 export const FLAG = "ink";
 /** With this many keys, both versions of a rollout almost certainly get some. */
-const KEYS = ["large", ...Array.from({ length: 23 }, (_, i) => `k${i}`)];
+const KEYS = ["large", ...Array.from({ length: 15 }, (_, i) => `k${i}`)];
+const PAUSE_MS = 20;
 const MODULUS = 1_000_003;
 
 /** The actor `large` has 3 MB of variables, which need several frames. A wasteful version needs much more fuel. */
@@ -77,16 +79,21 @@ export class Diaries {
     return this.#writers.every(({ confirmed }) => confirmed === this.#expected);
   }
 
-  /** Asks while `more` returns true. Resolves when all is answered, or when the server is dead. */
-  async run(wire: Wire, more: () => boolean): Promise<void> {
+  /** Asks until `over` is aborted and all is answered. Aborts it when the server is dead. */
+  async run(wire: Wire, over: AbortController): Promise<void> {
     const write = async (writer: Writer): Promise<void> => {
-      try {
-        while (writer.open !== undefined || more()) await this.#ask(wire, writer);
-      } catch (error) {
-        if (!isLoss(error)) throw error;
+      while (writer.open !== undefined || !over.signal.aborted) {
+        if (this.#hasMessage(writer)) await this.#ask(wire, writer);
+        await sleep(PAUSE_MS);
       }
     };
-    await Promise.all(this.#writers.map(write));
+    await Promise.all(this.#writers.map((writer) => untilDead(write(writer), over)));
+  }
+
+  /** Each message to the large actor costs a large image, so it gets only those that show a change. */
+  #hasMessage({ key, sent, open, confirmed }: Writer): boolean {
+    if (key !== "large" || sent === 0 || open !== undefined) return true;
+    return this.#expected !== undefined && confirmed !== this.#expected;
   }
 
   async #ask(wire: Wire, writer: Writer): Promise<void> {
@@ -115,5 +122,16 @@ export class Diaries {
     if (isSettled) writer.confirmed = expected;
     writer.last = reply;
     writer.open = undefined;
+  }
+}
+
+/** Aborts `over` when the work ends. Does not reject if it ends because the server is dead. */
+export async function untilDead(work: Promise<void>, over: AbortController): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (!isLoss(error)) throw error;
+  } finally {
+    over.abort();
   }
 }

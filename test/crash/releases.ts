@@ -5,8 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SetFlagRequest } from "../../src/gen/caxton/v1/flag.ts";
 import { manifest, type Wire, WireError } from "../support/wire.ts";
-import { isLoss } from "./client-stream.ts";
-import { Diaries, DIARY, diarySource, type Expected, FLAG } from "./diaries.ts";
+import { Diaries, DIARY, diarySource, type Expected, FLAG, untilDead } from "./diaries.ts";
 
 type Change = "upgrade" | "flag" | "rollback" | "restore" | "good rollout" | "bad rollout";
 
@@ -55,26 +54,24 @@ export class Releases {
    * is dead. Calls `acknowledged` when the server has answered a step, before all actors have followed.
    */
   async run(wire: Wire, next: () => Change | undefined, acknowledged?: () => void): Promise<void> {
-    let isOver = false;
+    const over = new AbortController();
     const operate = async (): Promise<void> => {
-      while (!isOver) {
+      for (;;) {
         if (this.#steps.length === 0) this.#steps = this.#stepsOf(next());
         const [step] = this.#steps;
         if (step === undefined) return;
         this.#diaries.expect(undefined);
         this.#diaries.expect(await step(wire));
         acknowledged?.();
-        while (!this.#diaries.isConfirmed && !isOver) await sleep(LOOK_MS);
-        if (isOver) return;
+        while (!this.#diaries.isConfirmed) {
+          if (over.signal.aborted) return;
+          await sleep(LOOK_MS);
+        }
         this.#steps.shift();
         this.#stepsDone++;
       }
     };
-    const untilOver = (work: Promise<unknown>): Promise<unknown> =>
-      work
-        .catch((error: unknown) => (isLoss(error) ? undefined : Promise.reject(error as Error)))
-        .finally(() => (isOver = true));
-    await Promise.all([untilOver(operate()), untilOver(this.#diaries.run(wire, () => !isOver))]);
+    await Promise.all([untilDead(operate(), over), this.#diaries.run(wire, over)]);
   }
 
   /** Finishes the change in progress, and has every actor answer once more. */
@@ -160,8 +157,9 @@ export class Releases {
 }
 
 async function endOfRollout(wire: Wire) {
-  for (; ; await sleep(LOOK_MS)) {
+  for (;;) {
     const { rollout } = await wire.call(wire.releases.getRollout.bind(wire.releases), AGENT);
     if (rollout!.state !== "running") return rollout!;
+    await sleep(LOOK_MS);
   }
 }
