@@ -78,7 +78,11 @@ async function checkEach<T extends { readonly file: string }, R>(
       results.push(await check(item));
     } catch (error) {
       // The file is not at fault.
-      if (error instanceof ServerError && (error.retryable || !error.isAnswer)) throw error;
+      if (
+        error instanceof ServerError &&
+        (error.retryable || !error.isAnswer || error.code === "INTERNAL")
+      )
+        throw error;
       writeError(failureText(failureIn(item.file, error)));
     }
   }

@@ -3,12 +3,14 @@
  * with the size of the upload.
  */
 import { createHash } from "node:crypto";
+import { parse } from "acorn";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode, Finding } from "../../../base/errors.ts";
 import type { DeploySource, DeployStage } from "../../contract/kernel.ts";
 import type { AgentManifest } from "../../agent/manifest.ts";
 import { compileAssemblyScript } from "../languages/assemblyscript.ts";
 import { wrapAwaits } from "../languages/awaits.ts";
+import { Insertions } from "../languages/insertions.ts";
 import { collectPython } from "../languages/python.ts";
 import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
 import type { GuestKind } from "../../wasm/guest-adapters.ts";
@@ -84,7 +86,13 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
 }
 
 function earlierForms(bundle: string): string[] {
-  return [`${bundle}\n`, `${wrapAwaits(bundle)}\n`];
+  const insertions = new Insertions(bundle);
+  try {
+    wrapAwaits(parse(bundle, { ecmaVersion: "latest" }), insertions);
+  } catch {
+    // Earlier releases did not change a bundle that the parser refuses.
+  }
+  return [`${bundle}\n`, `${insertions.apply()}\n`];
 }
 
 function contentOf(source: DeploySource): Uint8Array | string {
