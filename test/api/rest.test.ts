@@ -7,6 +7,7 @@ import { Router } from "../../src/api/rest/router.ts";
 import openApi from "../../src/gen/openapi.json" with { type: "json" };
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
+import { checkReleasePaths } from "./rest-releases.ts";
 
 type Json = Record<string, unknown>;
 
@@ -558,36 +559,7 @@ test("secrets: are set, listed without their values, and removed", async () => {
   expect((await call("DELETE", "/api/v1/secrets/a/b")).json).toEqual({});
 });
 
-test("steers rollouts, rolls back, and pins actors", async () => {
-  const moduleBase64 = fixtureModule("adder").toString("base64");
-  const deployWith = (spec: string, again = false) =>
-    call("POST", "/api/v1/agents", { manifest: manifest("rolled", spec), moduleBase64, again });
-  const steer = async (verb: string) =>
-    (await call("POST", `/api/v1/rollouts/default/rolled:${verb}`, {})).json;
-  const canary = "{upgrade: {steps: [{percent: 5, holdMs: 3600000}]}}";
-  await deployWith("{}");
-  await deployWith(canary);
-  expect((await call("GET", "/api/v1/rollouts/default/rolled")).json).toMatchObject({
-    rollout: { state: "running", percent: 5 },
-  });
-  expect(await steer("pause")).toMatchObject({ rollout: { state: "paused" } });
-  expect(await steer("resume")).toMatchObject({ rollout: { state: "running" } });
-  expect(await steer("abort")).toMatchObject({ rollout: { state: "aborted" } });
-  expect((await deployWith(canary)).status).toBe(409);
-  await deployWith(canary, true);
-  expect(await steer("promote")).toMatchObject({ rollout: { state: "promoted" } });
-  const rolledBack = await call("POST", "/api/v1/agents/default/rolled:rollback", {});
-  expect(rolledBack.json).toMatchObject({ changed: true });
-  expect((await call("GET", "/api/v1/agents/default/rolled/versions")).json).toMatchObject({
-    versions: [{ role: "current" }, { role: "rolled-back" }],
-  });
-  await call("POST", "/api/v1/messages:ask", { receiver: "default/rolled/a", content: "1" });
-  for (const verb of ["pin", "unpin"]) {
-    const { json } = await call("POST", `/api/v1/actors/default/rolled/a:${verb}`, {});
-    expect(json).toMatchObject({ actor: { pinned: verb === "pin" } });
-  }
-  await call("DELETE", "/api/v1/agents/default/rolled");
-});
+test("steers rollouts, rolls back, and pins actors", () => checkReleasePaths(call));
 
 describe("the OpenAPI description", () => {
   test("is served, with a documentation page", async () => {

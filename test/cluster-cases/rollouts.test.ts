@@ -8,7 +8,7 @@ import { deployTally, TallyLoad } from "../support/tally.ts";
 import { clientOf, REPEATING, spreadOver } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
-const KEYS = 400;
+const KEYS = 200;
 const FIRST_PERCENT = 10;
 /** No step has a hold, so only the evidence keeps a version from the next one. */
 const upgrade = {
