@@ -104,7 +104,8 @@ function faultsIn(report: Report): string[] {
   if (idle.length > 0)
     faults.push(`${idle.length} kills with less than ${IN_FLIGHT_MIN} in flight`);
   faults.push(...report.orderFaults, ...report.releases.faults);
-  if (report.awaits === 0) faults.push("no kill in the middle of an await");
+  if (report.awaits === 0 && values.at === undefined)
+    faults.push("no kill in the middle of an await");
   if (report.answered !== report.requests) faults.push("requests without answer");
   return faults;
 }

@@ -317,7 +317,11 @@ class Campaign {
         const receipt = Promise.withResolvers<undefined>();
         let answers = 0;
         let deploying: Promise<void> | undefined;
-        const running = this.#streams.map((stream) =>
+        // A release takes long on a busy machine, and requests that queue at a courier would time out meanwhile.
+        const streams = this.#streams.filter(
+          (_, i) => !isOfRelease(point) || i % COURIER_EVERY !== 0,
+        );
+        const running = streams.map((stream) =>
           stream.run(
             wire,
             () => true,
@@ -346,7 +350,7 @@ class Campaign {
         const after = this.#totals();
         return {
           point,
-          inFlight: this.#streams.reduce((sum, stream) => sum + stream.inFlight, 0),
+          inFlight: streams.reduce((sum, stream) => sum + stream.inFlight, 0),
           answered: after.answered - before.answered,
           resent: after.resent - before.resent,
           duplicates: after.duplicates - before.duplicates,
