@@ -7,7 +7,7 @@ import { Router } from "../../src/api/rest/router.ts";
 import openApi from "../../src/gen/openapi.json" with { type: "json" };
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
-import { checkReleasePaths } from "./rest-releases.ts";
+import { testManagementPaths } from "./rest-management.ts";
 
 type Json = Record<string, unknown>;
 
@@ -205,22 +205,6 @@ describe("the paths", () => {
     for (const verb of ["pause", "resume", "trigger"]) await call("POST", `${rare}:${verb}`);
     const { json } = await call("GET", "/api/v1/schedules?agent=echo");
     expect(json["schedules"]).toMatchObject([{ name: "rare", paused: false }]);
-  });
-
-  test("set, report and remove a flag", async () => {
-    const flag = "/api/v1/flags/default/probe/prompt.v2";
-    const split = [{ name: "a", weight: 100 }, { name: "b" }];
-    expect((await call("POST", flag, { split, keys: { named: "b" } })).status).toBe(200);
-    const ask = { receiver: "default/probe/named", content: "outcome ordered" };
-    await call("POST", "/api/v1/messages:ask", ask);
-    expect((await call("GET", `${flag}/report`)).json).toMatchObject({
-      variants: [{ actors: 0 }, { actors: 1, outcomes: [{ name: "ordered", count: 1 }] }],
-      comparisons: [],
-    });
-    const { flags } = (await call("GET", "/api/v1/flags?agent=probe")).json;
-    expect(flags).toMatchObject([{ name: "prompt.v2", keys: { named: "b" }, set: true }]);
-    expect((await call("DELETE", flag)).status).toBe(200);
-    expect((await call("DELETE", flag)).status).toBe(404);
   });
 
   test("show the node, its version and its supervision tree", async () => {
@@ -536,30 +520,7 @@ describe("refuses", () => {
   });
 });
 
-test("tokens: the first one closes the server, and revoking the last one opens it", async () => {
-  const created = await call("POST", "/api/v1/tokens", { name: "web", lifetimeMs: 60_000 });
-  expect(created.json).toMatchObject({ token: { name: "web" }, validTokens: 1 });
-  const refused = await call("GET", "/api/v1/tokens");
-  expect(refused).toMatchObject({ status: 401, json: { code: "UNAUTHENTICATED" } });
-  expect(refused.headers.get("www-authenticate")).toBe("Bearer");
-  const headers = { authorization: `Bearer ${String(created.json["secret"])}` };
-  const listed = await call("GET", "/api/v1/tokens", undefined, headers);
-  expect(listed.json["tokens"]).toEqual([created.json["token"]]);
-  const last = await call("DELETE", "/api/v1/tokens/web", undefined, headers);
-  expect(last).toMatchObject({ status: 409, json: { code: "LAST_TOKEN" } });
-  const revoked = await call("DELETE", "/api/v1/tokens/web?evenLast=true", undefined, headers);
-  expect(revoked.json).toEqual({ revoked: 1 });
-  expect((await call("GET", "/api/v1/tokens")).json).toEqual({ tokens: [] });
-  expect((await call("DELETE", "/api/v1/tokens/web")).json["code"]).toBe("TOKEN_NOT_FOUND");
-});
-
-test("secrets: are set, listed without their values, and removed", async () => {
-  const set = await call("POST", "/api/v1/secrets", { namespace: "a", name: "b", value: "c" });
-  expect((await call("GET", "/api/v1/secrets")).json).toEqual({ secrets: [set.json["secret"]] });
-  expect((await call("DELETE", "/api/v1/secrets/a/b")).json).toEqual({});
-});
-
-test("steers rollouts, rolls back, and pins actors", () => checkReleasePaths(call));
+testManagementPaths(call);
 
 describe("the OpenAPI description", () => {
   test("is served, with a documentation page", async () => {
