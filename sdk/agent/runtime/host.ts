@@ -64,6 +64,8 @@ export interface HostFunctions {
   /** Returns 0 for a pending promise, 1 for a fulfilled one, and 2 for a rejected one. */
   promiseState(promise: Promise<unknown>): number;
   promiseResult(promise: Promise<unknown>): unknown;
+  /** Runs a part of the runtime, which is given as compressed bytecode in Base64, and returns its value. */
+  evaluate(code: string): unknown;
   /** Registers the functions that the host calls. */
   serve(
     deliver: (message: Uint8Array) => void,

@@ -22,13 +22,9 @@ import {
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
 import { IncomingMessage } from "./message.ts";
-import { exportVariables } from "./variables/export.ts";
-import { joined } from "./variables/frames.ts";
-import { importChecked } from "./variables/hooks.ts";
-import { importVariables } from "./variables/import.ts";
-import { migrationsOf } from "./variables/migrations.ts";
-import { started } from "./variables/program.ts";
-import { type Instructions, Report } from "./variables/report.ts";
+import { migrationsOf, started } from "./variables/program.ts";
+import type { Instructions } from "./variables/report.ts";
+import { loadExporting, loadImporting } from "./variables/resident.ts";
 
 interface AgentModule {
   readonly onMessage?: (message: Message, ctx: Context) => unknown;
@@ -86,12 +82,17 @@ export function serve(agent: AgentModule): void {
 function answer(agent: AgentModule, { kind }: { kind: string }): Uint8Array {
   const migrations = migrationsOf(agent.migrations).map(({ name }) => name);
   if (kind === "describe") return host.encode(JSON.stringify({ migrations }));
-  return exportVariables({ migrations, timers: timersText(), lastTimer: skipTimerIds() });
+  return loadExporting().exportVariables({
+    migrations,
+    timers: timersText(),
+    lastTimer: skipTimerIds(),
+  });
 }
 
 /** Imports a state that the host passes in parts. Returns the report. */
 function importCarried(agent: AgentModule, request: Uint8Array): Uint8Array {
   const instructions = JSON.parse(host.decode(request)) as Instructions;
+  const { importChecked, importVariables, readWhole, Report } = loadImporting();
   const report = new Report(instructions);
   withoutTurn(() => {
     if (instructions.kind === "variables") {
@@ -100,9 +101,7 @@ function importCarried(agent: AgentModule, request: Uint8Array): Uint8Array {
       agent.importTimers?.(stateFrom(timers) as SetTimer[]);
       return;
     }
-    const parts = [host.carried()];
-    while (parts.at(-1)!.length > 0) parts.push(host.carried());
-    const { state, timers } = unpacked(joined(parts.splice(0)));
+    const { state, timers } = unpacked(readWhole());
     importChecked(state, () => agent.importState?.(state), agent.exportState, report);
     agent.importTimers?.(timers);
   });

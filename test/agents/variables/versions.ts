@@ -71,11 +71,12 @@ export class Running {
   constructor(code: LoadedModule) {
     this.code = code;
     this.solo = new Solo(code, { spec: SPEC });
-    this.solo.seed = ++seed;
   }
 
   /** Returns the text of the reply. */
   ask(content = ""): string {
+    this.solo.seed = ++seed;
+    this.solo.nowMs += seed;
     const reply = this.solo
       .deliver({ content, flags: FLAG_WANTS_REPLY })
       .effects.find(({ kind }) => kind === "reply");
@@ -104,6 +105,7 @@ export class Running {
   }
 
   take(exported: Buffer, changes: Changes = {}): void {
+    this.solo.seed = ++seed;
     const instructions = {
       kind: "variables",
       renames: [],

@@ -13,13 +13,12 @@ import {
   mapOf,
   NONE,
 } from "./contents.ts";
-import { joined } from "./frames.ts";
+import { FORMAT, joined } from "./frames.ts";
 import { type Initial, initialAt, initialIds } from "./initial.ts";
 import { type Chance, loadedFiles, naming, parked, program, type Variable } from "./program.ts";
 import { describe } from "./uncarried.ts";
 import { ValueWriter } from "./value-writer.ts";
 
-export const FORMAT = 1;
 /** An unchanged variable up to this size is exported anyway, because a migration may read it. */
 const SMALL_BYTES = 16_384;
 
@@ -228,7 +227,10 @@ function noteUnreadable(nodes: ReadonlyMap<number, Node>, writer: ValueWriter, n
       continue;
     }
     if (hasData)
-      note(node, `holds ${describe(value)}, whose inner state can't be read: it starts anew`);
+      note(
+        node,
+        `holds ${describe(value)}, whose ${kind === contents.OPAQUE ? "content" : "private fields"} can't be carried`,
+      );
   }
 }
 

@@ -3,6 +3,10 @@
  * frames, so that a reader holds little of it at a time. docs/storage-format.md describes it.
  */
 import { host } from "../host.ts";
+import { ACCESSOR, NONE } from "./contents.ts";
+
+/** First byte of an export. */
+export const FORMAT = 1;
 
 /** A token has a tag, the bit SHARED, and a signed number. */
 export const TAG_MASK = 15;
@@ -25,6 +29,11 @@ export const PLAIN_ARRAY = 10;
 export const ANY_OBJECT = 11;
 export const MEMBER = 12;
 export const LOST = 13;
+
+/** The positions in this list are stored. */
+export const CONSTANTS: readonly unknown[] = [undefined, null, false, true, NONE, ACCESSOR];
+/** Added to the kind of an object whose content comes later. */
+export const LATER = 16;
 
 /** Characters or bytes in one piece of a long text or a buffer. Also the size at which a frame ends. */
 export const PIECE = 32_768;

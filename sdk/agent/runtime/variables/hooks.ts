@@ -1,9 +1,18 @@
 /** Checks that `importState` takes over what `exportState` of the old version has returned. */
+import { host } from "../host.ts";
 import { type Fields, isObject } from "./contents.ts";
+import { joined } from "./frames.ts";
 import { renameKey, type Report } from "./report.ts";
 
 const isPlain = (value: unknown): value is Fields =>
   isObject(value) && Reflect.getPrototypeOf(value) === Object.prototype;
+
+/** Returns the exported state in one piece. */
+export function readWhole(): Uint8Array {
+  const parts = [host.carried()];
+  while (parts.at(-1)!.length > 0) parts.push(host.carried());
+  return joined(parts);
+}
 
 function holdsData(value: unknown): boolean {
   if (value instanceof Map || value instanceof Set) return value.size > 0;

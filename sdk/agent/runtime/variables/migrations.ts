@@ -1,29 +1,7 @@
-/** Checks the list `migrations` of an agent, and runs the part of it that an actor has not run yet. */
+/** Runs the migrations that an actor has not run yet. */
 import type { Migration } from "caxton";
 import type { Fields } from "./contents.ts";
 import type { Rename, Report } from "./report.ts";
-
-const EXAMPLE = 'export const migrations = [{ name: "split-name", run(variables) { … } }]';
-
-/** Throws if the list is malformed. */
-export function migrationsOf(exported: unknown): readonly Migration[] {
-  if (exported === undefined) return [];
-  if (!Array.isArray(exported)) throw new TypeError(`migrations must be an array: ${EXAMPLE}`);
-  const names = new Set<string>();
-  for (const [i, one] of (exported as (Partial<Migration> | null | undefined)[]).entries()) {
-    if (typeof one?.name !== "string" || one.name === "" || typeof one.run !== "function") {
-      throw new TypeError(`migrations[${i}] needs a name and a function run: ${EXAMPLE}`);
-    }
-    if (names.has(one.name))
-      throw new TypeError(
-        `migrations has the name "${one.name}" twice: give the later one another name`,
-      );
-    if (one.run.constructor !== Function)
-      throw new TypeError(`the migration "${one.name}" must not be async or a generator`);
-    names.add(one.name);
-  }
-  return exported as Migration[];
-}
 
 /** Throws unless the list begins with the migrations that the actor has run. */
 export function requirePrefix(

@@ -4,6 +4,7 @@
  * Owns the list of variables.
  * 1. The first value of a variable is noted once: at the end of the top level, or when its file is loaded later.
  */
+import type { Migration } from "caxton";
 import { NONE } from "./contents.ts";
 import { remember } from "./initial.ts";
 import { ownFunctions, packages, restoring, shapes } from "./classes.ts";
@@ -82,4 +83,26 @@ export function naming(): (file: string, name: string) => string {
   ];
   for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
   return (file, name) => (counts.get(name) === 1 ? name : `${file}:${name}`);
+}
+
+const EXAMPLE = 'export const migrations = [{ name: "split-name", run(variables) { … } }]';
+
+/** Returns the list that the agent exports. Throws if it is malformed. */
+export function migrationsOf(exported: unknown): readonly Migration[] {
+  if (exported === undefined) return [];
+  if (!Array.isArray(exported)) throw new TypeError(`migrations must be an array: ${EXAMPLE}`);
+  const names = new Set<string>();
+  for (const [i, one] of (exported as (Partial<Migration> | null | undefined)[]).entries()) {
+    if (typeof one?.name !== "string" || one.name === "" || typeof one.run !== "function") {
+      throw new TypeError(`migrations[${i}] needs a name and a function run: ${EXAMPLE}`);
+    }
+    if (names.has(one.name))
+      throw new TypeError(
+        `migrations has the name "${one.name}" twice: give the later one another name`,
+      );
+    if (one.run.constructor !== Function)
+      throw new TypeError(`the migration "${one.name}" must not be async or a generator`);
+    names.add(one.name);
+  }
+  return exported as Migration[];
 }

@@ -3,9 +3,8 @@ import { type AnyClass, classNamed, withClass } from "./classes.ts";
 import * as contents from "./contents.ts";
 import { addItems, emptyOf, type Fields, leafOf, setField } from "./contents.ts";
 import * as frames from "./frames.ts";
-import { FrameReader, NUMBER_SHIFT, SHARED, TAG_MASK } from "./frames.ts";
+import { CONSTANTS, FrameReader, LATER, NUMBER_SHIFT, SHARED, TAG_MASK } from "./frames.ts";
 import { Uncarried } from "./uncarried.ts";
-import { CONSTANTS, LATER } from "./value-writer.ts";
 
 export interface ReaderPorts {
   /** Returns what stands for an initial object of the old version. */

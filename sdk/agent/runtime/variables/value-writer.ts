@@ -5,17 +5,13 @@
  * 2. The stack stays small: the content of an object that lies too deep is written after the outermost value.
  */
 import * as contents from "./contents.ts";
-import { ACCESSOR, type Content, type Fields, NONE } from "./contents.ts";
+import type { Content, Fields } from "./contents.ts";
 import * as frames from "./frames.ts";
-import { FrameWriter, NUMBER_SHIFT, PIECE, SHARED } from "./frames.ts";
+import { CONSTANTS, FrameWriter, LATER, NUMBER_SHIFT, PIECE, SHARED } from "./frames.ts";
 import { Inspector } from "./inspector.ts";
 import { Layouts } from "./layouts.ts";
 import { Uncarried } from "./uncarried.ts";
 
-/** The positions in this list are stored. */
-export const CONSTANTS: readonly unknown[] = [undefined, null, false, true, NONE, ACCESSOR];
-/** Added to the kind of an object whose content comes later. */
-export const LATER = 16;
 const DEPTH_MAX = 40;
 const INTEGER_MAX = 2 ** 26;
 

@@ -13,6 +13,7 @@ import { localeModule } from "./locale-data.ts";
 import { timeZoneModule } from "./time-zones.ts";
 import { declareVariables } from "./variables/declare.ts";
 import type { MapOfBundle } from "./variables/original-names.ts";
+import { upgradeCodeModule } from "./variables/upgrade-code.ts";
 import { webGlobalsOf } from "./web-globals.ts";
 
 export interface LinkedProgram {
@@ -96,13 +97,19 @@ async function bundleRuntime(entry: string, locales: string): Promise<string> {
   const { text } = await runBundler({
     globalName: RUNTIME_VARIABLE,
     stdin: { contents: entry },
-    plugins: [runtimeFiles({ locales: () => locales, "time-zones": timeZoneModule })],
+    plugins: [
+      runtimeFiles({
+        locales: () => locales,
+        "time-zones": timeZoneModule,
+        "upgrade-code": upgradeCodeModule,
+      }),
+    ],
   });
   return text;
 }
 
 /** Finds the files of the runtime. `made` has functions that generate a module's source, keyed by the module's name. */
-function runtimeFiles(made: Readonly<Record<string, () => string>>): Plugin {
+function runtimeFiles(made: Readonly<Record<string, () => string | Promise<string>>>): Plugin {
   return {
     name: "runtime-files",
     setup(build) {
@@ -115,7 +122,7 @@ function runtimeFiles(made: Readonly<Record<string, () => string>>): Plugin {
         namespace: "caxton",
       }));
       build.onLoad({ filter: /.*/, namespace: "caxton" }, async ({ path }) => ({
-        contents: made[path]?.() ?? (await readFile(new URL(path, FOLDER), "utf8")),
+        contents: await (made[path]?.() ?? readFile(new URL(path, FOLDER), "utf8")),
         loader: "ts",
       }));
     },

@@ -37,6 +37,7 @@ export const HOST_FUNCTION_NAMES = [
   "carried",
   "promiseState",
   "promiseResult",
+  "evaluate",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

@@ -2,6 +2,7 @@
  * The host functions for JavaScript programs. Most of them call the function of the import module `caxton` with the
  * same purpose, and convert QuickJS values.
  */
+import { inflateRawSync } from "node:zlib";
 import { escapeAddress, hashAddress } from "../../message/address.ts";
 import { DRAFT_HEADER_BYTES } from "../../message/envelope.ts";
 import { eventPathOf } from "../../message/event-token.ts";
@@ -18,6 +19,9 @@ import type { QuickJsGuest } from "./quickjs-guest.ts";
  * the address of the result, or undefined for the JavaScript value `undefined`.
  */
 type HostFunction = (guest: QuickJsGuest, args: readonly number[]) => number | undefined;
+
+/** Size of the part of the runtime that `evaluate` may load. */
+const BYTECODE_BYTES_MAX = 1024 * 1024;
 
 type HostFunctions = Readonly<Record<HostFunctionName, HostFunction>>;
 
@@ -50,6 +54,12 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
     fail: (guest, [error]) => guest.failWith(error!),
     promiseState: ({ calls }, [promise]) => calls.qjs_new_number(calls.qjs_promise_state(promise!)),
     promiseResult: ({ calls }, [promise]) => calls.qjs_promise_result(promise!),
+    evaluate: (guest, [code]) => {
+      const packed = Buffer.from(guest.textOf(code!)!, "base64");
+      const bytecode = inflateRawSync(packed, { maxOutputLength: BYTECODE_BYTES_MAX });
+      turn.charge(bytecode.length * HOST_FUEL.standardByte);
+      return guest.evaluate(bytecode);
+    },
     ...standardFunctions(turn),
     serve: (guest, functions) => {
       guest.serve(functions);

@@ -185,14 +185,21 @@ export class QuickJsGuest implements GuestAdapter {
 
   /** Loads a program's bytecode into a newly initialised instance. */
   prepare(bytecode: Uint8Array): void {
-    const { calls } = this;
     this.openContext();
     this.offerHost();
+    this.writeU32(this.notes() + AT_START, this.evaluate(bytecode));
+  }
+
+  /** Runs bytecode and returns its value. */
+  evaluate(bytecode: Uint8Array): number {
+    const { calls } = this;
     const at = this.copyIn(bytecode);
-    const topLevel = calls.qjs_eval_bytecode(at, bytecode.length);
+    const value = calls.qjs_eval_bytecode(at, bytecode.length);
+    // Pages of zeros are no part of a template or an image, so they cost an actor no memory.
+    this.bytes().fill(0, at, at + bytecode.length);
     calls.wasm_free(at);
-    if (calls.qjs_is_exception(topLevel) !== 0) this.failWith(calls.qjs_get_exception());
-    this.writeU32(this.notes() + AT_START, topLevel);
+    if (calls.qjs_is_exception(value) !== 0) this.failWith(calls.qjs_get_exception());
+    return value;
   }
 
   /**

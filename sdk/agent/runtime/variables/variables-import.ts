@@ -1,0 +1,328 @@
+/**
+ * Takes over the variables that export.ts has written, into a program whose top level has just run. The steps: match the variables
+ * and their initial objects, read the actor's data into them, run the migrations, merge with the new first values, look for losses.
+ */
+import type { Migration } from "caxton";
+import * as contents from "./contents.ts";
+import { clear, contentOf, type Fields, fill, isObject, kindOf, NONE } from "./contents.ts";
+import type { ExportedVariable, Header, Surroundings } from "./export.ts";
+import { FORMAT } from "./frames.ts";
+import { remember } from "./initial.ts";
+import { Instances } from "./instances.ts";
+import { findLosses } from "./losses.ts";
+import { match, type Target, targets } from "./matching.ts";
+import { Merger } from "./merge.ts";
+import { migrate, requirePrefix } from "./migrations.ts";
+import { OldObject, OldObjects } from "./old-objects.ts";
+import { type Chance, parked } from "./program.ts";
+import { renameKey, type Report } from "./report.ts";
+import { ValueReader } from "./value-reader.ts";
+import { walk } from "./walk.ts";
+
+interface OldVariable extends ExportedVariable {
+  /** Its first value, as the first section has it. */
+  base: unknown;
+  /** Its value before the migrations. */
+  value: unknown;
+  target: Target | undefined;
+}
+
+export function importVariables(migrations: readonly Migration[], report: Report): Surroundings {
+  const reader = new ValueReader();
+  const [format] = reader.take(new Uint8Array(1));
+  if (format !== FORMAT)
+    throw new Error(
+      `the variables have the format ${format!}, which a later release of Caxton has written`,
+    );
+  return new Import(reader, migrations, report).run();
+}
+
+const isCode = (value: unknown): boolean => typeof value === "function";
+const variableIn = (path: string): string =>
+  /^(.*?:)?(globalThis\.)?[^.[]*/.exec(path.replace(/["[].*/, ""))![0];
+
+class Import {
+  private readonly reader: ValueReader;
+  private readonly migrations: readonly Migration[];
+  private readonly report: Report;
+  private readonly targets = targets();
+  private readonly instances = new Instances();
+  private readonly olds: OldObjects;
+  private readonly merger: Merger;
+  /** True if the data may contain something that this version can't use. */
+  private isDoubtful = false;
+
+  constructor(reader: ValueReader, migrations: readonly Migration[], report: Report) {
+    this.reader = reader;
+    this.migrations = migrations;
+    this.report = report;
+    this.olds = new OldObjects(reader);
+    this.merger = new Merger(this.olds, {
+      remade: (placeholder, path, isNoted) => {
+        reader.uncarried.delete(placeholder);
+        if (isNoted)
+          report.note(
+            variableIn(path),
+            `${path} is ${placeholder.what}, which can't be carried: it starts anew`,
+          );
+      },
+      mismatch: (path, was, is) =>
+        report.lose(
+          variableIn(path),
+          "value",
+          `${path} is ${was}, but ${is} in the new code: convert it in a migration`,
+        ),
+      leftOver: (path) =>
+        report.note(
+          variableIn(path),
+          `${path} is kept, though the new first value lacks it: a migration can move or delete it`,
+        ),
+    });
+  }
+
+  run(): Surroundings {
+    const { reader, olds, report, migrations } = this;
+    const unused = (): never => {
+      throw new Error("the first section has an object");
+    };
+    reader.section({ initial: (id) => olds.at(id), prototype: unused, made: unused });
+    const header = JSON.parse(reader.list()[0] as string) as Header;
+    requirePrefix(header.migrations, migrations, report.isRollback);
+    const bases = reader.list();
+    const variables = header.variables.map((one, i): OldVariable => ({
+      ...one,
+      base: bases[i],
+      value: NONE,
+      target: undefined,
+    }));
+    for (let i = 0; i < header.objects; i++) olds.readOne();
+    for (const id of header.changed) olds.at(id).isChanged = true;
+    const isMigrating = migrations.length > header.migrations.length;
+    this.pair(variables);
+    olds.place(isMigrating);
+    this.readData(header, variables);
+
+    const byKey = Object.fromEntries(variables.map((one) => [one.key, one]));
+    const data: Fields = Object.fromEntries(
+      variables
+        .filter(({ value, base }) => !isCode(value) || value !== olds.valueOf(base))
+        .map(({ key, value }) => [key, value]),
+    );
+    const code: Fields = Object.fromEntries(
+      variables
+        .filter(({ key }) => !Object.hasOwn(data, key))
+        .map(({ key, value }) => [key, value]),
+    );
+    olds.fillOthers();
+    migrate(data, migrations, header.migrations.length, report, (rename) => {
+      if (Object.hasOwn(data, rename.to) || !(renameKey(data, rename) || renameKey(code, rename)))
+        return;
+      Reflect.deleteProperty(byKey, rename.to);
+      renameKey(byKey, rename);
+    });
+    if (isMigrating) olds.review();
+    const values = this.assign(
+      new Map(Object.entries({ ...code, ...data })),
+      new Map(Object.entries(byKey)),
+      isMigrating,
+    );
+    this.instances.adapt(report, reader.uncarried);
+    if (this.isDoubtful || isMigrating || reader.uncarried.size > 0)
+      findLosses(values, olds, reader.results, report, variables);
+    if (parked.size > 0)
+      remember(
+        [...parked.keys()].map(({ initial }) => initial),
+        olds.remembered,
+      );
+    reader.lock();
+    for (const { name, text } of header.notes)
+      if (!report.isDropped(report.renamed(name))) report.note(name, text);
+    return header;
+  }
+
+  /** Finds the counterparts of the initial objects, in the variables that have their names after all renames. */
+  private pair(variables: readonly OldVariable[]): void {
+    const byKey = Object.fromEntries(variables.map((one) => [one.key, one]));
+    for (const rename of this.report.renames) renameKey(byKey, rename);
+    const entries = Object.entries(byKey);
+    const matched = match(new Map(entries.map(([key, { file }]) => [key, file])), this.targets);
+    for (const [key, old] of entries) {
+      old.target = matched.get(key);
+      if (old.base instanceof OldObject && old.base.kind === contents.CODE) old.base.name ??= key;
+      const isData = !(old.base instanceof OldObject && old.base.kind === contents.CODE);
+      if (isData && this.report.isDropped(key)) old.target = undefined;
+      old.target?.load();
+    }
+    this.olds.begin();
+    for (const old of variables)
+      if (old.target !== undefined) this.olds.pair(old.base, old.target.load().variable.initial);
+    for (const old of variables) {
+      const same = old.chance.filter((one) =>
+        old.target?.chance.some((other) => String(other.slice(1)) === String(one.slice(1))),
+      );
+      for (const chance of same) this.keepChance(old, chance);
+    }
+  }
+
+  /** Lets a part of a first value that came from random numbers count as the actor's. */
+  private keepChance(variable: OldVariable, [, path]: Chance): void {
+    let [holder, at] = [undefined as OldObject | undefined, -1];
+    let part = variable.base;
+    for (const key of path) {
+      if (!(part instanceof OldObject)) return;
+      [holder, at] = [part, part.base.fields.findIndex((one, i) => i % 2 === 0 && one === key) + 1];
+      if (at === 0) return;
+      part = part.base.fields[at];
+    }
+    if (part instanceof OldObject) this.olds.keepWhole(part);
+    else if (holder !== undefined) holder.keep(holder.base.fields[at - 1]);
+    else [variable.value, variable.base] = [part, NONE];
+  }
+
+  private readData(header: Header, variables: readonly OldVariable[]): void {
+    const { reader, olds } = this;
+    reader.section({
+      initial: (id) => {
+        const old = olds.at(id);
+        this.isDoubtful ||= !old.isInPlace;
+        return olds.valueOf(old);
+      },
+      prototype: (of, kind) => {
+        const prototype = isCode(of) ? (of as { prototype: object }).prototype : of;
+        // The objects of a missing class keep the methods of their kind.
+        if (isCode(of) && !olds.byValue.get(of)!.isInPlace)
+          Reflect.setPrototypeOf(prototype, Reflect.getPrototypeOf(contents.emptyOf(kind)));
+        return prototype;
+      },
+      made: (object, Class) => this.instances.add(object, olds.byValue.get(Class)!),
+    });
+    for (const id of header.changed) olds.readChanged(olds.at(id));
+    for (const [i, value] of reader.list().entries()) {
+      const old = variables[i]!;
+      if (old.isLeftOut) old.base = old.target?.load().variable.initial;
+      if (value !== NONE) old.value = value;
+      else if (old.value === NONE) old.value = olds.valueOf(old.base);
+    }
+    olds.fillOthers();
+    for (const old of olds.filled) {
+      if (old.isInPlace && old.of instanceof OldObject)
+        this.instances.add(old.value as object, old.of);
+      this.isDoubtful ||= old.isDirty && !old.isInPlace;
+    }
+  }
+
+  /** Merges and sets the variables. Returns the values of those that have data of the actor. */
+  private assign(
+    values: ReadonlyMap<string, unknown>,
+    byKey: ReadonlyMap<string, OldVariable>,
+    isMigrating: boolean,
+  ): Map<string, unknown> {
+    const { olds, report, merger } = this;
+    const matched = match(
+      new Map([...values.keys()].map((key) => [key, byKey.get(key)?.file])),
+      this.targets,
+    );
+    for (const target of matched.values()) target.load();
+    olds.begin();
+    const uses = isMigrating ? this.usesIn(values) : undefined;
+    const results = new Map<string, unknown>();
+    const moves: (() => void)[] = [];
+    for (const [key, now] of values) {
+      const [old, target] = [byKey.get(key), matched.get(key)];
+      const base = old === undefined ? NONE : olds.valueOf(old.base);
+      const isTold = !isCode(now) && old?.name !== "exports" && key !== "migrations";
+      if (report.isDropped(key) || target === undefined) {
+        const fresh = report.isDropped(key)
+          ? olds.freshOf(target?.load().variable.initial)
+          : undefined;
+        if (fresh?.kind === contents.CODE && isCode(now))
+          moves.push(() => fill(fresh.value as object, fresh.kind, fresh));
+        const hasData = !report.isDropped(key) && merger.hasData(now, base);
+        if (!hasData && isTold) report.gone.push(key);
+        if (hasData && !report.isRollback && old?.isParked !== true)
+          report.lose(key, isCode(base) && now === base ? "class" : "gone", "");
+        else if (hasData)
+          parked.set(
+            { file: old?.file ?? "", name: key.slice(key.lastIndexOf(":") + 1), initial: base },
+            now,
+          );
+        continue;
+      }
+      const { variable, set } = target.load();
+      const fresh = variable.initial;
+      const isKept = merger.hasData(now, base) || olds.holdsChange(now);
+      const value = merger.value(now, base, fresh, target.key);
+      if (isKept && !report.kept.includes(target.key) && old?.name !== "exports")
+        report.kept.push(target.key);
+      if (value === NONE) continue;
+      if (!Object.is(value, fresh)) set(value);
+      // The actor's choice stays its own, even while it equals the first value.
+      else if (isKept && !contents.hasIdentity(now)) variable.initial = NONE;
+      results.set(target.key, value);
+      const isReplaced = value !== old?.value || old?.target !== target;
+      if (isReplaced && uses?.get(value) === 1 && !uses.has(fresh)) {
+        moves.push(() => {
+          if (this.move(value, fresh, variable.name)) {
+            results.set(target.key, fresh);
+            set(fresh);
+          }
+        });
+      }
+    }
+    merger.finish();
+    for (const old of olds.filled) merger.inPlace(old.value, old.name ?? "a first value");
+    merger.finish();
+    for (const move of moves) move();
+    const taken = new Set(matched.values());
+    for (const target of this.targets) {
+      const isTold = !["exports", "migrations"].includes(target.name) && target.isLoaded();
+      if (!taken.has(target) && isTold && !isCode(target.load().variable.initial))
+        report.added.push(target.key);
+    }
+    for (const [key, { value }] of byKey)
+      if (!values.has(key) && !isCode(value)) report.gone.push(key);
+    return results;
+  }
+
+  /** Counts the places that hold the values of variables, or their fresh first values. */
+  private usesIn(values: ReadonlyMap<string, unknown>): Map<unknown, number> {
+    const roots = new Set(values.values());
+    const uses = new Map<unknown, number>();
+    walk(values, this.reader.results, ({ value }) => {
+      if (roots.has(value) || this.olds.freshIds.has(value))
+        uses.set(value, (uses.get(value) ?? 0) + 1);
+      return true;
+    });
+    return uses;
+  }
+
+  /** Moves the content of an object that a migration has made into the variable's fresh first value, which closures may hold. */
+  private move(value: unknown, freshValue: unknown, name: string): boolean {
+    const fresh = this.olds.freshOf(freshValue);
+    if (
+      !isObject(value) ||
+      !isObject(freshValue) ||
+      fresh?.parent !== -1 ||
+      fresh.isForeign ||
+      this.olds.freshIds.has(value)
+    )
+      return false;
+    const first = this.targets.find(
+      (one) => one.isLoaded() && one.load().variable.initial === freshValue,
+    );
+    const isAlike = [Object.prototype, Reflect.getPrototypeOf(freshValue)].includes(
+      Reflect.getPrototypeOf(value),
+    );
+    if (
+      first?.name !== name ||
+      !isAlike ||
+      fresh.kind >= contents.CODE ||
+      kindOf(value) !== fresh.kind ||
+      !Object.isExtensible(freshValue)
+    )
+      return false;
+    clear(freshValue, fresh.kind, false);
+    fill(freshValue, fresh.kind, contentOf(value, fresh.kind, false));
+    return true;
+  }
+}
