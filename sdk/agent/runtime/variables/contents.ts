@@ -145,8 +145,8 @@ function privatesOf(value: object) {
 
 function fieldsOf(object: object, kind: number, isForeign: boolean): unknown[] {
   const fields: unknown[] = [];
-  const onlyEnumerable = isForeign || kind === CODE || kind === ARRAY;
-  for (const key of Reflect.ownKeys(object)) {
+  const onlyEnumerable = isForeign || kind === ARRAY;
+  for (const key of kind === CODE ? Object.keys(object) : Reflect.ownKeys(object)) {
     const property = Reflect.getOwnPropertyDescriptor(object, key);
     if (property === undefined || (onlyEnumerable && property.enumerable !== true)) continue;
     const value: unknown = "value" in property ? property.value : ACCESSOR;

@@ -47,7 +47,9 @@ export class FrameWriter {
   protected readonly tokens: number[] = [];
   protected floats: number[] = [];
   protected texts: string[] = [];
-  /** Approximate size of the open frame. */
+  /** Number of tokens at which the open frame is full. */
+  protected tokensMax = PIECE / 8;
+  /** Length of the text in the open frame. */
   protected size = 0;
   private readonly frames: {
     end: number;
@@ -67,6 +69,7 @@ export class FrameWriter {
     this.floats = [];
     this.texts = [];
     this.size = 0;
+    this.tokensMax = this.tokens.length + PIECE / 8;
   }
 
   parts(): Uint8Array[] {

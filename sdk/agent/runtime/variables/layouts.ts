@@ -16,7 +16,6 @@ const LAYOUTS_MAX = 1000;
 const KEYS_MAX = 64;
 
 const { getPrototypeOf, isExtensible, ownKeys } = Reflect;
-const keysOf = Object.keys;
 const getterOf = Reflect.get(Object.prototype, "__lookupGetter__") as (
   this: object,
   key: string,
@@ -42,10 +41,9 @@ export class Layouts {
       const latest = this.latest[depth];
       let isSame = latest !== undefined && latest.prototype === prototype;
       if (!isSame && this.layoutsOf(prototype, object) === undefined) return undefined;
-      const keys = keysOf(object);
+      const keys = ownKeys(object) as string[];
       const { length } = keys;
-      if (length > KEYS_MAX || ownKeys(object).length !== length || !isExtensible(object))
-        return undefined;
+      if (length > KEYS_MAX || !isExtensible(object)) return undefined;
       const before = isSame ? latest!.keys : keys;
       for (let i = 0; i < length; i++) {
         const key = keys[i]!;
@@ -53,6 +51,8 @@ export class Layouts {
         if (key !== before[i]) isSame = false;
       }
       if (isSame && before.length === length) return latest;
+      // Some keys are symbols, or not enumerable.
+      if (Object.keys(object).length !== length) return undefined;
       return (this.latest[depth] = this.find(prototype, keys));
     } catch (error) {
       // A proxy of a package has refused.

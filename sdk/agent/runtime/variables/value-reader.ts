@@ -114,6 +114,7 @@ export class ValueReader extends FrameReader {
       return this.text.slice(this.textAt, (this.textAt += number));
     if (tag === frames.RECORD) return this.record(number, -1);
     if (tag === frames.INTEGER) return number;
+    if (tag === frames.FLOAT) return this.floats[this.floatAt++];
     return this.other(
       token & TAG_MASK,
       number,
@@ -150,8 +151,6 @@ export class ValueReader extends FrameReader {
         return this.keep(at, this.nextText(number));
       case frames.RECORD:
         return this.record(number, at);
-      case frames.FLOAT:
-        return this.floats[this.floatAt++];
       case frames.CONSTANT:
         return CONSTANTS[number];
       case frames.PLAIN_ARRAY: {

@@ -55,7 +55,10 @@ export class ValueWriter extends FrameWriter {
   private values(values: readonly unknown[]): void {
     const { length } = values;
     this.token(frames.INTEGER, length);
-    for (let i = 0; i < length; i++) this.value(values[i]);
+    for (let i = 0; i < length; i++) {
+      if (this.tokens.length > this.tokensMax) this.endFrame();
+      this.value(values[i]);
+    }
   }
 
   private writeLater(): void {
@@ -71,7 +74,6 @@ export class ValueWriter extends FrameWriter {
     if (typeof value === "string") {
       const { tokens } = this;
       const { length } = value;
-      if ((this.size += 4) > PIECE) this.endFrame();
       const at = this.written.getOrInsert(value, tokens.length);
       if (at !== tokens.length) {
         tokens[at]! |= SHARED;
@@ -80,14 +82,13 @@ export class ValueWriter extends FrameWriter {
       else {
         tokens.push((length << NUMBER_SHIFT) | frames.TEXT);
         this.texts.push(value);
-        this.size += length;
+        if ((this.size += length) > PIECE) this.endFrame();
       }
       return;
     }
-    if ((this.size += 8) > PIECE) this.endFrame();
     if (typeof value === "object" && value !== null) this.object(value);
     else if (typeof value !== "number") this.other(value);
-    else if (value < INTEGER_MAX && value > -INTEGER_MAX && Object.is(value | 0, value)) {
+    else if (value < INTEGER_MAX && value > -INTEGER_MAX && (value | 0) === value && 1 / value !== -Infinity) {
       this.tokens.push(value << NUMBER_SHIFT);
     } else {
       this.tokens.push(frames.FLOAT);
@@ -143,6 +144,7 @@ export class ValueWriter extends FrameWriter {
   /** Most objects are records, so this path is short. */
   private object(object: object): void {
     const { tokens, depth } = this;
+    if (tokens.length > this.tokensMax) this.endFrame();
     const at = this.written.get(object);
     if (at !== undefined) {
       tokens[at]! |= SHARED;

@@ -197,10 +197,10 @@ class Import {
       made: (object, Class) => this.instances.add(object, olds.byValue.get(Class)!),
     });
     for (const id of header.changed) olds.readChanged(olds.at(id));
-    for (const [i, value] of reader.list().entries()) {
-      const old = variables[i]!;
+    const assigned = contents.mapOf(reader.list());
+    for (const old of variables) {
       if (old.isLeftOut) old.base = old.target?.load().variable.initial;
-      if (value !== NONE) old.value = value;
+      if (assigned.has(old.index)) old.value = assigned.get(old.index);
       else if (old.value === NONE) old.value = olds.valueOf(old.base);
     }
     olds.fillOthers();
