@@ -8,7 +8,6 @@ import type { ValueWriter } from "./value-writer.ts";
 /** An unchanged variable up to this size is exported anyway, because a migration may read it. */
 export const SMALL_BYTES = 16_384;
 
-
 export interface Node {
   readonly initial: Initial;
   readonly parent: Node | undefined;
@@ -99,7 +98,11 @@ export function leavePackagesWhole(
 }
 
 /** Notes the initial objects in which a change can't be seen. */
-export function noteUnreadable(nodes: ReadonlyMap<number, Node>, writer: ValueWriter, note: Noter): void {
+export function noteUnreadable(
+  nodes: ReadonlyMap<number, Node>,
+  writer: ValueWriter,
+  note: Noter,
+): void {
   for (const node of nodes.values()) {
     const { value, kind, isForeign } = node.initial;
     if (!isObject(value) || (kind === contents.OPAQUE && isForeign)) continue;
@@ -126,8 +129,13 @@ export function noteUnreadable(nodes: ReadonlyMap<number, Node>, writer: ValueWr
 }
 
 /** Returns the initial objects that an import needs, parents first. */
-export function neededOf(nodes: ReadonlyMap<number, Node>, ids: ReadonlyMap<unknown, number>, writer: ValueWriter): Node[] {
-  const nodeOf = (value: unknown): Node | undefined => (typeof value === "string" ? undefined : nodes.get(ids.get(value) ?? -1));
+export function neededOf(
+  nodes: ReadonlyMap<number, Node>,
+  ids: ReadonlyMap<unknown, number>,
+  writer: ValueWriter,
+): Node[] {
+  const nodeOf = (value: unknown): Node | undefined =>
+    typeof value === "string" ? undefined : nodes.get(ids.get(value) ?? -1);
   // What the actor's data refers to is needed whole, in case the new code lacks it.
   const needed = new Set([...writer.used].map((id) => nodes.get(id)!));
   for (const { initial } of needed) {
@@ -138,14 +146,19 @@ export function neededOf(nodes: ReadonlyMap<number, Node>, ids: ReadonlyMap<unkn
   }
   for (const node of nodes.values()) {
     const { bytes, initial } = node.root ?? node;
-    const isSmall = bytes <= SMALL_BYTES && initial.kind !== contents.CODE && !node.initial.isForeign;
+    const isSmall =
+      bytes <= SMALL_BYTES && initial.kind !== contents.CODE && !node.initial.isForeign;
     // A view changes with its buffer, also if another view is the buffer's parent.
-    const changing = node.initial.kind === contents.LEAF ? (nodeOf(node.initial.items[1]) ?? node) : node;
+    const changing =
+      node.initial.kind === contents.LEAF ? (nodeOf(node.initial.items[1]) ?? node) : node;
     if (isSmall || node.now !== undefined || changing.now !== undefined) needed.add(node);
   }
   for (const { parent, initial } of needed) {
     if (parent !== undefined) needed.add(parent);
-    const Class = initial.kind < contents.CODE ? nodeOf(writer.inspector.prototypeOf(initial.value as object)) : undefined;
+    const Class =
+      initial.kind < contents.CODE
+        ? nodeOf(writer.inspector.prototypeOf(initial.value as object))
+        : undefined;
     if (Class !== undefined) needed.add(Class);
   }
   return [...needed].sort((a, b) => a.initial.id - b.initial.id);

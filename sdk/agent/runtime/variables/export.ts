@@ -2,7 +2,15 @@
  * Exports the variables of the actor in two sections. The first describes the variables and the initial objects as the top level
  * has left them. The second has what the actor has changed. Large initial objects that are unchanged are left out.
  */
-import { leavePackagesWhole, neededOf, nodesOf, type Node, type Noter, noteUnreadable, SMALL_BYTES } from "./changes.ts";
+import {
+  leavePackagesWhole,
+  neededOf,
+  nodesOf,
+  type Node,
+  type Noter,
+  noteUnreadable,
+  SMALL_BYTES,
+} from "./changes.ts";
 import { lineageOf, shapes } from "./classes.ts";
 import * as contents from "./contents.ts";
 import { isObject, NONE } from "./contents.ts";
@@ -78,7 +86,8 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
   const chanceOf = ({ file, name }: Variable): Chance[] =>
     program.files.find(({ path }) => path === file)?.chance.filter(([of]) => of === name) ?? [];
   for (const variable of values.keys()) {
-    if (isObject(variable.initial) && chanceOf(variable).length > 0) second.used.add(ids.get(variable.initial)!);
+    if (isObject(variable.initial) && chanceOf(variable).length > 0)
+      second.used.add(ids.get(variable.initial)!);
   }
   const needed = neededOf(nodes, ids, second);
   const neededValues = new Set(needed.map(({ initial }) => initial.value));
@@ -87,9 +96,23 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
     const { file, name, initial } = variable;
     if (typeof initial === "function" && isSame(variable) && !neededValues.has(initial)) return [];
     const chance = chanceOf(variable);
-    const isLeftOut = typeof initial === "string" && initial.length > SMALL_BYTES && isSame(variable) && chance.length === 0;
+    const isLeftOut =
+      typeof initial === "string" &&
+      initial.length > SMALL_BYTES &&
+      isSame(variable) &&
+      chance.length === 0;
     bases.push(isLeftOut ? "" : initial);
-    return [{ index, key: keyOf(file, name), file, name, chance, isParked: parked.has(variable), isLeftOut }];
+    return [
+      {
+        index,
+        key: keyOf(file, name),
+        file,
+        name,
+        chance,
+        isParked: parked.has(variable),
+        isLeftOut,
+      },
+    ];
   });
   const header: Header = {
     ...surroundings,

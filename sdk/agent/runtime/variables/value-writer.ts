@@ -88,7 +88,12 @@ export class ValueWriter extends FrameWriter {
     }
     if (typeof value === "object" && value !== null) this.object(value);
     else if (typeof value !== "number") this.other(value);
-    else if (value < INTEGER_MAX && value > -INTEGER_MAX && (value | 0) === value && 1 / value !== -Infinity) {
+    else if (
+      value < INTEGER_MAX &&
+      value > -INTEGER_MAX &&
+      (value | 0) === value &&
+      1 / value !== -Infinity
+    ) {
       this.tokens.push(value << NUMBER_SHIFT);
     } else {
       this.tokens.push(frames.FLOAT);

@@ -22,6 +22,7 @@ type HostFunction = (guest: QuickJsGuest, args: readonly number[]) => number | u
 
 /** Size of the part of the runtime that `evaluate` may load. */
 const BYTECODE_BYTES_MAX = 1024 * 1024;
+const UPGRADE_HEAP_BYTES = 512 * 1024;
 
 type HostFunctions = Readonly<Record<HostFunctionName, HostFunction>>;
 
@@ -58,6 +59,8 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
       const packed = Buffer.from(guest.textOf(code!)!, "base64");
       const bytecode = inflateRawSync(packed, { maxOutputLength: BYTECODE_BYTES_MAX });
       turn.charge(bytecode.length * HOST_FUEL.standardByte);
+      // A collection would take a large part of a small upgrade's time.
+      guest.calls.qjs_set_gc_threshold(guest.calls.qjs_get_gc_threshold() + UPGRADE_HEAP_BYTES);
       return guest.evaluate(bytecode);
     },
     ...standardFunctions(turn),

@@ -24,6 +24,9 @@ export interface QuickJsExports {
   readonly qjs_execute_pending_job: () => number;
   readonly qjs_promise_state: (promise: Address) => number;
   readonly qjs_promise_result: (promise: Address) => Address;
+  /** Bytes in use at which the garbage collector runs next. */
+  readonly qjs_get_gc_threshold: () => number;
+  readonly qjs_set_gc_threshold: (bytes: number) => void;
   readonly qjs_is_exception: (value: Address) => number;
   readonly qjs_is_undefined: (value: Address) => number;
   readonly qjs_get_exception: () => Address;
@@ -68,6 +71,8 @@ const NAMES: Readonly<Record<keyof QuickJsExports, true>> = {
   qjs_execute_pending_job: true,
   qjs_promise_state: true,
   qjs_promise_result: true,
+  qjs_get_gc_threshold: true,
+  qjs_set_gc_threshold: true,
   qjs_is_exception: true,
   qjs_is_undefined: true,
   qjs_get_exception: true,
