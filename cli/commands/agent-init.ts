@@ -74,11 +74,13 @@ function init({ printer }: Session, name: string, language: Language): void {
   }
   const files = globSync("**/*.*", { cwd: name }).sort();
   for (const file of files) fillIn(join(name, file), name);
+  // Only scripts keep their variables without functions that export them.
+  const reset = language === LANGUAGES.ts || language === LANGUAGES.python ? "" : "--reset-memory";
   const next = [
     `cd ${name}`,
     ...language.steps,
     "caxton server                                    # in another terminal",
-    "caxton agent deploy . --watch --reset-memory     # in a third one",
+    `caxton agent deploy . --watch ${reset.padEnd(18)} # in a third one`,
     `caxton message ask --to default/${name}/door --content Ada`,
   ];
   const text = [`Created ${name} in ${language.name}. Next:`, ...next.map((step) => `  ${step}`)];

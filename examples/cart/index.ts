@@ -56,7 +56,5 @@ async function checkout(ctx: Context): Promise<unknown> {
   return { ordered: [], reason: "Nobody approved in time." };
 }
 
-// A new version keeps the items and restarts their expiry.
-export const exportState = (): unknown => items;
-export const importState = (state: typeof items): void => void (items = state);
+// A new version restarts the expiry.
 export const importTimers = expireLater;

@@ -110,8 +110,8 @@ test("--watch deploys every change, and continues after a refused one", async ()
     await shown("watching seen");
     const ask = ["message", "ask", "--to", "default/seen/door", "--content", "Ada"];
     expect((await runCommand(ask, env)).stdout).toBe("Good day Ada, you are number 1.");
-    writeFileSync(source, first);
-    await shown("the running code has no exportState, and the new code has no importState");
+    writeFileSync(source, first.replaceAll("greeted", "count"));
+    await shown("rename: { greeted: count }");
     await shown("MEMORY_STATE_WOULD_BE_LOST");
     await shown("add --reset-memory");
     expect((await runCommand(ask, env)).stdout).toBe("Good day Ada, you are number 2.");

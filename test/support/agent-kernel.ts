@@ -49,7 +49,7 @@ export class AgentKernel {
 
   async deploy(
     name: string,
-    source: string | Uint8Array,
+    source: string | Uint8Array | Readonly<Record<string, string>>,
     spec: object = {},
     language: "typescript" | "assemblyscript" = "typescript",
   ) {
@@ -58,9 +58,15 @@ export class AgentKernel {
     return this.kernel.agents.deploy({
       manifest: JSON.stringify(manifest),
       source:
-        typeof source === "string"
-          ? { kind: "source", language, files: new Map([[path, source]]) }
-          : { kind: "module", bytes: source },
+        source instanceof Uint8Array
+          ? { kind: "module", bytes: source }
+          : {
+              kind: "source",
+              language,
+              files: new Map(
+                Object.entries(typeof source === "string" ? { [path]: source } : source),
+              ),
+            },
       resetMemory: false,
     });
   }

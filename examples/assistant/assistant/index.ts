@@ -33,7 +33,7 @@ const TOOLS = [
 ];
 
 let conversation: Said[] = [{ role: "system", content: INSTRUCTIONS }];
-let tickets: string[] = [];
+const tickets: string[] = [];
 
 export async function onMessage(message: Message, ctx: Context): Promise<string> {
   if (message.text === "tickets") return tickets.join("\n");
@@ -81,11 +81,4 @@ async function openTicket(title: string, ctx: Context): Promise<string> {
   if (answer !== "yes") return "The user does not want this ticket.";
   tickets.push(title);
   return `Opened ticket ${tickets.length}: ${title}`;
-}
-
-// A new version of this program goes on with the same conversation.
-export const exportState = (): unknown => ({ conversation, tickets });
-
-export function importState(state: { conversation: Said[]; tickets: string[] }): void {
-  ({ conversation, tickets } = state);
 }
