@@ -56,11 +56,7 @@ export interface Header extends Surroundings {
 export function exportVariables(surroundings: Surroundings): Uint8Array {
   const ids = initialIds();
   const nodes = nodesOf(ids);
-  const values = new Map<Variable, unknown>();
-  for (const { variables, read } of loadedFiles.values()) {
-    for (const [i, value] of read().entries()) values.set(variables[i]!, value);
-  }
-  for (const [variable, value] of parked) values.set(variable, value);
+  const values = presentValues();
   const keyOf = naming();
   const notes = new Map<string, string>();
   const note: Noter = (node, text) => {
@@ -83,8 +79,6 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
   const isSame = (variable: Variable): boolean => Object.is(variable.initial, values.get(variable));
   second.list([...values].flatMap(([variable, value], i) => (isSame(variable) ? [] : [i, value])));
   noteUnreadable(nodes, second, note);
-  const chanceOf = ({ file, name }: Variable): Chance[] =>
-    program.files.find(({ path }) => path === file)?.chance.filter(([of]) => of === name) ?? [];
   for (const variable of values.keys()) {
     if (isObject(variable.initial) && chanceOf(variable).length > 0)
       second.used.add(ids.get(variable.initial)!);
@@ -127,6 +121,18 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
   for (const { initial } of needed) writeInitial(first, initial);
   return joined([Uint8Array.of(FORMAT), ...first.parts(), ...second.parts()]);
 }
+
+function presentValues(): Map<Variable, unknown> {
+  const values = new Map<Variable, unknown>();
+  for (const { variables, read } of loadedFiles.values()) {
+    for (const [i, value] of read().entries()) values.set(variables[i]!, value);
+  }
+  for (const [variable, value] of parked) values.set(variable, value);
+  return values;
+}
+
+const chanceOf = ({ file, name }: Variable): Chance[] =>
+  program.files.find(({ path }) => path === file)?.chance.filter(([of]) => of === name) ?? [];
 
 function notesOfFiles(keyOf: (file: string, name: string) => string): Note[] {
   return [...loadedFiles].flatMap(([index, { variables, read }]) => {
