@@ -138,6 +138,7 @@ const CI: readonly Suite[] = [
     prepare: ["nice", "sh", "scripts/cached-python.sh"],
     command: vitest("python"),
   },
+  { name: "python-lint", budgetS: 60, cores: 1, command: ["sh", "scripts/check-python.sh"] },
   { name: "types", budgetS: 90, cores: 1, command: ["tsc", "--noEmit"] },
   {
     name: "breaking",

@@ -98,7 +98,8 @@ describe("the merge", () => {
       {
         name: "recent",
         reason: "value",
-        detail: "recent is a list, but the new code has a dict there: convert it in a migration",
+        detail:
+          "recent has the type list, but the new code has dict there: convert it in a migration",
       },
     ]);
     actor.upgrade("from collections import *\nrecent = deque(maxlen=2)\ncounts = defaultdict(int)");
@@ -107,21 +108,51 @@ describe("the merge", () => {
     );
   });
 
+  test.each([
+    [
+      "step = 'new'",
+      "step = 'paid'",
+      "import enum\nstep = enum.StrEnum('Step', 'new paid').new",
+      1,
+    ],
+    ["step = 0", "step = 1", "step = {}", 1],
+    ["step = 0", "step = 1", "step = 0.5", 0],
+    ["step = []", "step = [1]", "step = None", 0],
+  ])("after %s and %s, takes %j with %i losses", (before, line, after, losses) => {
+    expect(actorAfter(before, `global step; ${line}`).upgrade(after).lost).toHaveLength(losses);
+  });
+
+  test("finds the entries whose keys are objects of the top level", () => {
+    const code = "class Room: pass\nhall = Room()\nguests = {hall: []}";
+    const actor = actorAfter(code, "guests[hall].append(1)");
+    actor.upgrade(code);
+    expect(actor.run("len(guests), guests[hall]")).toBe("(1, [1])");
+  });
+
+  test("keeps an alias that the actor has made, even while the object is empty", () => {
+    const actor = actorAfter("a, b = {}, {}", "global a, b; a = b = {}");
+    actor.upgrade("a, b = {}, {}");
+    expect(actor.run("a is b")).toBe("True");
+  });
+
   test("keeps what the top level has drawn by chance", () => {
     const version = (text: string) => `
-import random, time, uuid
+import dataclasses, random, time, uuid
 session = uuid.uuid4().hex
 label = f"of-{session}"
 began = time.time()
 deck = [card for card in range(20)]
 random.shuffle(deck)
 user = {"color": random.choice(range(9999))}
-PROMPT = "${text}"`;
+PROMPT = "${text}"
+@dataclasses.dataclass
+class Chat: prompt: str; id: object = dataclasses.field(default_factory=uuid.uuid4)
+chat = Chat(PROMPT)`;
     const actor = new PythonActor(version("a"));
-    const before = actor.run("session, label, began, deck, user");
+    const before = actor.run("session, label, began, deck, user, chat.id");
     expect(actor.upgrade(version("b")).notes.map(({ name }) => name)).toEqual(["deck", "user"]);
-    expect(actor.run("session, label, began, deck, user")).toBe(before);
-    expect(actor.run("PROMPT")).toBe("'b'");
+    expect(actor.run("session, label, began, deck, user, chat.id")).toBe(before);
+    expect(actor.run("PROMPT, chat.prompt")).toBe("('b', 'b')");
   });
 });
 
@@ -142,6 +173,16 @@ describe("names", () => {
     expect(actor.upgrade(own).lost).toMatchObject([{ name: "state.py:count" }]);
     actor.upgrade(own, { drop: ["state.py:count"] });
     expect(actor.run("count, len(history)")).toBe("(3, 1)");
+  });
+
+  test("an imported name keeps its object after the other file has got a new one", () => {
+    const files = {
+      "agent.py": "import state\nfrom state import history, count",
+      "state.py": "history = []\ncount = 0",
+    };
+    const actor = actorAfter(files, "state.history = [1]; state.count = 1; history.append(2)");
+    actor.upgrade(files);
+    expect(actor.run("state.history, state.count, history, count")).toBe("([1], 1, [2], 0)");
   });
 
   test("two files may have the same name", () => {
@@ -220,6 +261,7 @@ class Point(typing.NamedTuple): x: int; y: typing.Any
 @dataclasses.dataclass(frozen=True, slots=True)
 class Key: name: str
 class Name(str): pass
+class Bag(dict): pass
 class Failure(Exception):
     def __init__(self, code, text): super().__init__(text); self.code = code
 class Person:
@@ -267,6 +309,7 @@ describe("values", () => {
       "value = Name('a'); value.more = 1",
       "type(value) is Name and (value, value.more) == ('a', 1)",
     ],
+    ["value = Bag(a=1); value.__dict__ = value", "value.a == 1 and vars(value) is value"],
     ["value = Failure(7, 'no')", "value.code == 7"],
     [
       "value = [random.Random(1), io.StringIO('ab')]; value[1].read(1)",
@@ -502,6 +545,17 @@ describe("migrations", () => {
     ["async def a(v): pass\nmigrations = [a]", "must not be async"],
   ])("fail with a reason: %s", (code, reason) => {
     expect(() => new PythonActor("").upgrade(code)).toThrow(reason);
+  });
+
+  test("may rename an object, and read a large constant, which both take later edits", () => {
+    const version = (name: string, text: string) =>
+      `${name} = ["${text}"]\nTABLE = "${text}" * 100_000\n`;
+    const list =
+      "def move(v): v['turns'] = v.pop('history'); v['turns'].append(len(v['TABLE']))\nmigrations = [move]";
+    const actor = actorAfter(version("history", "a"), "history.append(1)");
+    expect(actor.export().length).toBeLessThan(2000);
+    for (const text of "bc") actor.upgrade(version("turns", text) + list);
+    expect(actor.run("turns, TABLE[0]")).toBe("(['c', 1, 100000], 'c')");
   });
 
   test("leave a variable of that name alone", () => {

@@ -1,6 +1,6 @@
 from caxton import Context, Message
 
-# Each actor has its own variables. They survive crashes of the server.
+# Each actor has its own variables. They survive crashes of the server, and new versions of this file.
 greeted = 0
 
 
@@ -8,13 +8,3 @@ async def handle(message: Message, ctx: Context) -> str:
     global greeted
     greeted += 1
     return f"Hello {message.text}, you are number {greeted}."
-
-
-# A new version of this file gets the old one's variables through these functions.
-def export_state() -> int:
-    return greeted
-
-
-def import_state(state: int) -> None:
-    global greeted
-    greeted = state

@@ -198,7 +198,7 @@ class Classes:
                 self._needed.setdefault(cls, {})[name] = default
                 self.doubtful.add(cls)
         is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
-        plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described
+        plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described and "__dict__" not in names
         return plan
 
     @contextmanager

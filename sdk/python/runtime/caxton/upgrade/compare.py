@@ -13,23 +13,27 @@ _COMPARISONS_MAX = 10_000
 class Base:
     """The old initial values. Their objects are the actor's, so this keeps the contents that they had."""
 
-    def __init__(self, values: Iterable[Any], changed: dict[int, list[Any]]) -> None:
+    def __init__(self, values: Iterable[Any], changed: dict[int, list[Any]], may_change: bool) -> None:
+        """`changed` has the initial contents by the ids of the objects. With `may_change`, the others are copied."""
         self._changed = changed
-        # By id: each object with its initial content.
-        self.objects: dict[int, tuple[Any, list[Any]]] = {}
+        self._copies: dict[int, list[Any]] = {}
+        self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
             value = todo.pop()
             if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and _has_parts(value):
                 content = changed.get(id(value)) or content_of(value)
-                self.objects[id(value)] = (value, content)
+                self.objects[id(value)] = value
+                if may_change:
+                    self._copies[id(value)] = content
                 todo += [part for part in content if type(part) not in ATOMS]
 
     def content(self, value: Any) -> list[Any]:
-        return self.objects[id(value)][1] if id(value) in self.objects else content_of(value)
+        return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
 
-    def is_changed(self, value: Any) -> bool:
-        return id(value) in self._changed
+    def is_constant_row(self, value: Any) -> bool:
+        """Whether an initial object is unchanged and has only numbers and texts."""
+        return id(value) not in self._changed and ATOMS.issuperset(map(type, self.content(value))) and self.same(value, value)
 
     def same(self, value: Any, base: Any) -> bool:
         """Whether a value is what an initial value was."""

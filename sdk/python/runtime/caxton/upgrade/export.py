@@ -1,6 +1,7 @@
 """Exports the variables of an actor."""
 
 import gc
+from collections.abc import Iterator
 from typing import Any
 
 from . import initial
@@ -47,8 +48,11 @@ def export_variables(migrations: list[str]) -> bytes:
         written.update(dict.fromkeys(todo))
         changed.update(one for one in todo if not changed.isdisjoint(one.links))
     writer.write([])
+    large: set[Variable] = set()
     for at, variable in enumerate(everything):
-        if variable not in written and not _is_large(variable):
+        if _is_large(variable) or not large.isdisjoint(variable.links):
+            large.add(variable)
+        elif variable not in written:
             _write(writer, at, variable, [])
     writer.write([])
     return writer.output.getvalue()
@@ -57,14 +61,14 @@ def export_variables(migrations: list[str]) -> bytes:
 def _is_data(variable: Variable) -> bool:
     value = variable.get()
     if variable.origin is not None:
-        return value is not variable.initial and (variable.origin is ABSENT or value is not variable.origin.get())
+        return value is not (variable.initial if variable.origin is ABSENT else variable.origin.get())
     return value is not variable.initial or (value is not ABSENT and shapes[type(value)].kind != NAMED)
 
 
 def _is_large(variable: Variable) -> bool:
     contents = [variable.initial, *variable.contents[: _CONSTANT_CONTENTS_MAX + 1]]
     text = sum(len(part) for part in contents if type(part) in (str, bytes))
-    return len(contents) > _CONSTANT_CONTENTS_MAX or text > _CONSTANT_TEXT_MAX or any(map(_is_large, variable.links))
+    return len(contents) > _CONSTANT_CONTENTS_MAX or text > _CONSTANT_TEXT_MAX
 
 
 def _write(writer: Writer, at: int, variable: Variable, changes: list[tuple[Any, list[Any]]]) -> None:
@@ -74,7 +78,7 @@ def _write(writer: Writer, at: int, variable: Variable, changes: list[tuple[Any,
         writer.write([at, variable.get(), variable.initial, *(part for change in changes for part in change)])
 
 
-def _notes() -> Any:
+def _notes() -> Iterator[tuple[str, str]]:
     for one in initial.watched:
         if one.get() is not one.initial or any(one.changed_objects()):
             yield one.name, "has a function with data in a closure or a default argument, which is not carried"

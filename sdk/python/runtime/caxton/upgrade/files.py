@@ -13,6 +13,8 @@ from typing import Any
 from .own import OWN
 
 _CLOCKS = ("now", "utcnow", "today", "time", "time_ns", "monotonic")
+# Functions whose results are no choice among constants.
+_IDS = ("uuid1", "uuid4", "token_bytes")
 _STORES = ("STORE_NAME", "STORE_GLOBAL")
 
 
@@ -30,7 +32,7 @@ class File:
         self.sources: dict[str, tuple[str, ...]] = {}
         # Names that functions assign with `global`.
         self.rebound: set[str] = set()
-        # Names whose initial values come from random numbers or the clock. False if only a package has drawn them.
+        # Names whose initial values come from random numbers or the clock. True if they may be constants of the code.
         self.by_chance: dict[str, bool] = {}
         # Where the top level has drawn random numbers: offsets in its bytecode.
         self.draws: dict[int, bool] = {}
@@ -40,6 +42,8 @@ class File:
 files: dict[str, File] = {}
 # Attributes that the author's code assigns on objects other than `self`.
 assigned: set[str] = set()
+# Hashes of the texts and numbers in the author's code, until the top level has ended.
+constants: set[int] = set()
 _running: dict[str, File] = {}
 
 
@@ -89,18 +93,17 @@ def note_draw() -> None:
     if not _running:
         return
     frame: FrameType | None = sys._getframe(1)
-    is_direct = True
+    is_choice = True
     while frame is not None:
         code = frame.f_code
         file = _running.get(code.co_filename) or files.get(code.co_filename)
         if code.co_name == "<module>":
             if file is not None:
-                file.draws[frame.f_lasti] = is_direct
+                file.draws[frame.f_lasti] = is_choice
             return
         if file is not None:
-            file.by_chance.update((name, is_direct) for name in _rebound_by(code))
-        elif not is_standard(frame.f_globals.get("__name__", "")):
-            is_direct = False
+            file.by_chance.update((name, is_choice) for name in _rebound_by(code))
+        is_choice &= code.co_name not in _IDS
         frame = frame.f_back
 
 
@@ -146,6 +149,8 @@ def _read_names(file: File, code: CodeType) -> None:
     for constant in code.co_consts:
         if type(constant) is CodeType:
             _read_names(file, constant)
+        else:
+            constants.update(map(hash, constant if type(constant) in (tuple, frozenset) else [constant]))
 
 
 def _follow_chance(file: File, code: CodeType) -> None:
@@ -174,11 +179,11 @@ def _follow_chance(file: File, code: CodeType) -> None:
             has_time |= has_clock and name in _CLOCKS
             if operation != "LOAD_ATTR":
                 loaded.append(name)
-                chance = chance or file.by_chance.get(name) or chance
+                chance = chance or file.by_chance.get(name, chance)
         elif operation in _STORES:
             # A text with a date is more likely a prompt than a record of the start.
             if has_time and type(values.get(names[argument])) is not str:
-                file.by_chance[names[argument]] = True
+                file.by_chance[names[argument]] = bool(chance)
             elif chance is not None:
                 file.by_chance[names[argument]] = chance
         elif last == "END_FOR":

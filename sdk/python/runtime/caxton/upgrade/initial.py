@@ -5,15 +5,15 @@ It keeps each object with a list of its direct contents, and copies no object. O
 
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from enum import EnumType
+from enum import Enum, EnumType
 from itertools import chain
 from operator import is_
 from types import CellType, FunctionType, ModuleType
 from typing import Any
 
-from .files import File, files, is_own, is_standard
+from .files import File, constants, files, is_own, is_standard
 from .own import OWN
-from .shapes import ABSENT, ATOMS, COMPOSITE, LEAF, NAMED, REMADE, content_of, shapes
+from .shapes import ABSENT, ATOMS, COMPOSITE, LEAF, MAPPING, NAMED, REMADE, SEQUENCE, content_of, shapes
 
 # References to an object that has one holder, while `Variable.remember` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
@@ -114,6 +114,23 @@ class Variable:
                         if self.contents[key_at] in choices[id(value)]:
                             self.contents[key_at + length] = ABSENT
 
+    def forget_computed(self) -> bool:
+        """Makes all fields count as changed whose values the code does not spell out, such as ids. False if that fails."""
+        at = 0
+        for value in self.objects:
+            start, at = at + 1, at + 1 + self.contents[at]
+            kind = shapes[type(value)].kind
+            count = self.contents[start] if start < at else 0
+            items = start + 1 + 2 * count
+            keys = range(items, (items + at) // 2 if kind == MAPPING else items if kind == SEQUENCE else at)
+            for position in range(start + 1 + count, at):
+                part = self.contents[position]
+                if shapes[type(part)].kind == LEAF and not isinstance(part, Enum) and hash(part) not in constants:
+                    if position in keys:
+                        return False
+                    self.contents[position] = ABSENT
+        return bool(self.objects)
+
 
 # In the order of their definitions.
 variables: list[Variable] = []
@@ -137,6 +154,7 @@ def start(migrations: Any) -> None:
     is_started = True
     _migrations = migrations
     _record(files.values())
+    constants.clear()
 
 
 def add_late(file: File) -> None:
@@ -176,7 +194,10 @@ def _record(new_files: Iterable[File]) -> None:
             continue
         try:
             functions += [(variable, function) for function in variable.remember(homes)]
-        except MemoryError:
+            if variable in by_chance and not files[variable.file].by_chance[variable.name] and variable.forget_computed():
+                by_chance.remove(variable)
+        except Exception:
+            # Such as for lack of memory. The program must run anyway, and the variable then counts as changed.
             variable.initial = ABSENT
     for owner, function in functions:
         if function.__code__.co_filename in OWN:
@@ -204,11 +225,12 @@ def _add_globals(file: File, visited: set[int]) -> None:
             origin = next((one.origin or one for one in found if one and one.initial is variable.initial), None)
             if origin is not None or (name in file.imported and name not in file.rebound):
                 variable.origin = origin or ABSENT
+                variable.links = (origin,) if origin and origin is not ABSENT else ()
                 continue
         cls = type(variable.initial)
         kind = shapes[cls].kind
         is_data = kind not in (NAMED, REMADE) and (is_own(cls) or is_standard(cls.__module__))
-        if name in file.by_chance and (kind == LEAF or (is_data and file.by_chance[name])):
+        if name in file.by_chance and (kind == LEAF or is_data):
             by_chance.add(variable)
         _add_inner(file.path, name, variable.initial, visited)
 
@@ -218,7 +240,7 @@ def _add_inner(file: str, name: str, definition: Any, visited: set[int]) -> None
     if id(definition) in visited:
         return
     inner: list[Variable] = []
-    if isinstance(definition, type) and is_own(definition) and not isinstance(definition, EnumType):
+    if issubclass(type(definition), type) and is_own(definition) and not isinstance(definition, EnumType):
         visited.add(id(definition))
         namespaces.append((file, f"{name}.", definition))
         inner = [Variable(file, f"{name}.{key}", definition, key) for key in data_names(definition)]

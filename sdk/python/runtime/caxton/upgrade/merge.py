@@ -6,19 +6,23 @@ Last, `Merge.adopt` moves their contents into the new code's objects, because cl
 
 from collections import deque
 from itertools import islice
+from types import NoneType
 from typing import Any
 
-from .classes import Classes, Missing
+from .classes import Missing, is_stand_in
 from .compare import Base, match_items
 from .files import is_own, is_standard
 from .initial import captured
 from .shapes import (
     ABSENT,
+    ATOMS,
     COMPOSITE,
     LEAF,
     MAPPING,
+    NAMED,
     OBJECT,
     OPAQUE,
+    REMADE,
     SEQUENCE,
     SET,
     add_items,
@@ -55,6 +59,8 @@ class Place:
 class Pair:
     """An object of the actor, and the new code's object in the same place."""
 
+    __slots__ = ("attributes", "base", "entries", "is_adopted", "is_remade", "order", "ours", "place", "start", "theirs")
+
     def __init__(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         self.ours, self.base, self.theirs, self.place = ours, base, theirs, place
         self.is_adopted = False
@@ -74,9 +80,8 @@ def is_package_object(value: Any) -> bool:
 
 
 class Merge:
-    def __init__(self, base: Base, classes: Classes) -> None:
+    def __init__(self, base: Base) -> None:
         self._base = base
-        self._classes = classes
         self.pairs: dict[int, Pair] = {}
         # By the id of an object of the actor: the object, and what takes its place everywhere.
         self.moved: dict[int, tuple[Any, Any]] = {}
@@ -86,7 +91,8 @@ class Merge:
         self.notes: list[tuple[str, str]] = []
         # Fields in which the actor has chosen what is now the initial value, by the id of the new code's object.
         self.choices: dict[int, set[Any]] = {}
-        self._claimed: set[int] = set()
+        # The actor's object for each of the new code, by its id.
+        self._claimed: dict[int, Any] = {}
         self._next: deque[Pair] = deque()
         # An initial object is merged where the top level has put it first. So the actor's own objects wait, and so do
         # those of packages, which may hold the author's.
@@ -119,30 +125,34 @@ class Merge:
             if result is not ABSENT:
                 return result
         if kind >= OBJECT and type(ours) is not Missing and _fits(ours, base, theirs):
-            if id(ours) in self.pairs or id(theirs) in self._claimed:
-                is_pointer = ours is base and id(ours) in self.pairs and id(theirs) in self._claimed
-                if is_pointer or same(ours, base):
-                    return self._take(theirs)
-            if id(ours) not in self.pairs:
+            is_paired, is_claimed = id(ours) in self.pairs or id(ours) in self.moved, id(theirs) in self._claimed
+            # The place only points at an object whose home is elsewhere, in the old or the new code.
+            if ours is base and (is_paired or is_claimed) and ((is_paired and is_claimed) or same(ours, base)):
+                return self._take(theirs)
+            if ours is base and not is_paired and self._base.is_constant_row(ours):
+                # Saves memory in large tables.
+                self._claimed[id(theirs)] = ours
+                self.moved[id(ours)] = (ours, theirs)
+            elif not is_paired:
                 pair = self.pairs[id(ours)] = Pair(ours, base, theirs, place)
                 if ours is base:
                     self._claim(pair)
                 (self._next if ours is base and not is_package_object(ours) else self._last).append(pair)
             return ours
         if same(ours, base):
-            if ours is base and kind not in (LEAF, COMPOSITE) and (kind < OBJECT or type(ours) is Missing):
-                if shapes[type(theirs)].kind != LEAF and not isinstance(ours, type) and not callable(ours):
-                    self.moved.setdefault(id(ours), (ours, theirs))
+            has_no_name = type(ours) is Missing or (kind in (REMADE, OPAQUE) and not callable(ours))
+            if ours is base and has_no_name and shapes[type(theirs)].kind != LEAF:
+                self.moved.setdefault(id(ours), (ours, theirs))
             return self._take(theirs)
-        if kind == OPAQUE and ours is base and type(ours) is type(theirs) and _takes_state(ours):
+        if ours is base and type(ours) is type(theirs) and _takes_state(ours):
             theirs.setstate(ours.getstate()) if hasattr(ours, "getstate") else theirs.__init__(ours)
             self.moved[id(ours)] = (ours, theirs)
-        elif kind >= OBJECT and type(ours) is type(base) and type(ours) not in self._classes.doubtful:
-            if shapes[type(theirs)].kind >= COMPOSITE and shapes[type(theirs)].kind != kind and ours is not ABSENT:
-                names = type(ours).__name__, type(theirs).__name__
-                self.conflicts.append(
-                    (place, " is a {}, but the new code has a {} there: convert it in a migration".format(*names))
-                )
+        elif type(ours) is type(base) and _has_other_form(ours, theirs):
+            text = f" has the type {type(ours).__name__}, but the new code has {type(theirs).__name__} there"
+            if place.owner is not None or is_package_object(ours):
+                self.notes.append((place.path, f"{text.strip()}, so it starts anew, without its data"))
+                return self._take(theirs)
+            self.conflicts.append((place, f"{text}: convert it in a migration"))
         return ours
 
     def _composite(self, ours: Any, base: Any, theirs: Any, place: Place, level: int) -> Any:
@@ -163,7 +173,7 @@ class Merge:
         ours, theirs = pair.ours, pair.theirs
         if id(theirs) in self._claimed:
             return
-        self._claimed.add(id(theirs))
+        self._claimed[id(theirs)] = ours
         shape = shapes[type(ours)]
         is_large = shape.kind != OBJECT and shape.base.__len__(ours) > _MOVED_ITEMS_MAX
         is_alike = (
@@ -185,6 +195,9 @@ class Merge:
         their_attributes, their_items = split(content_of(theirs))
         if type(ours) is type(theirs):
             pair.attributes = self._fields(attributes_of(ours), base_attributes, their_attributes, pair, ".{}")
+        # A key without a value of its own, such as an object of the top level, is the actor's in both.
+        for at in range(len(their_items) // 2 if shape.kind == MAPPING else len(their_items) if shape.kind == SET else 0):
+            their_items[at] = self._claimed.get(id(their_items[at]), their_items[at])
         if shape.kind == MAPPING:
             base, new = _entries(base_items), _entries(their_items)
             pair.entries = self._fields(ours, base, new, pair, "[{!r}]")
@@ -192,7 +205,7 @@ class Merge:
                 pair.order = [*new]
         elif shape.kind == SET and has_base:
             pair.entries = dict.fromkeys({*base_items} - {*their_items}, ABSENT)
-            pair.entries.update((item, self._take(item)) for item in {*their_items} - {*base_items})
+            pair.entries.update((item, None) for item in {*their_items} - {*base_items})
         elif shape.kind == SEQUENCE and has_base:
             pair.start = self._sequence(ours, base_items, their_items, place)
 
@@ -269,6 +282,16 @@ def _fits(ours: Any, base: Any, theirs: Any) -> bool:
     kind = shapes[type(ours)].kind
     is_converted = type(ours) is type(base) and kind != OBJECT and kind == shapes[type(theirs)].kind
     return type(ours) is type(theirs) or (is_converted and is_standard(type(ours).__module__))
+
+
+def _has_other_form(ours: Any, theirs: Any) -> bool:
+    """Whether code that expects the new value would fail with the actor's. None says nothing about the form."""
+    classes = type(ours), type(theirs)
+    if any(cls in (NoneType, object, Missing) or is_stand_in(cls) or shapes[cls].kind == NAMED for cls in classes):
+        return False
+    are_numbers = isinstance(ours, (int, float)) and classes[1] in (bool, int, float)
+    is_exact = classes[0] is int and classes[1].__name__ in ("Decimal", "Fraction")
+    return not (are_numbers or is_exact or issubclass(*classes) or (issubclass(*classes[::-1]) and classes[0] not in ATOMS))
 
 
 def _takes_state(value: Any) -> bool:

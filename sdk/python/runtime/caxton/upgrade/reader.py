@@ -23,7 +23,7 @@ class Reader:
         self._pull = pull
         self._part = io.BytesIO()
         self._classes = classes
-        self.nodes: list[Any] = []
+        self.nodes: list[Any] = [classes.compose]
         if self._take(1)[0] != FORMAT:
             raise ValueError("the variables are from a later release of Caxton. Deploy this version again.")
 

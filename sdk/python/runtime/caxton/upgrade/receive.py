@@ -14,7 +14,7 @@ from .merge import Merge, Place
 from .migrations import Migration, check_order, run
 from .own import GUESSED, OWN
 from .reader import Reader
-from .shapes import ABSENT, NAMED, OPAQUE, shapes, split
+from .shapes import ABSENT, COMPOSITE, NAMED, OPAQUE, shapes, split
 from .survey import Survey
 from .targets import Targets, names_of
 
@@ -77,13 +77,14 @@ class Import:
         names = names_of([entry[:3] for entry in listed])
         self._old = {name: _Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
         changed: dict[int, list[Any]] = {}
-        for _ in range(2 if len(header["migrations"]) < len(self._migrations) else 1):
+        has_migrations = len(header["migrations"]) < len(self._migrations)
+        for _ in range(2 if has_migrations else 1):
             while entry := reader.read():
                 name = names[entry[0]]
                 self._values[name], self._old[name].base = entry[1:3]
                 for value, content in zip(entry[3::2], entry[4::2], strict=True):
                     changed.setdefault(id(value), self._adapted(value, content))
-        base = Base([old.base for old in self._old.values()], changed)
+        base = Base([old.base for old in self._old.values()], changed, has_migrations)
         # What the top level has put into a field is no loss.
         for key in self._classes.removed.keys() & base.objects.keys() - changed.keys():
             self._classes.forget_constants(key)
@@ -104,11 +105,14 @@ class Import:
             if at == done:
                 self._add_large_constants()
             deleted = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT}
-            before = {*self._values}
+            before = dict(self._values)
             with self._classes.showing_removed_fields():
                 run(name, migration, self._values)
-            for key in before - self._values.keys():
-                self._old.pop(key, None)
+            made = {id(value): key for key, value in self._values.items() if key not in self._old}
+            for key in [key for key in before if key not in self._values]:
+                # An object that has only got another name keeps its old initial value.
+                new = made.pop(id(before[key]), None) if shapes[type(before[key])].kind > COMPOSITE else None
+                self._old = {new if one == key and new else one: old for one, old in self._old.items() if one != key or new}
                 self._report["gone"].append(key)
             self._values = deleted | self._values
             self._report["migrations"].append(name)
@@ -118,8 +122,8 @@ class Import:
     def _add_large_constants(self) -> None:
         """They were not exported, so migrations get the new code's."""
         for variable in initial.variables:
-            if variable.origin is None and variable.name in self._old:
-                self._values.setdefault(variable.name, variable.get())
+            if variable.origin is None and variable.name in self._old and variable.name not in self._values:
+                self._values[variable.name] = self._old[variable.name].base = variable.get()
 
     def _rename(self, rename: dict[str, Any]) -> None:
         """The variables of a class or function follow it."""
@@ -142,7 +146,7 @@ class Import:
             report["gone"].append(key)
         changed = {key for key, value in values.items() if old[key].base is ABSENT or not base.same(value, old[key].base)}
         targets = self._find_targets(old, changed)
-        merge = Merge(base, self._classes)
+        merge = Merge(base)
         results = {
             key: merge.variable(key, values[key], old[key].base, target.get())
             for key, target in targets.items()
@@ -157,7 +161,7 @@ class Import:
                 parked[key] = self._park(key, old[key], base)
             elif key in changed and values[key] is not ABSENT and id(values[key]) not in merge.pairs:
                 self._lose(key, "gone", "")
-            elif key not in report["gone"] and not old[key].is_parked:
+            elif key not in report["gone"] and not old[key].is_parked and not old[key].is_imported:
                 report["gone"].append(key)
         survey = self._settle(merge, results, parked)
         for variable in initial.variables if merge.choices else ():

@@ -23,7 +23,7 @@ from types import (
 )
 from typing import Any
 
-from .files import is_own
+from .files import is_own, is_standard
 
 # The kinds of objects:
 # - LEAF is immutable and compared by value.
@@ -91,14 +91,13 @@ def _kind_of(cls: type, base: type) -> int:
         return LEAF
     if base in _COMPOSITES:
         return COMPOSITE
-    is_foreign = not is_own(cls)
-    if issubclass(cls, (type, ModuleType)) or (is_foreign and hasattr(cls, "__get__")):
+    if issubclass(cls, (type, ModuleType)) or (not is_own(cls) and hasattr(cls, "__get__")):
         return NAMED
     if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
     reducers = [one for one in cls.__mro__[:-1] if "__reduce__" in vars(one) or "__reduce_ex__" in vars(one)]
-    return OPAQUE if base is object and is_foreign and reducers else kind
+    return OPAQUE if base is object and is_standard(cls.__module__) and reducers else kind
 
 
 def is_hashed(cls: Any) -> bool:
@@ -118,7 +117,8 @@ def attributes_of(value: Any) -> dict[str, Any]:
     shape = shapes[type(value)]
     found: dict[str, Any] = object.__getattribute__(value, "__dict__") if shape.has_dict else {}
     if found is value:
-        return {"__dict__": value}
+        # A dict that is its own `__dict__`.
+        return {"__dict__": None}
     if shape.slots:
         found = dict(found)
         for name, member in shape.slots.items():
@@ -137,7 +137,9 @@ def set_attribute(target: Any, name: str, value: Any) -> None:
         member.__delete__(target) if value is ABSENT else member.__set__(target, value)
     elif value is ABSENT:
         del vars(target)[name]
-    elif name != "__dict__" and any(hasattr(type(vars(one).get(name)), "__set__") for one in cls.__mro__):
+    elif name == "__dict__":
+        object.__setattr__(target, name, target)
+    elif any(hasattr(type(vars(one).get(name)), "__set__") for one in cls.__mro__):
         vars(target)[name] = value
     else:
         object.__setattr__(target, name, value)

@@ -54,6 +54,9 @@ class Writer:
         self._stack: list[Steps] = []
         self._later: list[Steps] = []
         self._emptied: set[int] = set()
+        # The classes of named tuples, which `pickle` writes as calls of node 0.
+        self._tuples: dict[type, Any] = {}
+        self._number([_make_tuple])
         self._rounds: dict[int, int] = {}
 
     def write(self, items: list[Any]) -> None:
@@ -91,6 +94,7 @@ class Writer:
             operation |= PICKLED
             pickler = Pickler(pickled := io.BytesIO(), 5)
             pickler.memo = dict(zip(nodes, enumerate(nodes.values()), strict=True))
+            pickler.dispatch_table = self._tuples
             pickler.dump(items)
             data = pickled.getvalue()
         numbers = struct.pack(f"<{len(nodes)}I", *map(self.numbers.__getitem__, nodes))
@@ -120,8 +124,11 @@ class Writer:
                 group = [*compress(level, map({cls}.__contains__, classes))]
                 if cls in _TEXTS and (size := sum(map(len, group))) <= text:
                     text -= size
-                elif cls in _CONTAINERS and levels and (size := sum(map(len, group))) <= objects:
+                elif (cls in _CONTAINERS or _is_named_tuple(cls)) and levels and (size := sum(map(len, group))) <= objects:
                     objects -= size
+                    if cls not in _CONTAINERS:
+                        found += (cls, _make_tuple)
+                        self._tuples[cls] = _reduce_tuple
                     below += chain.from_iterable(group)
                     if cls is dict:
                         below += chain.from_iterable(map(dict.values, group))
@@ -225,6 +232,18 @@ class Writer:
         for at in parts:
             self._emit(PART, node[at : at + parts.step], {}, True)
         self._number([node])
+
+
+def _make_tuple() -> None:
+    """Stands for node 0, which is `Classes.compose` in the reader."""
+
+
+def _reduce_tuple(value: tuple[Any, ...]) -> tuple[Any, ...]:
+    return _make_tuple, (type(value), [*value])
+
+
+def _is_named_tuple(cls: type) -> bool:
+    return cls.__base__ is tuple and "_fields" in vars(cls) and not {"__iter__", "__len__"} & vars(cls).keys()
 
 
 def _size(node: Any) -> int:

@@ -1,0 +1,203 @@
+/** Deployments of agents in Python that have no code to save or load anything, on a real server. */
+import { execFileSync } from "node:child_process";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { pythonFiles } from "../../cli/python-files.ts";
+import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { type Outcome, runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { oneLine, shown, stepsOf, Terminal } from "../support/terminal.ts";
+import { manifest } from "../support/wire.ts";
+
+const CONVERSATIONS = 200;
+const PACKAGES = ["attrs==26.1.0", "pydantic==1.10.27", "typing_extensions==4.16.0"];
+
+const folder = mkdtempSync(join(tmpdir(), "caxton-python-"));
+let server: ServerProcess;
+let client: CaxtonClient;
+
+beforeAll(async () => {
+  server = await startServerProcess({ directory: join(folder, "data") });
+  client = connect({ endpoint: server.endpoint });
+});
+
+afterAll(async () => {
+  client.close();
+  await server.dispose();
+  rmSync(folder, { recursive: true });
+});
+
+const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
+const ask = async (address: string, text = "") =>
+  (await client.ask(`default/${address}`, text)).text;
+
+function deploy(name: string, code: string, spec = "{}"): Promise<Outcome> {
+  mkdirSync(join(folder, name), { recursive: true });
+  writeFileSync(join(folder, name, "agent.py"), code);
+  writeFileSync(join(folder, name, "agent.yaml"), manifest(name, spec));
+  return caxton("agent", "deploy", join(folder, name));
+}
+
+test("docs/python.md does what it says", async () => {
+  const terminal = new Terminal(folder);
+  onTestFinished(() => terminal.close());
+  await terminal.run(`export PATH="$PWD/bin:$PATH" CAXTON_ENDPOINT=${server.endpoint}; cd\n`);
+  const steps = stepsOf("docs/python.md");
+  expect(steps.at(-1)?.output).toContain("number 4");
+  for (const { script, output } of steps) {
+    expect(oneLine(await terminal.run(script)), script).toMatch(shown(output));
+  }
+});
+
+const CHAT = `
+from datetime import datetime
+
+history = [{"role": "system", "content": "Be breif."}]
+user = {"name": "nobody"}
+
+async def handle(message, ctx):
+    if message.text == "approval":
+        event = ctx.event("approval", timeout=600)
+        ctx.state.put("path", event.path)
+        await event.message
+    user["name"] = ctx.key
+    history.append({"role": "user", "content": message.text, "at": datetime.now()})
+    return f"{len(history) - 1} {history[0]['content']} {user}"
+`;
+
+const AS_CLASS = `
+from dataclasses import dataclass
+
+@dataclass
+class User:
+    name: str = "nobody"
+    plan: str = "free"
+
+    def __str__(self):
+        return f"{self.name} on {self.plan}"
+
+def make_user(variables):
+    variables["user"] = User(**variables["user"])
+
+migrations = [make_user]
+`;
+
+test("conversations live through a week of ordinary changes", async () => {
+  const keys = Array.from({ length: CONVERSATIONS }, (_, n) => `u${n}`);
+  // Most of them sleep through all versions.
+  const active = keys.slice(0, 10);
+  const expectReplies = async (asked: string[], reply: (key: string) => string): Promise<void> => {
+    expect(await Promise.all(asked.map((key) => ask(`chat/${key}`, "hi")))).toEqual(
+      asked.map(reply),
+    );
+  };
+  let code = CHAT;
+  const change = (from: string | RegExp, to: string, spec?: string) =>
+    deploy("chat", (code = code.replaceAll(from, to)), spec);
+  await deploy("chat", code);
+  await expectReplies(keys, (key) => `1 Be breif. {'name': '${key}'}`);
+  const approved = client
+    .ask("default/chat/waiting", "approval", { timeoutMs: 110_000 })
+    .catch(() => undefined);
+  const pathOf = async () =>
+    (await caxton("state", "get", "default/chat/waiting", "path")).stdout.trim();
+  await expect.poll(pathOf).toMatch(/^\//);
+
+  expect((await change("breif", "brief")).stderr).toContain("kept: history, user");
+  await expectReplies(active, (key) => `2 Be brief. {'name': '${key}'}`);
+  await change('"nobody"}', '"nobody", "plan": "free"}');
+  await expectReplies(active, (key) => `3 Be brief. {'name': '${key}', 'plan': 'free'}`);
+
+  const refused = await change("history", "turns");
+  const line = /paste below spec: (.*})/.exec(refused.stderr)?.[1];
+  expect(line).toBe("upgrade: { rename: { history: turns } }");
+  expect(await deploy("chat", code, `{${line}}`)).toMatchObject({ code: 0 });
+
+  code =
+    AS_CLASS + code.replace(/^user = .*/m, "user = User()").replace('user["name"]', "user.name");
+  const unconverted = await deploy("chat", code.replace("migrations = ", ""));
+  expect(unconverted.stderr).toContain("user has the type dict, but the new code has User there");
+  expect(await deploy("chat", code)).toMatchObject({ code: 0 });
+  await expectReplies(active, (key) => `4 Be brief. ${key} on free`);
+  await change("} on {", "} with {");
+  await server.kill("SIGKILL");
+  client.close();
+  await approved;
+  server = await startServerProcess({ directory: join(folder, "data") });
+  client = connect({ endpoint: server.endpoint });
+
+  await expectReplies(keys, (key) => `${active.includes(key) ? 5 : 2} Be brief. ${key} with free`);
+  await fetch(`http://127.0.0.1:${server.restPort}${await pathOf()}`, { method: "POST" });
+  expect(await ask("chat/waiting")).toBe("2 Be brief. waiting with free");
+});
+
+/** Returns a folder with PACKAGES. Installs them at the first run. */
+function installedPackages(): string {
+  const target = join(import.meta.dirname, "../../.cache/python-packages", PACKAGES.join());
+  if (existsSync(target)) return target;
+  const partial = `${target}.${process.pid}`;
+  execFileSync("python3", [
+    "-m",
+    "pip",
+    "install",
+    "--quiet",
+    "--no-deps",
+    "--target",
+    partial,
+    ...PACKAGES,
+  ]);
+  renameSync(partial, target);
+  return target;
+}
+
+const models = (more: string): string => `
+import attrs, pydantic
+from shop import cart
+
+@attrs.define
+class Line:
+    item: str
+    ${more && "tags: list = attrs.Factory(list)"}
+
+class Order(pydantic.BaseModel):
+    item: str
+    ${more && "tags: list = []"}
+
+def handle(message, ctx):
+    cart.append((Line(message.text), Order(item=message.text)))
+    return repr(cart[0])
+`;
+
+test("objects of attrs and pydantic get new fields, also with a client that does not name the author's files", async () => {
+  const home = join(folder, "models");
+  mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
+  symlinkSync(installedPackages(), join(home, ".venv/lib/python3/site-packages"));
+  mkdirSync(join(home, "shop"));
+  writeFileSync(join(home, "shop/__init__.py"), "cart = []");
+  expect(await deploy("models", models(""), "{limits: {memoryPagesMax: 512}}")).toMatchObject({
+    code: 0,
+  });
+  await ask("models/x", "tea");
+
+  writeFileSync(join(home, "agent.py"), models("more"));
+  const { files, ownFiles } = pythonFiles(home, "agent.py");
+  expect(ownFiles).toEqual(["agent.py", "shop/__init__.py"]);
+  const { upgrade } = await client.deploy({
+    manifest: readFileSync(join(home, "agent.yaml"), "utf8"),
+    source: { $case: "bundle", value: { language: "python", files } },
+  });
+  expect(upgrade).toMatchObject({ kept: ["cart"], added: [] });
+  expect(upgrade!.notes.map(({ name }) => name)).toContain("pydantic");
+  expect(await ask("models/x")).toBe("(Line(item='tea', tags=[]), Order(item='tea', tags=[]))");
+});
