@@ -136,6 +136,17 @@ export class PythonActor {
   }
 }
 
+/** Returns an actor that has run these statements. */
+export function actorAfter(program: Program, ...lines: string[]): PythonActor {
+  const actor = new PythonActor(program);
+  actor.run(...lines, "0");
+  return actor;
+}
+
+export const rename = (from: string, to: string, beforeMigration = 0) => ({
+  renames: [{ from, to, beforeMigration }],
+});
+
 function start(version: LoadedModule): Solo {
   const solo = new Solo(version, { spec: "limits: {fuelPerMessage: 5000000000}" });
   solo.seed = ++seed;

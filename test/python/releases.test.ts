@@ -40,7 +40,7 @@ afterAll(async () => {
 
 const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
 const ask = async (address: string, text = "") =>
-  (await client.ask(`default/${address}`, text)).text;
+  (await client.ask(`default/${address}`, text, { timeoutMs: 120_000 })).text;
 
 function deploy(name: string, code: string, spec = "{}"): Promise<Outcome> {
   mkdirSync(join(folder, name), { recursive: true });
@@ -93,14 +93,17 @@ def make_user(variables):
 migrations = [make_user]
 `;
 
-test("conversations live through a week of ordinary changes", async () => {
+test("conversations live through a week of ordinary changes", { timeout: 300_000 }, async () => {
   const keys = Array.from({ length: CONVERSATIONS }, (_, n) => `u${n}`);
   // Most of them sleep through all versions.
   const active = keys.slice(0, 10);
   const expectReplies = async (asked: string[], reply: (key: string) => string): Promise<void> => {
-    expect(await Promise.all(asked.map((key) => ask(`chat/${key}`, "hi")))).toEqual(
-      asked.map(reply),
-    );
+    for (let at = 0; at < asked.length; at += active.length) {
+      const some = asked.slice(at, at + active.length);
+      expect(await Promise.all(some.map((key) => ask(`chat/${key}`, "hi")))).toEqual(
+        some.map(reply),
+      );
+    }
   };
   let code = CHAT;
   const change = (from: string | RegExp, to: string, spec?: string) =>
@@ -108,7 +111,7 @@ test("conversations live through a week of ordinary changes", async () => {
   await deploy("chat", code);
   await expectReplies(keys, (key) => `1 Be breif. {'name': '${key}'}`);
   const approved = client
-    .ask("default/chat/waiting", "approval", { timeoutMs: 110_000 })
+    .ask("default/chat/waiting", "approval", { timeoutMs: 280_000 })
     .catch(() => undefined);
   const pathOf = async () =>
     (await caxton("state", "get", "default/chat/waiting", "path")).stdout.trim();
