@@ -5,6 +5,8 @@ import struct
 FORMAT = 1
 # Operation, number of nodes that the record refers to, and length of its data.
 HEAD = struct.Struct("<BII")
+# RESULT is a list for the caller. LEAVES, EMPTY, MAKE and LONG make nodes: texts and values, empty containers and objects, one
+# object from a recipe, and a text or buffer whose PARTs follow. FILL, ITEMS and STATE give nodes their contents.
 RESULT, LEAVES, EMPTY, FILL, ITEMS, MAKE, STATE, LONG, PART = range(9)
 # Added to the operation if the data is from `pickle`, and not from `marshal`.
 PICKLED = 128
