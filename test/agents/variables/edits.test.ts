@@ -205,15 +205,16 @@ describe("variables", () => {
     expect(shown(await upgrade(later, b(2)))).toEqual(["first 2", "n", 2, true]);
   });
 
-  test("with state in closures or weak maps are noted", async () => {
+  test("with state that is out of reach are noted", async () => {
     const source = agent(
-      `function makeCounter() { let n = 0; return () => ++n; } const twice = (f) => (x) => f(f(x));
+      `import { EventEmitter } from "node:events"; const bus = new EventEmitter(), huge = new Array(300000).fill(0);
+       function makeCounter() { let n = 0; return () => ++n; } const twice = (f) => (x) => f(f(x));
        const next = makeCounter(), pure = twice(Math.abs), meta = new WeakMap(), users = [];`,
-      "next(); users.push({}); meta.set(users[0], pure(1));",
+      "bus.on('a', () => m); huge[1]++; next(); users.push({}); meta.set(users[0], pure(1));",
       "0",
     );
     const { report } = await upgrade(await changed(source), source);
-    expect(report!.notes.map(({ name }) => name)).toEqual(["meta", "next"]);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["bus", "meta", "next", "huge"]);
   });
 
   test("keep timer ids that hit no new timer, and timers go to importTimers", async () => {

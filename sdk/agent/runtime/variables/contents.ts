@@ -84,7 +84,7 @@ export function kindOf(value: unknown): number {
   return KINDS[root] ?? (value instanceof Error ? ERROR : OPAQUE);
 }
 
-/** `isForeign` says that the value belongs to a package. Its functions, caches and hidden fields are then left out. */
+/** `isForeign` says that the value belongs to a package. Its methods, caches and hidden fields are then left out. */
 export function contentOf(value: unknown, kind: number, isForeign: boolean): Content {
   if (kind > CODE || typeof value === "symbol" || (kind === CODE && isForeign)) {
     return { items: itemsOf(value as object, kind), fields: NOTHING };
@@ -145,12 +145,13 @@ function privatesOf(value: object) {
 
 function fieldsOf(object: object, kind: number, isForeign: boolean): unknown[] {
   const fields: unknown[] = [];
+  const isOfPackage = isForeign && lineageOfObject(object).origin === "package";
   const onlyEnumerable = isForeign || kind === ARRAY;
   for (const key of kind === CODE ? Object.keys(object) : Reflect.ownKeys(object)) {
     const property = Reflect.getOwnPropertyDescriptor(object, key);
     if (property === undefined || (onlyEnumerable && property.enumerable !== true)) continue;
     const value: unknown = "value" in property ? property.value : ACCESSOR;
-    if (isForeign && (typeof value === "function" || /^_+cache/.test(String(key)))) continue;
+    if (isOfPackage && (typeof value === "function" || /^_+cache/.test(String(key)))) continue;
     fields.push(key, value);
   }
   if (kind === ERROR && !Object.hasOwn(object, "stack"))

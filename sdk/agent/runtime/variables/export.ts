@@ -13,7 +13,7 @@ import {
 } from "./changes.ts";
 import { lineageOf, shapes } from "./classes.ts";
 import * as contents from "./contents.ts";
-import { isObject, NONE } from "./contents.ts";
+import { isObject } from "./contents.ts";
 import { FORMAT, joined } from "./frames.ts";
 import { type Initial, initialIds } from "./initial.ts";
 import { type Chance, loadedFiles, naming, parked, program, type Variable } from "./program.ts";
@@ -135,14 +135,13 @@ const chanceOf = ({ file, name }: Variable): Chance[] =>
   program.files.find(({ path }) => path === file)?.chance.filter(([of]) => of === name) ?? [];
 
 function notesOfFiles(keyOf: (file: string, name: string) => string): Note[] {
-  return [...loadedFiles].flatMap(([index, { variables, read }]) => {
+  return [...loadedFiles].flatMap(([index, { variables }]) => {
     const { path, hidden } = program.files[index]!;
     const closures = hidden.map(([name, locals]) => ({
       name: name === "" ? path : keyOf(path, name),
       text: `keeps state in a closure (${locals}), which starts anew: to keep it, use top-level variables or a class`,
     }));
-    const values = read();
-    const large = variables.filter(({ initial }, i) => initial === NONE && isObject(values[i]));
+    const large = variables.filter(({ isLarge }) => isLarge === true);
     const text =
       "has a first value that is too large to compare, so it is kept whole: to take the new code's value, drop it";
     return [...closures, ...large.map(({ name }) => ({ name: keyOf(path, name), text }))];

@@ -18,9 +18,14 @@ import {
 } from "./contents.ts";
 import { shapes } from "./classes.ts";
 
-/** Number of objects, and of their items and fields, that are remembered for one variable. */
-export const INITIAL_OBJECTS_MAX = 50_000;
-const INITIAL_VALUES_MAX = 500_000;
+/**
+ * Number of objects, and of their keys and values, that the first values of a program may have together. It limits the memory and
+ * the fuel of the top level. A variable within a twentieth of these numbers is always remembered.
+ */
+const OBJECTS_MAX = 20_000;
+const VALUES_MAX = 200_000;
+const SMALL_SHARE = 1 / 20;
+const left = { objects: OBJECTS_MAX, values: VALUES_MAX };
 
 export interface Remembered extends Content {
   readonly kind: number;
@@ -78,7 +83,9 @@ export function isRemade(object: object): boolean {
   if ("~standard" in object) return true;
   if (lineageOfObject(object).origin === "engine") return false;
   const name = (object.constructor as { name?: unknown } | undefined)?.name;
-  return "apiKey" in object || "baseURL" in object || /Client\d*$/.test(String(name));
+  return (
+    "apiKey" in object || "baseURL" in object || /(Client|Format|Collator)\d*$/.test(String(name))
+  );
 }
 
 function look(value: unknown, parent: number): Remembered {
@@ -123,10 +130,8 @@ function add(
   ids: Map<unknown, number>,
   known?: (value: unknown) => Remembered | undefined,
 ): boolean {
-  const [objectsMax, lengthMax] = [
-    ids.size + INITIAL_OBJECTS_MAX,
-    list.length + INITIAL_VALUES_MAX,
-  ];
+  const objectsMax = ids.size + Math.max(left.objects, OBJECTS_MAX * SMALL_SHARE);
+  let valuesLeft = Math.max(left.values, VALUES_MAX * SMALL_SHARE);
   const due: unknown[] = [root, -1];
   while (due.length > 0) {
     const parent = due.pop() as number;
@@ -134,7 +139,10 @@ function add(
     if (ids.has(value)) continue;
     const { kind, isForeign, items, fields } = known?.(value) ?? lookSafely(value, parent);
     const id = list.length;
-    if (ids.size >= objectsMax || id + items.length + fields.length > lengthMax) return false;
+    valuesLeft -= items.length + fields.length;
+    if (ids.size >= objectsMax || valuesLeft < 0) return false;
+    left.objects--;
+    left.values -= items.length + fields.length;
     ids.set(value, id);
     list.push(value, isForeign ? kind + FOREIGN : kind, parent, items.length, fields.length);
     for (const item of items) list.push(item);

@@ -28,6 +28,8 @@ export interface Variable {
   readonly name: string;
   /** NONE if every value counts as one that the actor has set. */
   initial: unknown;
+  /** True if its first value is too large to be remembered. */
+  isLarge?: boolean;
 }
 
 export interface LoadedFile {
@@ -71,6 +73,7 @@ function noteFirstValues(files: readonly LoadedFile[]): void {
   const isKnown = remember(values);
   for (const [i, variable] of files.flatMap(({ variables }) => variables).entries()) {
     if (isKnown[i] === true) variable.initial = values[i];
+    else variable.isLarge = true;
   }
 }
 
