@@ -72,7 +72,7 @@ preparing.adapter.prepare!(compiledRuntime);
 const prepared = preparing.image();
 
 /** Does what a deployment does. Throws if the top level fails. */
-export function build(program: Program): LoadedModule {
+function build(program: Program): LoadedModule {
   const files = typeof program === "string" ? { "agent.py": program } : program;
   const packed = Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! }).map(
     ([path, text]) => `${path} ${Buffer.byteLength(text)}\n${text}`,
