@@ -42,7 +42,7 @@ export class Layouts {
       let isSame = latest !== undefined && latest.prototype === prototype;
       if (!isSame && this.layoutsOf(prototype, object) === undefined) return undefined;
       const keys = ownKeys(object) as string[];
-      const { length } = keys;
+      const length = keys.length;
       if (length > KEYS_MAX || !isExtensible(object)) return undefined;
       const before = isSame ? latest!.keys : keys;
       for (let i = 0; i < length; i++) {

@@ -127,7 +127,7 @@ export class ValueReader extends FrameReader {
     const { value } = this;
     const object = isPlain ? {} : this.shell({}, contents.OBJECT, of);
     if (at >= 0) this.shared.set(at, object);
-    const { length } = keys;
+    const length = keys.length;
     if (isPlain) for (let i = 0; i < length; i++) (object as Fields)[keys[i]!] = value();
     else for (let i = 0; i < length; i++) setField(object, keys[i], value());
     return object;

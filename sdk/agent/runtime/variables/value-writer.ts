@@ -72,8 +72,8 @@ export class ValueWriter extends FrameWriter {
 
   private value(value: unknown): void {
     if (typeof value === "string") {
-      const { tokens } = this;
-      const { length } = value;
+      const tokens = this.tokens;
+      const length = value.length;
       const at = this.written.getOrInsert(value, tokens.length);
       if (at !== tokens.length) {
         tokens[at]! |= SHARED;
@@ -148,7 +148,8 @@ export class ValueWriter extends FrameWriter {
 
   /** Most objects are records, so this path is short. */
   private object(object: object): void {
-    const { tokens, depth } = this;
+    const tokens = this.tokens;
+    const depth = this.depth;
     if (tokens.length > this.tokensMax) this.endFrame();
     const at = this.written.get(object);
     if (at !== undefined) {
@@ -164,13 +165,14 @@ export class ValueWriter extends FrameWriter {
     }
     this.written.set(object, tokens.length);
     tokens.push((layout.number << NUMBER_SHIFT) | frames.RECORD);
-    const { keys, privates } = layout;
+    const keys = layout.keys;
+    const privates = layout.privates;
     if (layout.number === this.layoutsWritten) {
       this.layoutsWritten++;
       this.values([this.inspector.prototypeOf(object), ...keys, ...privates.keys()]);
     }
     this.depth = depth + 1;
-    for (let i = 0, { length } = keys; i < length; i++) this.value((object as Fields)[keys[i]!]);
+    for (let i = 0, length = keys.length; i < length; i++) this.value((object as Fields)[keys[i]!]);
     if (privates.size > 0) for (const one of privates.values()) this.value(one[1](object));
     this.depth = depth;
   }
