@@ -76,7 +76,7 @@ export function serve(agent: AgentModule): void {
     rejected,
   );
   skipTimerIds(TOP_LEVEL_TIMERS);
-  started();
+  started(agent.migrations);
 }
 
 function answer(agent: AgentModule, { kind }: { kind: string }): Uint8Array {

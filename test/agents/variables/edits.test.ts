@@ -263,6 +263,20 @@ describe("migrations", () => {
     expect(() => before.upgrade(reordered)).toThrow(/the migration "index" failed/);
   });
 
+  test("are no variables, whatever holds them", async () => {
+    const version = (count: number): string =>
+      agent(
+        `let n = 0; const one = { name: "0", run: (v) => (v.n += 10) }, more = [1, 2].map((i) => ({ name: "" + i, run: (v) => (v.n *= 2) }));
+         const all = { list: [one, ...more].slice(0, ${count}) }, list = all.list; export { list as migrations };`,
+        "n++;",
+        "n",
+      );
+    const [before, code] = [await changed(version(0)), await build(version(3))];
+    const actors = [before, await upgrade(before, version(1))].map((one) => one.upgrade(code));
+    expect(actors.map((actor) => shown(actor.upgrade(code)))).toEqual([44, 44]);
+    expect(actors[1]!.report).toMatchObject({ kept: ["n"], added: [], gone: [], notes: [] });
+  });
+
   test("are asked for when the form of the data changes", async () => {
     const { report } = await upgrade(await changed(first), last(SPLIT), { renames });
     expect(report!.lost).toEqual([

@@ -86,6 +86,8 @@ export interface Version {
     isMoved: boolean;
   }[];
   readonly classFields: number;
+  /** Each migration doubles the unit in which the steps are counted. */
+  readonly migrations: number;
 }
 
 export function firstVersion(random: SeededRandom): Version {
@@ -96,13 +98,17 @@ export function firstVersion(random: SeededRandom): Version {
     more: 0,
     isMoved: false,
   }));
-  return { variables, classFields: 0 };
+  return { variables, classFields: 0, migrations: random.below(2) };
 }
 
-export function edited({ variables, classFields }: Version, random: SeededRandom): Version {
+export function edited(
+  { variables, classFields, migrations }: Version,
+  random: SeededRandom,
+): Version {
   const one = (probability: number): number => Number(random.chance(probability));
   return {
     classFields: classFields + one(0.4),
+    migrations: migrations + random.below(3),
     variables: variables.map((variable) => ({
       ...variable,
       name: random.chance(0.2) ? `${variable.name}x` : variable.name,
@@ -114,7 +120,7 @@ export function edited({ variables, classFields }: Version, random: SeededRandom
 }
 
 /** A message is a list of steps, each of three numbers. The reply describes all variables, with their sharing. */
-export function filesOf({ variables, classFields }: Version): Record<string, string> {
+export function filesOf({ variables, classFields, migrations }: Version): Record<string, string> {
   const declared = (isMoved: boolean): string =>
     variables
       .flatMap((variable, i) => {
@@ -141,6 +147,8 @@ export function filesOf({ variables, classFields }: Version): Record<string, str
   const imports = `import { Box, helper, pool } from "./shared.js";`;
   const index = `${imports} import * as moved from "./moved.js";
     ${declared(false)}
+    let count = 0;
+    export const migrations = [${fields(migrations, (i) => `{ name: "m${i}", run(v) { v.count *= 2; } },`)}];
     function show(value, seen) {
       if (typeof value === "function") return value === helper ? "helper" : "?";
       if (typeof value !== "object" || value === null) return typeof value + String(value);
@@ -161,8 +169,9 @@ export function filesOf({ variables, classFields }: Version): Record<string, str
         const x = makers[n % makers.length](), steps = all[which % all.length][1]();
         steps[step % (steps.length || 1)]?.(x);
         pool.push(x);
+        count += ${2 ** migrations};
       }
-      return JSON.stringify(show([all.map(([get]) => get()), pool], new Map()));
+      return JSON.stringify(show([all.map(([get]) => get()), pool, count], new Map()));
     }`;
   return { "index.js": index, "moved.js": `${imports}\n${declared(true)}`, "shared.js": shared };
 }

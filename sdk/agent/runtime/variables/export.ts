@@ -16,7 +16,15 @@ import * as contents from "./contents.ts";
 import { isObject } from "./contents.ts";
 import { FORMAT, joined } from "./frames.ts";
 import { type Initial, initialIds } from "./initial.ts";
-import { type Chance, loadedFiles, naming, parked, program, type Variable } from "./program.ts";
+import {
+  type Chance,
+  loadedFiles,
+  migrationParts,
+  naming,
+  parked,
+  program,
+  type Variable,
+} from "./program.ts";
 import { ValueWriter } from "./value-writer.ts";
 
 export interface Note {
@@ -125,7 +133,8 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
 function presentValues(): Map<Variable, unknown> {
   const values = new Map<Variable, unknown>();
   for (const { variables, read } of loadedFiles.values()) {
-    for (const [i, value] of read().entries()) values.set(variables[i]!, value);
+    for (const [i, value] of read().entries())
+      if (!migrationParts.has(variables[i]!.initial)) values.set(variables[i]!, value);
   }
   for (const [variable, value] of parked) values.set(variable, value);
   return values;

@@ -1,5 +1,12 @@
 /** Finds the variables of this version that belong to those of the old one. */
-import { type Chance, loadedFiles, naming, program, type Variable } from "./program.ts";
+import {
+  type Chance,
+  loadedFiles,
+  migrationParts,
+  naming,
+  program,
+  type Variable,
+} from "./program.ts";
 
 /** A variable of this version. */
 export interface Target {
@@ -16,18 +23,20 @@ export interface Target {
 export function targets(): Target[] {
   const keyOf = naming();
   return program.files.flatMap(({ path, names, chance, load }, index) =>
-    names.map((name, i) => ({
-      key: keyOf(path, name),
-      file: path,
-      name,
-      chance: chance.filter(([of]) => of === name),
-      isLoaded: () => loadedFiles.has(index),
-      load: () => {
-        load?.();
-        const { variables, write } = loadedFiles.get(index)!;
-        return { variable: variables[i]!, set: (value) => write(i, value) };
-      },
-    })),
+    names
+      .map((name, i) => ({
+        key: keyOf(path, name),
+        file: path,
+        name,
+        chance: chance.filter(([of]) => of === name),
+        isLoaded: () => loadedFiles.has(index),
+        load: () => {
+          load?.();
+          const { variables, write } = loadedFiles.get(index)!;
+          return { variable: variables[i]!, set: (value) => write(i, value) };
+        },
+      }))
+      .filter((_, i) => !migrationParts.has(loadedFiles.get(index)?.variables[i]!.initial)),
   );
 }
 

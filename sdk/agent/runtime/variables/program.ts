@@ -5,7 +5,7 @@
  * 1. The first value of a variable is noted once: at the end of the top level, or when its file is loaded later.
  */
 import type { Migration } from "caxton";
-import { NONE } from "./contents.ts";
+import { isObject, NONE, OPAQUE } from "./contents.ts";
 import { remember } from "./initial.ts";
 import { ownFunctions, packages, restoring, shapes } from "./classes.ts";
 import { proxies } from "./uncarried.ts";
@@ -42,6 +42,8 @@ export interface LoadedFile {
 export const loadedFiles = new Map<number, LoadedFile>();
 /** Variables that this version lacks, kept since a rollback. */
 export const parked = new Map<Variable, unknown>();
+/** The list of migrations and its entries. They are code, whichever variables hold them. */
+export const migrationParts = new Set<unknown>();
 let hasStarted = false;
 
 export const program = Object.assign(restoring, {
@@ -62,7 +64,9 @@ export const program = Object.assign(restoring, {
 });
 
 /** Called at the end of the top level. */
-export function started(): void {
+export function started(migrations: unknown): void {
+  if (Array.isArray(migrations))
+    for (const part of [migrations, ...migrations.filter(isObject)]) migrationParts.add(part);
   hasStarted = true;
   noteFirstValues([...loadedFiles.values()]);
 }
@@ -70,7 +74,11 @@ export function started(): void {
 function noteFirstValues(files: readonly LoadedFile[]): void {
   const values = files.flatMap(({ read }) => read());
   for (const value of values) if (typeof value === "function") ownFunctions.add(value);
-  const isKnown = remember(values);
+  const isKnown = remember(values, (value) =>
+    migrationParts.has(value)
+      ? { kind: OPAQUE, isForeign: false, items: [], fields: [] }
+      : undefined,
+  );
   for (const [i, variable] of files.flatMap(({ variables }) => variables).entries()) {
     if (isKnown[i] === true) variable.initial = values[i];
     else variable.isLarge = true;

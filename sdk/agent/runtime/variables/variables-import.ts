@@ -230,7 +230,7 @@ class Import {
     for (const [key, now] of values) {
       const [old, target] = [byKey.get(key), matched.get(key)];
       const base = old === undefined ? NONE : olds.valueOf(old.base);
-      const isTold = !isCode(now) && old?.name !== "exports" && key !== "migrations";
+      const isTold = !isCode(now) && old?.name !== "exports";
       if (report.isDropped(key) || target === undefined) {
         const fresh = report.isDropped(key)
           ? olds.freshOf(target?.load().variable.initial)
@@ -275,7 +275,7 @@ class Import {
     for (const move of moves) move();
     const taken = new Set(matched.values());
     for (const target of this.targets) {
-      const isTold = !["exports", "migrations"].includes(target.name) && target.isLoaded();
+      const isTold = target.name !== "exports" && target.isLoaded();
       if (!taken.has(target) && isTold && !isCode(target.load().variable.initial))
         report.added.push(target.key);
     }
