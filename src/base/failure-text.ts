@@ -39,6 +39,8 @@ export function failureText(failure: Failure): string {
 }
 
 function findingText({ at, message, hint }: Finding): string {
+  // A hint with several lines ends with one to paste.
+  if (hint?.includes("\n") === true) return `  - ${at}: ${message}. ${hint}`;
   // A traceback ends with a line of its own.
   const gap = message.includes("\n") ? "\n" : " ";
   const fix = hint === undefined || hint === "" ? "" : `${gap}(${hint})`;

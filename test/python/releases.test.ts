@@ -123,7 +123,7 @@ test("conversations live through a week of ordinary changes", { timeout: 300_000
   await expectReplies(active, (key) => `3 Be brief. {'name': '${key}', 'plan': 'free'}`);
 
   const refused = await change("history", "turns");
-  const line = /paste below spec: (.*})/.exec(refused.stderr)?.[1];
+  const line = /paste below spec:\n *(.*)/.exec(refused.stderr)?.[1];
   expect(line).toBe("upgrade: { rename: { history: turns } }");
   expect(await deploy("chat", code, `{${line}}`)).toMatchObject({ code: 0 });
 

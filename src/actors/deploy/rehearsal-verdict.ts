@@ -105,7 +105,11 @@ function remedies(
     const guesses = missing.map(
       (name) => [name, only ?? nearest(name, added) ?? "NEW_NAME"] as const,
     );
-    const renames = Object.entries({ ...settings.rename, ...Object.fromEntries(guesses) });
+    // A name can't be on both sides, and the lineage remembers the earlier line.
+    const earlier = Object.entries(settings.rename ?? {}).filter(
+      ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),
+    );
+    const renames = [...new Map([...earlier, ...guesses])];
     const line = `rename: { ${renames.map((pair) => pair.map(quoted).join(": ")).join(", ")} }`;
     findings.push({
       at: "spec.upgrade.rename",
@@ -127,7 +131,7 @@ function remedies(
 /** Returns the end of a sentence that tells the author where to put a line of `spec.upgrade`. */
 export function pasteLine(settings: UpgradeSettings, line: string): string {
   const hasKey = Object.keys(settings).length > 0;
-  return hasKey ? `paste below spec.upgrade: ${line}` : `paste below spec: upgrade: { ${line} }`;
+  return hasKey ? `paste below spec.upgrade:\n${line}` : `paste below spec:\nupgrade: { ${line} }`;
 }
 
 export function actorCount(count: number): string {
