@@ -2,13 +2,13 @@
 
 import importlib
 from collections import namedtuple
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import Any, cast
 
 from .fields import COMPUTED, REQUIRED, Default, fields_of, private_prefix
-from .files import assigned, files
+from .files import assigned, files, is_own, mentioned
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
 
 # Reason, name and the end of the sentence, as in the report for the host.
@@ -38,8 +38,8 @@ class _Plan:
     def __init__(self) -> None:
         # The new name of each attribute. None if the class has no place for it.
         self.names: list[str | None] = []
-        # The new name and the old default of these, by their positions.
-        self.removed: dict[int, tuple[str, Any]] = {}
+        # The new names of these, by their positions.
+        self.removed: dict[int, str] = {}
         self.defaults: dict[str, Default] = {}
         self.is_plain = False
 
@@ -51,16 +51,22 @@ class Classes:
         self._is_rollback = is_rollback
         # The names of the old code's top level.
         self.old_names: Container[str] = ()
+        # The attributes that the old code assigns from outside of their classes.
+        self.old_assigned: Container[str] = ()
         # The old name of each class, and its old fields with their defaults.
         self._before: dict[type, tuple[str, dict[str, Any]]] = {}
         self._plans: dict[tuple[type, tuple[str, ...]], _Plan] = {}
-        # By the id of an object: the object, and its data in fields that its class no longer has.
+        # By the id of an object: the object, and its values in fields that its class no longer has. A space in front of a
+        # name marks a value that is no loss.
         self.removed: dict[int, tuple[Any, dict[str, Any]]] = {}
+        # By the id of an initial object that the actor has changed: the initial values of these fields.
+        self._removed_initial: dict[int, dict[str, Any]] = {}
+        # The old default of each field that is gone.
+        self._removed_defaults: dict[tuple[type, str], Any] = {}
         # New fields without a default, which each object of a class needs.
         self._needed: dict[type, dict[str, str]] = {}
         # The classes whose objects can have a problem.
         self.doubtful: set[type] = {Missing}
-        self._removed_names: set[tuple[type, str]] = set()
 
     def find(self, file: str, module: str, name: str) -> Any:
         """Returns ABSENT if there is no such definition. One of the author's may have moved to another file."""
@@ -132,18 +138,32 @@ class Classes:
         """Adapts the attributes that an object had after the old top level. The fields that are new count as unchanged."""
         plan = self._plan(type(target), tuple(before))
         found = {name: value for name, value in zip(plan.names, before.values(), strict=True) if name is not None}
-        removed = self.removed.get(id(target), (None, {}))[1]
-        for at, value in enumerate(before.values()):
-            if at in plan.removed and type(value) in ATOMS and removed.get(plan.removed[at][0], ABSENT) == value:
-                del removed[plan.removed[at][0]]
+        self._removed_initial[id(target)] = {
+            plan.removed[at]: one for at, one in enumerate(before.values()) if at in plan.removed
+        }
         new = plan.defaults.keys() - self._before.get(type(target), ("", {}))[1].keys()
         return found | {name: value for name, value in attributes_of(target).items() if name in new}
 
-    def forget_constants(self, key: int) -> None:
-        """Takes the id of an initial object that the actor has not changed."""
-        found = self.removed[key][1]
-        for name in [name for name in found if type(found[name]) in ATOMS and not name.startswith(" ")]:
-            found[f" {name}"] = found.pop(name)
+    def judge_removed(self, initial: Container[int], same: Callable[[Any, Any], bool]) -> Iterator[Any]:
+        """Call it when all objects are filled. Takes the ids of the initial objects, and yields those that would lose data."""
+        for key, (target, found) in self.removed.items():
+            for name, value in [*found.items()]:
+                default = self._removed_defaults[type(target), name]
+                if key in initial:
+                    is_data = not same(value, self._removed_initial.get(key, found).get(name, ABSENT))
+                else:
+                    is_plain = type(value) in (*ATOMS, list, dict, set, tuple)
+                    is_data = not is_plain or (bool(value) if default is None else value != default)
+                if not is_data or f"{type(target).__qualname__}.{name}" in self._drop:
+                    found[f" {name}"] = found.pop(name)
+                elif key in initial:
+                    yield target
+
+    def new_fields(self, lost: str) -> list[str]:
+        """Returns the names that a field such as `Cart.items` may have got."""
+        owner = lost.rpartition(".")[0]
+        classes = [cls for cls in self._before if cls.__qualname__ == owner]
+        return [f"{owner}.{name}" for cls in classes for name in fields_of(cls) if name not in self._before[cls][1]]
 
     def compose(self, cls: Any, items: list[Any]) -> Any:
         """Matches the items of a named tuple by their names."""
@@ -161,11 +181,8 @@ class Classes:
         return target
 
     def _adapted(self, target: Any, plan: _Plan, values: list[Any]) -> dict[str, Any]:
-        for at, (name, default) in plan.removed.items():
-            value = values[at]
-            is_empty = type(value) in (*ATOMS, list, dict, set, tuple) and (not value or value == default)
-            # Migrations can read all of them. Only those with data count as a loss.
-            self.removed.setdefault(id(target), (target, {}))[1][f" {name}" if is_empty else name] = value
+        for at, name in plan.removed.items():
+            self.removed.setdefault(id(target), (target, {}))[1][name] = values[at]
         return {name: value for name, value in zip(plan.names, values, strict=True) if name is not None}
 
     def _plan(self, cls: type, names: tuple[str, ...]) -> _Plan:
@@ -178,15 +195,16 @@ class Classes:
         for at, old in enumerate(names):
             name = self.renamed_field(cls, old, fields)
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
-            is_gone = old in old_fields and name not in fields and name not in assigned and not self._is_rollback
+            is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
+            is_gone = (old in old_fields or is_unused) and name not in fields and name not in assigned and not self._is_rollback
             is_dropped = f"{cls.__qualname__}.{name}" in self._drop
             if has_place and not is_gone and not is_dropped:
                 plan.names.append(name)
                 continue
             plan.names.append(None)
             if name not in fields:
-                plan.removed[at] = (name, old_fields.get(old))
-                self._removed_names.add((cls, name))
+                plan.removed[at] = name
+                self._removed_defaults[cls, name] = old_fields.get(old, ABSENT)
                 self.doubtful.add(cls)
         for name, default in fields.items():
             is_new = name not in old_fields or name in names
@@ -213,7 +231,7 @@ class Classes:
                 raise AttributeError(f"{type(target).__name__} has no attribute {name}")
             return found[f" {name}"]
 
-        shown = [(cls, name, vars(cls).get(name, ABSENT)) for cls, name in self._removed_names]
+        shown = [(cls, name, vars(cls).get(name, ABSENT)) for cls, name in self._removed_defaults]
         for cls, name, _ in shown:
             type.__setattr__(cls, name, property(partial(read, name), None, partial(read, name)))
         yield
@@ -228,7 +246,7 @@ class Classes:
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""
         for name in self.removed.get(id(value), (None, {}))[1]:
-            if not name.startswith(" ") and f"{cls.__qualname__}.{name}" not in self._drop:
+            if not name.startswith(" "):
                 yield "gone", f"{cls.__qualname__}.{name}", f".{name}"
         for name in self._needed.get(cls, ()):
             if (getattr(value, name) if isinstance(value, tuple) else attributes_of(value).get(name, _UNSET)) is _UNSET:

@@ -31,6 +31,9 @@ class Base:
     def content(self, value: Any) -> list[Any]:
         return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
 
+    def replace(self, value: Any, content: list[Any]) -> None:
+        self._changed[id(value)] = content
+
     def is_constant_row(self, value: Any) -> bool:
         """Whether an initial object is unchanged and has only numbers and texts."""
         return id(value) not in self._changed and ATOMS.issuperset(map(type, self.content(value))) and self.same(value, value)

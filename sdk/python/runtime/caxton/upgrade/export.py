@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import initial
-from .files import files
+from .files import assigned, files
 from .initial import Variable
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, NAMED, shapes
@@ -28,6 +28,7 @@ def export_variables(migrations: list[str]) -> bytes:
         "migrations": migrations,
         "files": {path: file.module.__name__ for path, file in files.items()},
         "names": [one.name for one in initial.variables],
+        "assigned": sorted(assigned),
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "notes": [*_notes()],
     }

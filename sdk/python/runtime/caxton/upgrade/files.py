@@ -42,6 +42,8 @@ class File:
 files: dict[str, File] = {}
 # Attributes that the author's code assigns on objects other than `self`.
 assigned: set[str] = set()
+# All globals and attributes that the author's code uses.
+mentioned: set[str] = set()
 # Hashes of the texts and numbers in the author's code, until the top level has ended.
 constants: set[int] = set()
 _running: dict[str, File] = {}
@@ -125,6 +127,7 @@ def _rebound_by(code: CodeType) -> list[str]:
 
 def _read_names(file: File, code: CodeType) -> None:
     names = code.co_names
+    mentioned.update(names)
     last, last_argument, source = "", 0, ""
     for _, operation, argument in instructions(code):
         if operation == "STORE_ATTR":

@@ -29,6 +29,7 @@ from .shapes import (
     attributes_of,
     compose,
     content_of,
+    entries_of,
     is_hashed,
     items_of,
     set_attribute,
@@ -89,6 +90,8 @@ class Merge:
         self.taken: set[int] = set()
         self.conflicts: list[tuple[Place, str]] = []
         self.notes: list[tuple[str, str]] = []
+        # The paths of changed fields that the new initial value lacks, each with those that it has gained.
+        self.orphans: dict[str, list[str]] = {}
         # Fields in which the actor has chosen what is now the initial value, by the id of the new code's object.
         self.choices: dict[int, set[Any]] = {}
         # The actor's object for each of the new code, by its id.
@@ -199,7 +202,7 @@ class Merge:
         for at in range(len(their_items) // 2 if shape.kind == MAPPING else len(their_items) if shape.kind == SET else 0):
             their_items[at] = self._claimed.get(id(their_items[at]), their_items[at])
         if shape.kind == MAPPING:
-            base, new = _entries(base_items), _entries(their_items)
+            base, new = entries_of(base_items), entries_of(their_items)
             pair.entries = self._fields(ours, base, new, pair, "[{!r}]")
             if has_base and len(base) == dict.__len__(ours) and [*base] == [*shape.base.keys(ours)]:
                 pair.order = [*new]
@@ -219,12 +222,13 @@ class Merge:
                     self.choices.setdefault(id(pair.theirs), set()).add(key)
             elif key not in base:
                 edits[key] = self._take(new)
+        gained = [place.path + step.format(key) for key in edits if type(key) is str and not dict.__contains__(ours, key)]
         for key, old in base.items():
             if key not in theirs and dict.__contains__(ours, key):
                 if self._base.same(dict.get(ours, key), old):
                     edits[key] = ABSENT
                 elif place.owner is None:
-                    self.notes.append((place.path + step.format(key), "is kept, but the new initial value no longer has it"))
+                    self.orphans[place.path + step.format(key)] = gained if type(key) is str else []
         return edits
 
     def _sequence(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> tuple[int, list[Any]]:
@@ -296,10 +300,6 @@ def _has_other_form(ours: Any, theirs: Any) -> bool:
 
 def _takes_state(value: Any) -> bool:
     return type(value) is bytearray or (type(value).__module__, type(value).__name__) == ("random", "Random")
-
-
-def _entries(items: list[Any]) -> dict[Any, Any]:
-    return dict(zip(items, items[len(items) // 2 :], strict=False))
 
 
 def _replace_start(sequence: Any, count: int, items: list[Any]) -> None:

@@ -10,6 +10,7 @@ from . import initial
 from .classes import Classes
 from .compare import Base
 from .initial import Variable
+from .keys import move_key, name_of
 from .merge import Merge, Place
 from .migrations import Migration, check_order, run
 from .own import GUESSED, OWN
@@ -49,9 +50,10 @@ class Import:
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
         self._import_late_files(header["files"])
         self._classes.old_names = {*header["names"]}
+        self._classes.old_assigned = {*header.get("assigned", ())}
         base = self._read(reader, header)
         del reader
-        self._migrate(len(header["migrations"]))
+        self._migrate(len(header["migrations"]), base)
         self._assign(base)
         for name, text in header["notes"]:
             self._note(name, text)
@@ -85,9 +87,10 @@ class Import:
                 for value, content in zip(entry[3::2], entry[4::2], strict=True):
                     changed.setdefault(id(value), self._adapted(value, content))
         base = Base([old.base for old in self._old.values()], changed, has_migrations)
-        # What the top level has put into a field is no loss.
-        for key in self._classes.removed.keys() & base.objects.keys() - changed.keys():
-            self._classes.forget_constants(key)
+        for value in [*self._classes.judge_removed(base.objects, base.same)]:
+            # A field that the object lacks makes it count as changed.
+            count, *rest = base.content(value)
+            base.replace(value, [count + 1, " ", *rest[:count], None, *rest[count:]])
         return base
 
     def _adapted(self, value: Any, content: list[Any]) -> list[Any]:
@@ -97,11 +100,11 @@ class Import:
         attributes = self._classes.initial_attributes(value, attributes)
         return [len(attributes), *attributes, *attributes.values(), *items]
 
-    def _migrate(self, done: int) -> None:
+    def _migrate(self, done: int, base: Base) -> None:
         renames = [*self._renames]
         for at, (name, migration) in [*enumerate(self._migrations.items())][done:]:
             while renames and renames[0]["beforeMigration"] <= at:
-                self._rename(renames.pop(0))
+                self._rename(renames.pop(0), base)
             if at == done:
                 self._add_large_constants()
             deleted = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT}
@@ -117,7 +120,7 @@ class Import:
             self._values = deleted | self._values
             self._report["migrations"].append(name)
         for rename in renames:
-            self._rename(rename)
+            self._rename(rename, base)
 
     def _add_large_constants(self) -> None:
         """They were not exported, so migrations get the new code's."""
@@ -125,9 +128,10 @@ class Import:
             if variable.origin is None and variable.name in self._old and variable.name not in self._values:
                 self._values[variable.name] = self._old[variable.name].base = variable.get()
 
-    def _rename(self, rename: dict[str, Any]) -> None:
+    def _rename(self, rename: dict[str, Any], base: Base) -> None:
         """The variables of a class or function follow it."""
         old, new = rename["from"], rename["to"]
+        self._move_key(base, old, new)
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
@@ -137,7 +141,15 @@ class Import:
                     if key in self._values:
                         self._values[name] = self._values.pop(key)
 
+    def _move_key(self, base: Base, old: str, new: str | None) -> None:
+        for key in self._old.keys() & self._values.keys():
+            start = f"{key}."
+            if old.startswith(start) and (new or old).startswith(start):
+                move_key(base, self._values[key], self._old[key].base, old.removeprefix(start), new and new.removeprefix(start))
+
     def _assign(self, base: Base) -> None:
+        for name in self._drop:
+            self._move_key(base, name, None)
         values, report = self._values, self._report
         old = self._old | {key: _Old() for key in values if key not in self._old}
         dropped = tuple(f"{name}." for name in self._drop)
@@ -179,7 +191,7 @@ class Import:
                 variable.put(variable.origin.get())
         data = [one for one in initial.variables if one.origin is None and shapes[type(one.initial)].kind != NAMED]
         names = names_of([(one.file, one.name, False) for one in data])
-        report["added"] = [name for name, one in zip(names, data, strict=True) if one not in used and "." not in one.name]
+        report["added"] += [name for name, one in zip(names, data, strict=True) if one not in used and "." not in one.name]
         report["gone"] = [key for key in report["gone"] if "." not in key.rpartition(":")[2] or key in self._drop]
 
     def _find_targets(self, old: dict[str, _Old], changed: set[str]) -> dict[str, Variable]:
@@ -205,6 +217,12 @@ class Import:
         for pair in merge.pairs.values():
             survey.walk(pair.ours, pair.place, is_pair=True)
         lost = {("value", place.name): place.path + text for place, text in merge.conflicts} | survey.lost
+        for path, gained in merge.orphans.items():
+            if gained and not self._is_rollback:
+                lost["gone", name_of(path)] = path
+                self._report["added"] += map(name_of, gained)
+            else:
+                self._note(path, "is kept, but the new initial value no longer has it")
         for key in parked:
             survey.walk(self._values[key], Place(key, key))
         for (reason, name), detail in lost.items():
@@ -212,6 +230,7 @@ class Import:
                 self._note(name, f"is not in this version. Its objects keep their data for a later one, such as {detail}")
             else:
                 self._lose(name, reason, detail)
+                self._report["added"] += self._classes.new_fields(name) if reason == "gone" else []
         for name, text in merge.notes + survey.notes:
             self._note(name, text)
         merge.adopt()

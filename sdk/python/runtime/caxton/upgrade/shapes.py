@@ -206,6 +206,11 @@ def split(content: list[Any]) -> tuple[dict[str, Any], list[Any]]:
     return dict(zip(content[1 : 1 + count], content[1 + count :], strict=False)), content[1 + 2 * count :]
 
 
+def entries_of(items: list[Any]) -> dict[Any, Any]:
+    """Takes the items of a mapping."""
+    return dict(zip(items, items[len(items) // 2 :], strict=False))
+
+
 def _digest(opaque: Any) -> int:
     """Returns a number that changes with the state of an object of the kind OPAQUE."""
     digest = 0

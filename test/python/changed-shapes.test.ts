@@ -1,0 +1,80 @@
+/** An actor in Python loses no data when a field or key gets another name, or a migration has a mistake. */
+import { describe, expect, test } from "vitest";
+import { actorAfter, rename } from "./guest.ts";
+
+describe("a field with another name", () => {
+  const desk = (field: string) => `class Desk:\n def __init__(self): self.${field}\n`;
+
+  test.each([
+    ["Desk", desk("$ = []") + "desk = Desk()", "desk.old.append(1)", "desk.$", "[1]"],
+    ["Desk", desk("$ = True") + "desk = Desk()", "desk.old = False", "desk.$", "False"],
+    [
+      "Desk",
+      desk("$ = True") + "made = []",
+      "made.append(Desk()); made[0].old = False",
+      "made[0].$",
+      "False",
+    ],
+    [
+      "Desk",
+      desk("$ = []") + "made = []",
+      "d = Desk(); d.old.append(1); made.extend([d, d.old])",
+      "made[0].$",
+      "[1]",
+    ],
+    ["state", "state = {'$': 0}", "state['old'] = 1", "state['$']", "1"],
+    ["state", "state = {'$': 0}", "global state; state = {'old': 1}", "state['$']", "1"],
+    [
+      "state.a.0",
+      "import types\nstate = {'a': [types.SimpleNamespace($=[])]}",
+      "state['a'][0].old.append(1)",
+      "state['a'][0].$",
+      "[1]",
+    ],
+  ])("of %s is refused, renamed and dropped: %j", (owner, code, line, look, value) => {
+    const named = (text: string, name: string) => text.replaceAll("$", name);
+    const actor = actorAfter(named(code, "old"), line);
+    expect(actor.upgrade(named(code, "new"))).toMatchObject({
+      lost: [{ name: `${owner}.old`, reason: "gone" }],
+      added: [`${owner}.new`],
+    });
+    actor.upgrade(named(code, "new"), rename(`${owner}.old`, `${owner}.new`));
+    expect(actor.run(named(look, "new"))).toBe(value);
+    actor.upgrade(named(code, "last"), { drop: [`${owner}.new`] });
+    expect(actor.run(named(look, "last"))).not.toBe(value);
+  });
+
+  test("is no loss if the actor has not changed it", () => {
+    const actor = actorAfter(desk("old = [1]; self.n = 0") + "desk = Desk()", "desk.n = 1");
+    actor.upgrade(desk("new = [2]; self.n = 0") + "desk = Desk()");
+    expect(actor.run("vars(desk) == {'new': [2], 'n': 1}")).toBe("True");
+  });
+
+  test.each(["desk = Desk()", ""])("is a loss if the rest is unchanged: %j", (rest) => {
+    const actor = actorAfter(desk("old = []; self.n = 0") + "desk = Desk()", "desk.old.append(1)");
+    const next = desk("n = 0") + rest;
+    expect(actor.upgrade(next).lost).toMatchObject([{ reason: "gone" }]);
+  });
+
+  test("is noticed if it is assigned outside of its class", () => {
+    const version = (name: string) =>
+      `class User: pass\nusers = []\ndef add(): users.append(User()); users[0].${name} = 5`;
+    const actor = actorAfter(version("old"), "add()");
+    expect(actor.upgrade(version("new")).lost).toMatchObject([{ name: "User.old" }]);
+    actor.upgrade(version("new"), rename("User.old", "User.new"));
+    expect(actor.run("vars(users[0])")).toBe("{'new': 5}");
+  });
+
+  test("has its new name in later migrations, and stays in a rollback", () => {
+    const actor = actorAfter("state = {'count': 0, 'a': 1}", "state['count'] = 1");
+    const list = "\ndef double(v): v['state']['total'] *= 2\nmigrations = [double]";
+    const renames = [
+      ...rename("state.count", "state.total").renames,
+      ...rename("state.a", "state.b").renames,
+    ];
+    actor.upgrade("state = {'total': 0, 'b': 2}" + list, { renames });
+    expect(actor.run("state")).toBe("{'total': 2, 'b': 2}");
+    actor.upgrade("state = {'sum': 0}" + list, { isRollback: true });
+    expect(actor.run("state")).toBe("{'total': 2, 'sum': 0}");
+  });
+});
