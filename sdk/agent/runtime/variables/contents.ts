@@ -31,7 +31,7 @@ export interface Content {
 
 export type Fields = Record<PropertyKey, unknown>;
 
-const GAP_ITEMS = 100_000;
+const GAP_ITEMS = 120_000;
 const NOTHING: readonly unknown[] = [];
 const pairs = (list: Iterable<unknown>): unknown[] => [JSON.stringify([...list])];
 const boxed = (box: object): unknown[] => [box.valueOf()];
@@ -221,7 +221,7 @@ export function addItems(object: object, kind: number, count: number, next: () =
   else if (kind === ARRAY) {
     const array = object as unknown[];
     // A large array grows without being copied only at the end of the memory. This leaves a gap below it for other allocations.
-    const gap = count > GAP_ITEMS ? new ArrayBuffer(4 * GAP_ITEMS) : undefined;
+    const gap = count > GAP_ITEMS ? new ArrayBuffer(8 * GAP_ITEMS) : undefined;
     for (let i = 0; i < count; i++) {
       if (i === GAP_ITEMS) gap?.transfer(0);
       const item = next();
