@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, posix } from "node:path";
 import type { BuildFailure, BuildOptions, Message, Plugin } from "esbuild";
+import { listingEnums } from "./enum-members.ts";
 import type { Finding } from "../errors.ts";
 import { absentImports, explainNodeModule, NODE_GLOBALS, nodeModules } from "./node-modules.ts";
 
@@ -94,13 +95,14 @@ export async function bundleAgent(
   }
 }
 
-function buildAgent(
+async function buildAgent(
   folder: string,
   entry: string,
   options: AgentOptions,
   absent: ReadonlySet<string>,
 ): Promise<Bundle> {
-  return runBundler({
+  const enums: string[] = [];
+  const bundle = await runBundler({
     ...options,
     absWorkingDir: folder,
     outfile: posix.join(folder, "agent.js"),
@@ -123,8 +125,12 @@ function buildAgent(
       nodeModules(folder, absent),
       ...(options.plugins ?? []),
       withoutDocument,
+      listingEnums(folder, enums),
     ],
   });
+  const { text } = bundle;
+  const at = text.lastIndexOf("//# sourceMappingURL=");
+  return { ...bundle, text: text.slice(0, at) + enums.sort().join("") + text.slice(at) };
 }
 
 /** Replaces "caxton" by the runtime that the node puts before the bundle. */

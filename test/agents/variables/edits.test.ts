@@ -233,6 +233,29 @@ describe("variables", () => {
   });
 });
 
+test("a member of an enum can't get another value without a migration", async () => {
+  const version = (members: string, more = ""): Files => ({
+    "index.ts": agent(
+      `import { Status } from "./status.ts"; enum Fee { Due = -1, Paid = 2, Waived = "w" } let status = Status.Open; ${more}`,
+      "status = Status.Paid;",
+      "[status === Status.Paid, Fee.Paid]",
+    ),
+    "status.ts": `export const enum Status { ${members} }`,
+  });
+  const [old, code] = [
+    await build(version("Open, Paid")),
+    await build(version("Open, Sent, Paid")),
+  ];
+  const [before, after] = [new Running(old), new Running(code)];
+  expect(shown(before.upgrade(code), "go")).toEqual([true, 2]);
+  for (const actor of [before, after]) actor.ask("go");
+  expect(() => before.upgrade(code)).toThrow(/\(Status.Paid from 1 to 2\).* their old values/);
+  expect(() => after.upgrade(old, { isRollback: true })).toThrow(/from 2 to 1.* --restore/);
+  expect(shown(await upgrade(before, version("Open, Sent = 2, Paid = 1")))).toEqual([true, 2]);
+  const converting = `export const migrations = [{ name: "sent", run: (v) => (v.status *= 2) }];`;
+  expect(shown(await upgrade(before, version("Open, Sent, Paid", converting)))).toEqual([true, 2]);
+});
+
 describe("migrations", () => {
   const first = agent(
     `let name = ""; const list = [];`,

@@ -18,6 +18,7 @@ import { FORMAT, joined } from "./frames.ts";
 import { type Initial, initialIds } from "./initial.ts";
 import {
   type Chance,
+  type EnumMember,
   loadedFiles,
   migrationParts,
   naming,
@@ -56,6 +57,7 @@ export interface Header extends Surroundings {
   /** All variables, except functions and classes that nothing in the export refers to. */
   readonly variables: readonly ExportedVariable[];
   readonly notes: readonly Note[];
+  readonly enums: readonly EnumMember[];
   /** Ids of the initial objects that the actor has changed, in the order of the second section. */
   readonly changed: readonly number[];
   readonly objects: number;
@@ -120,6 +122,7 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
     ...surroundings,
     variables,
     notes: [...[...notes].map(([name, text]) => ({ name, text })), ...notesOfFiles(keyOf)],
+    enums: program.enums,
     changed: changed.map(({ initial }) => initial.id),
     objects: needed.length,
   };

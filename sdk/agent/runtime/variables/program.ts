@@ -13,6 +13,8 @@ import { proxies } from "./uncarried.ts";
 /** A part of a first value that comes from random numbers or the time, and a digest of the code that makes it. */
 export type Chance = readonly [variable: string, path: readonly string[], digest: string];
 
+export type EnumMember = readonly [name: string, value: string, file: string];
+
 export interface SourceFile {
   readonly path: string;
   readonly names: readonly string[];
@@ -48,6 +50,7 @@ let hasStarted = false;
 
 export const program = Object.assign(restoring, {
   files: [] as readonly SourceFile[],
+  enums: [] as readonly EnumMember[],
   shapes,
   packages,
   proxy(proxy: object): object {

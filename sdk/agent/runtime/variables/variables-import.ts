@@ -5,6 +5,7 @@
 import type { Migration } from "caxton";
 import * as contents from "./contents.ts";
 import { clear, contentOf, type Fields, fill, isObject, kindOf, NONE } from "./contents.ts";
+import { requireSameEnums } from "./enums.ts";
 import type { ExportedVariable, Header, Surroundings } from "./export.ts";
 import { FORMAT } from "./frames.ts";
 import { remember } from "./initial.ts";
@@ -126,6 +127,8 @@ class Import {
       new Map(Object.entries(byKey)),
       isMigrating,
     );
+    if (!isMigrating && report.kept.length + parked.size > 0)
+      requireSameEnums(header.enums, report);
     this.instances.adapt(report, reader.uncarried);
     if (this.isDoubtful || isMigrating || reader.uncarried.size > 0)
       findLosses(values, olds, reader.results, report, variables);

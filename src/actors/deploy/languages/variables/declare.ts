@@ -5,6 +5,7 @@
 import type { AnyNode, Class, NewExpression, Program } from "acorn";
 import { simple } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../../../base/bundling/bundling.ts";
+import { enumMembersOf } from "../../../../base/bundling/enum-members.ts";
 import type { Insertions } from "../insertions.ts";
 import { type Binding, bodyOf, type BundleFile, filesOf, isFunction } from "./bundle-files.ts";
 import { describeClass, PROGRAM } from "./class-shapes.ts";
@@ -48,7 +49,8 @@ export function declareVariables(program: Program, insertions: Insertions, map: 
     const facts = JSON.stringify({ path, ...factsOf(file, declared, scope, code) });
     return `${facts.slice(0, -1)}${load}}`;
   });
-  const start = `var ${PROGRAM} = ${RUNTIME_VARIABLE}.program; ${PROGRAM}.files = [${table.join()}];`;
+  const enums = JSON.stringify(enumMembersOf(code.slice(body.end)));
+  const start = `var ${PROGRAM} = ${RUNTIME_VARIABLE}.program; ${PROGRAM}.files = [${table.join()}]; ${PROGRAM}.enums = ${enums};`;
   insertions.add(body.body.find((one) => !("directive" in one))!.start, start);
   for (const file of files) if (!file.isOwn) offerClasses(file, insertions, serving.start);
 }
