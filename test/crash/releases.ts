@@ -83,9 +83,10 @@ export class Releases {
     return true;
   }
 
-  /** Deploys the first version. Called before the first kill. */
+  /** Deploys the first version and creates all actors, so that each has a state to be restored to. */
   async deploy(wire: Wire): Promise<void> {
     await this.#upgrade(0)(wire);
+    await this.finish(wire);
   }
 
   #stepsOf(change: Change | undefined): Step[] {
