@@ -208,13 +208,36 @@ describe("variables", () => {
   test("with state that is out of reach are noted", async () => {
     const source = agent(
       `import { EventEmitter } from "node:events"; const bus = new EventEmitter(), huge = new Array(300000).fill(0);
-       function makeCounter() { let n = 0; return () => ++n; } const twice = (f) => (x) => f(f(x));
-       const next = makeCounter(), pure = twice(Math.abs), meta = new WeakMap(), users = [];`,
-      "bus.on('a', () => m); huge[1]++; next(); users.push({}); meta.set(users[0], pure(1));",
+       const meta = new WeakMap(), users = [];`,
+      "bus.on('a', () => m); huge[1]++; users.push({}); meta.set(users[0], 1);",
       "0",
     );
     const { report } = await upgrade(await changed(source), source);
-    expect(report!.notes.map(({ name }) => name)).toEqual(["bus", "meta", "next", "huge"]);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["bus", "meta", "huge"]);
+  });
+
+  test("in closures are lost if the actor has changed them, except in a rollback", async () => {
+    const code = await build({
+      "index.ts": `function makeCounter() { let n = 0; return () => ++n; } const from = (n) => () => n++;
+        const next = makeCounter(), first = next(), other = from(5), log = (() => { let lines; return { add: () => lines?.push(1).x }; })();
+        export const onMessage = async ({ text }) => ({ next, other, add: log.add, own: makeCounter(), lazy: async () => (await import("./lazy.ts")).use() })[text]();`,
+      "lazy.ts":
+        "export const use = (() => { const seen = new Set(); return () => seen.add(1).size; })(); use();",
+    });
+    const lost = (text: string, changes?: Changes): string[] => {
+      const actor = new Running(code);
+      actor.ask(text);
+      return actor.upgrade(code, changes).report!.lost.map(({ name }) => name);
+    };
+    expect(["own", "next", "other", "add", "lazy"].map((text) => lost(text))).toEqual([
+      [],
+      ["next.n"],
+      ["other.n"],
+      ["log.lines"],
+      ["use.seen"],
+    ]);
+    for (const changes of [{ drop: ["next.n"] }, { drop: ["next"] }, { isRollback: true }])
+      expect(lost("next", changes)).toEqual([]);
   });
 
   test("keep timer ids that hit no new timer, and timers go to importTimers", async () => {

@@ -18,6 +18,7 @@ import { FORMAT, joined } from "./frames.ts";
 import { type Initial, initialIds } from "./initial.ts";
 import {
   type Chance,
+  changedHidden,
   type EnumMember,
   loadedFiles,
   migrationParts,
@@ -27,6 +28,9 @@ import {
   type Variable,
 } from "./program.ts";
 import { ValueWriter } from "./value-writer.ts";
+
+const TOO_LARGE =
+  "has a first value that is too large to compare, so it is kept whole: to take the new code's value, drop it";
 
 export interface Note {
   readonly name: string;
@@ -57,6 +61,8 @@ export interface Header extends Surroundings {
   /** All variables, except functions and classes that nothing in the export refers to. */
   readonly variables: readonly ExportedVariable[];
   readonly notes: readonly Note[];
+  /** Local variables in closures of the top level that the actor has changed, with a variable or file that leads to them. */
+  readonly closures: readonly { readonly name: string; readonly local: string }[];
   readonly enums: readonly EnumMember[];
   /** Ids of the initial objects that the actor has changed, in the order of the second section. */
   readonly changed: readonly number[];
@@ -118,10 +124,13 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
       },
     ];
   });
+  for (const { file, name, isLarge } of values.keys())
+    if (isLarge === true) notes.set(keyOf(file, name), TOO_LARGE);
   const header: Header = {
     ...surroundings,
     variables,
-    notes: [...[...notes].map(([name, text]) => ({ name, text })), ...notesOfFiles(keyOf)],
+    notes: [...notes].map(([name, text]) => ({ name, text })),
+    closures: changedClosures(keyOf),
     enums: program.enums,
     changed: changed.map(({ initial }) => initial.id),
     objects: needed.length,
@@ -146,18 +155,14 @@ function presentValues(): Map<Variable, unknown> {
 const chanceOf = ({ file, name }: Variable): Chance[] =>
   program.files.find(({ path }) => path === file)?.chance.filter(([of]) => of === name) ?? [];
 
-function notesOfFiles(keyOf: (file: string, name: string) => string): Note[] {
-  return [...loadedFiles].flatMap(([index, { variables }]) => {
-    const { path, hidden } = program.files[index]!;
-    const closures = hidden.map(([name, locals]) => ({
-      name: name === "" ? path : keyOf(path, name),
-      text: `keeps state in a closure (${locals}), which starts anew: to keep it, use top-level variables or a class`,
-    }));
-    const large = variables.filter(({ isLarge }) => isLarge === true);
-    const text =
-      "has a first value that is too large to compare, so it is kept whole: to take the new code's value, drop it";
-    return [...closures, ...large.map(({ name }) => ({ name: keyOf(path, name), text }))];
-  });
+function changedClosures(keyOf: (file: string, name: string) => string): Header["closures"] {
+  const all = program.files.flatMap(({ path, hidden }) =>
+    hidden
+      .filter(([, , id]) => changedHidden.has(id))
+      .map(([name, local, id]) => ({ name: name === "" ? path : keyOf(path, name), local, id })),
+  );
+  // Several variables may lead to the same code. The first one stands for all.
+  return all.filter(({ id }, i) => all.findIndex((one) => one.id === id) === i);
 }
 
 function writeInitial(

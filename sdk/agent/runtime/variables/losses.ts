@@ -2,6 +2,7 @@
 import * as contents from "./contents.ts";
 import { isObject, NONE, setField } from "./contents.ts";
 import { classOf } from "./classes.ts";
+import type { Header } from "./export.ts";
 import { slotsOf } from "./merge.ts";
 import type { OldObject, OldObjects } from "./old-objects.ts";
 import { parked } from "./program.ts";
@@ -75,6 +76,17 @@ export function findLosses(
       return true;
     },
   );
+}
+
+/** A local variable is dropped as `variable.local`, because the rest of the variable may have data that is to be kept. */
+export function loseClosures(closures: Header["closures"], report: Report): void {
+  for (const { name, local } of closures) {
+    const whole = `${name}.${local}`;
+    if (report.isDropped(whole) || report.isDropped(report.renamed(name))) continue;
+    const text = `${local} is a variable in a closure, and the actor has changed it. Keep such state in top-level variables or a class`;
+    if (report.isRollback) report.note(whole, `starts anew: ${text}`);
+    else report.lose(whole, "value", text);
+  }
 }
 
 /** Deletes a client that the actor has added to an object of the top level. Code that adds one usually looks for it first. */

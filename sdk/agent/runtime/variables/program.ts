@@ -20,7 +20,7 @@ export interface SourceFile {
   readonly names: readonly string[];
   readonly chance: readonly Chance[];
   /** Local variables that closures of the top level change. `variable` is "" if no variable holds the closures. */
-  readonly hidden: readonly (readonly [variable: string, locals: string])[];
+  readonly hidden: readonly (readonly [variable: string, local: string, id: number])[];
   /** Runs the top level of a file that is loaded on demand, unless it has run. */
   readonly load?: () => void;
 }
@@ -46,13 +46,20 @@ export const loadedFiles = new Map<number, LoadedFile>();
 export const parked = new Map<Variable, unknown>();
 /** The list of migrations and its entries. They are code, whichever variables hold them. */
 export const migrationParts = new Set<unknown>();
+/** Ids of the `hidden` variables that the actor has changed. */
+export const changedHidden = new Set<number>();
 let hasStarted = false;
 
 export const program = Object.assign(restoring, {
   files: [] as readonly SourceFile[],
   enums: [] as readonly EnumMember[],
+  /** Above 0 while the top level of a file runs. */
+  loading: 1,
   shapes,
   packages,
+  changeHidden(id: number): void {
+    if (program.loading === 0) changedHidden.add(id);
+  },
   proxy(proxy: object): object {
     (proxies.made ??= new WeakSet()).add(proxy);
     return proxy;
@@ -71,6 +78,7 @@ export function started(migrations: unknown): void {
   if (Array.isArray(migrations))
     for (const part of [migrations, ...migrations.filter(isObject)]) migrationParts.add(part);
   hasStarted = true;
+  program.loading = 0;
   noteFirstValues([...loadedFiles.values()]);
 }
 

@@ -10,7 +10,7 @@ import type { ExportedVariable, Header, Surroundings } from "./export.ts";
 import { FORMAT } from "./frames.ts";
 import { remember } from "./initial.ts";
 import { Instances } from "./instances.ts";
-import { findLosses } from "./losses.ts";
+import { findLosses, loseClosures } from "./losses.ts";
 import { match, type Target, targets } from "./matching.ts";
 import { Merger } from "./merge.ts";
 import { migrate, requirePrefix } from "./migrations.ts";
@@ -140,6 +140,7 @@ class Import {
     reader.lock();
     for (const { name, text } of header.notes)
       if (!report.isDropped(report.renamed(name))) report.note(name, text);
+    loseClosures(header.closures, report);
     return header;
   }
 

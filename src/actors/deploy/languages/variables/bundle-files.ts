@@ -42,6 +42,10 @@ export function bodyOf(program: Program): BlockStatement | undefined {
   return callee.body.type === "BlockStatement" ? callee.body : undefined;
 }
 
+/** Returns the first position in the body of a function at which a statement can be inserted. */
+export const startOf = ({ body, start }: BlockStatement): number =>
+  body.findLast((one) => "directive" in one)?.end ?? start + 1;
+
 export function filesOf(body: BlockStatement, code: string): BundleFile[] {
   const files = new Map<string, BundleFile>();
   let file: BundleFile | undefined;

@@ -7,9 +7,17 @@ import { simple } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../../../base/bundling/bundling.ts";
 import { enumMembersOf } from "../../../../base/bundling/enum-members.ts";
 import type { Insertions } from "../insertions.ts";
-import { type Binding, bodyOf, type BundleFile, filesOf, isFunction } from "./bundle-files.ts";
+import {
+  type Binding,
+  bodyOf,
+  type BundleFile,
+  filesOf,
+  isFunction,
+  startOf,
+} from "./bundle-files.ts";
 import { describeClass, PROGRAM } from "./class-shapes.ts";
-import { chanceIn, hiddenIn, type Scope } from "./first-values.ts";
+import { Closures } from "./closures.ts";
+import { chanceIn, type Scope } from "./first-values.ts";
 import { type MapOfBundle, originalNames } from "./original-names.ts";
 
 interface Declared {
@@ -35,18 +43,23 @@ export function declareVariables(program: Program, insertions: Insertions, map: 
   const names = originalNames(code, map, new Set(numbered.map(({ id }) => id.start)));
   const shared = scopeOf(own.filter(({ wrapper }) => wrapper?.isCommonJs !== true));
   const globals = new Set<string>();
+  for (const file of own) describeObjects(file, insertions);
+  const closures = new Closures(insertions);
   const table = own.map((file, index) => {
     const { path, wrapper } = file;
     const declared = [...variablesOf(file, names), ...globalsOf(file, globals)];
-    describeObjects(file, insertions);
     const read = `() => [${declared.map(({ target }) => target).join()}]`;
     const cases = declared.map(({ target }, i) => `case ${i}: ${target} = ${VALUE}; break;`);
     const write = `(${INDEX}, ${VALUE}) => { switch (${INDEX}) { ${cases.join(" ")} } }`;
     const at = wrapper === undefined ? serving.start : wrapper.body.end - 1;
     insertions.add(at, `${PROGRAM}.loaded(${index}, ${read}, ${write});`);
+    if (wrapper !== undefined) {
+      insertions.add(startOf(wrapper.body), `${PROGRAM}.loading++;`);
+      insertions.add(at, `${PROGRAM}.loading--;`);
+    }
     const scope = wrapper?.isCommonJs === true ? scopeOf([file]) : shared;
     const load = wrapper === undefined ? "" : `, load: () => ${wrapper.load}()`;
-    const facts = JSON.stringify({ path, ...factsOf(file, declared, scope, code) });
+    const facts = JSON.stringify({ path, ...factsOf(file, declared, scope, code, closures) });
     return `${facts.slice(0, -1)}${load}}`;
   });
   const enums = JSON.stringify(enumMembersOf(code.slice(body.end)));
@@ -115,6 +128,7 @@ function factsOf(
   declared: readonly Declared[],
   scope: Scope,
   code: string,
+  closures: Closures,
 ) {
   const computed = declared.filter(({ value }) => value !== undefined && !isFunction(value));
   const chance = computed.flatMap(({ name, value }) =>
@@ -124,13 +138,9 @@ function factsOf(
     const value = statement.type === "ExpressionStatement" ? statement.expression : undefined;
     return value?.type === "CallExpression" ? [{ name: "", value }] : [];
   });
-  const told = new Set<string>();
-  const hidden = [...computed, ...calls].flatMap(({ name, value }) => {
-    const locals = hiddenIn(value!, scope).join(", ");
-    const isNews = name !== "" || !told.has(locals);
-    told.add(locals);
-    return locals !== "" && isNews ? [[name, locals]] : [];
-  });
+  const hidden = [...computed, ...calls].flatMap(({ name, value }) =>
+    closures.watchIn(value!, scope).map((found) => [name, ...found]),
+  );
   return { names: declared.map(({ name }) => name), chance, hidden };
 }
 

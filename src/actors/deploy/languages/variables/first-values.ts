@@ -1,17 +1,16 @@
 /** Finds out from the text of a program what its running top level can't tell about the first value of a variable. */
 import { createHash } from "node:crypto";
 import { type AnyNode, tokenizer, tokTypes } from "acorn";
-import { ancestor, full, recursive } from "acorn-walk";
-import { isFunction, keyOf, namesIn } from "./bundle-files.ts";
+import { recursive } from "acorn-walk";
+import { isFunction, keyOf } from "./bundle-files.ts";
 
 /** What the author's top-level names stand for. */
 export type Scope = ReadonlyMap<string, AnyNode | undefined>;
 
 const CHANCE = /random|uuid|nanoid|ulid|cuid|^v[147](_default)?\d*$|^(Date|performance)\.now$/i;
-const CHANGING_METHOD = /^(push|pop|shift|unshift|splice|set|add|delete|clear)$/;
 
 /** Calls `visit` for the nodes that run when the node is evaluated, and for all nodes of the author's code that they use. */
-function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => void): void {
+export function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => void): void {
   const known = new Set<string>();
   const due = [node];
   const run = (code: AnyNode | undefined): void => {
@@ -88,62 +87,4 @@ export function chanceIn(
     }
   }
   return [[path, hash.digest("base64").slice(0, 12)]];
-}
-
-/** Returns the local variables that stay alive in closures when the node is evaluated, and that these closures change. */
-export function hiddenIn(value: AnyNode, scope: Scope): string[] {
-  const hidden = new Set<string>();
-  follow(value, scope, (node) => {
-    if (node.type !== "CallExpression" && node.type !== "NewExpression") return;
-    const { callee } = node;
-    const called = callee.type === "Identifier" ? scope.get(callee.name) : callee;
-    if (called !== undefined && isFunction(called))
-      for (const name of changedByClosures(called)) hidden.add(name);
-  });
-  return [...hidden];
-}
-
-function changedByClosures(factory: AnyNode): string[] {
-  const locals = new Set<string>();
-  const parameters = new Set(
-    "params" in factory ? factory.params.flatMap(namesIn).map(({ name }) => name) : [],
-  );
-  ancestor(factory, {
-    VariableDeclarator: ({ id }, _, around) => {
-      if (around.findLast(isFunction) !== factory) return;
-      for (const { name } of namesIn(id)) locals.add(name);
-    },
-  });
-  const changed: string[] = [];
-  const check = (closure: AnyNode): void => {
-    full(closure, (node) => {
-      let target = changedBy(node);
-      const isDirect = target?.type === "Identifier";
-      while (target?.type === "MemberExpression") target = target.object;
-      if (target?.type !== "Identifier") return;
-      // An object that was passed as an argument is likely to be that of a top-level variable.
-      if (locals.has(target.name) || (isDirect && parameters.has(target.name)))
-        changed.push(target.name);
-    });
-  };
-  ancestor(factory, {
-    Function: (closure, _, around) => {
-      // The callback of a method such as `forEach` does not outlive the call.
-      const parent = around.at(-2);
-      const isCallback =
-        parent?.type === "CallExpression" && parent.callee.type === "MemberExpression";
-      if (closure !== factory && !isCallback) check(closure as AnyNode);
-    },
-  });
-  return changed;
-}
-
-function changedBy(node: AnyNode): AnyNode | undefined {
-  if (node.type === "AssignmentExpression") return node.left;
-  if (node.type === "UpdateExpression") return node.argument;
-  if (node.type !== "CallExpression" || node.callee.type !== "MemberExpression") return undefined;
-  const { property } = node.callee;
-  return property.type === "Identifier" && CHANGING_METHOD.test(property.name)
-    ? node.callee
-    : undefined;
 }

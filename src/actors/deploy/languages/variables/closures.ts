@@ -1,0 +1,95 @@
+/** Lets the runtime know when an actor changes a local variable in a closure of the top level, which an upgrade can't reach. */
+import type { AnyNode, Function as Factory } from "acorn";
+import { ancestor, fullAncestor } from "acorn-walk";
+import type { Insertions } from "../insertions.ts";
+import { isFunction, namesIn, startOf } from "./bundle-files.ts";
+import { PROGRAM } from "./class-shapes.ts";
+import { follow, type Scope } from "./first-values.ts";
+
+const CHANGING_METHOD = /^(push|pop|shift|unshift|splice|set|add|delete|clear)$/;
+
+/** A local variable, and the number by which the program reports its change. */
+type Watched = readonly [local: string, id: number];
+
+export class Closures {
+  private readonly insertions: Insertions;
+  private readonly factories = new Map<AnyNode, readonly Watched[]>();
+  private count = 0;
+
+  constructor(insertions: Insertions) {
+    this.insertions = insertions;
+  }
+
+  /** Watches the local variables that stay alive in closures when the node is evaluated, and that these closures change. */
+  watchIn(value: AnyNode, scope: Scope): Watched[] {
+    const found = new Set<Watched>();
+    follow(value, scope, (node) => {
+      if (node.type !== "CallExpression" && node.type !== "NewExpression") return;
+      const { callee } = node;
+      const called = callee.type === "Identifier" ? scope.get(callee.name) : callee;
+      if (called === undefined || !isFunction(called)) return;
+      if (!this.factories.has(called)) this.factories.set(called, this.watch(called as Factory));
+      for (const one of this.factories.get(called)!) found.add(one);
+    });
+    return [...found];
+  }
+
+  private watch(factory: Factory): Watched[] {
+    const { insertions } = this;
+    const { body } = factory;
+    const changes = changesIn(factory);
+    let condition = "";
+    if (changes.size > 0 && body.type === "BlockStatement") {
+      // Handlers may call the same function. The closures that they get don't count.
+      const isOfTopLevel = `${PROGRAM}t${body.start}`;
+      insertions.add(startOf(body), `const ${isOfTopLevel} = ${PROGRAM}.loading > 0;`);
+      condition = `${isOfTopLevel} && `;
+    }
+    return [...changes].map(([local, nodes]) => {
+      const id = this.count++;
+      for (const { start, end } of nodes) {
+        insertions.add(start, `(${condition}${PROGRAM}.changeHidden(${id}), `);
+        insertions.add(end, ")");
+      }
+      return [local, id];
+    });
+  }
+}
+
+/** Returns the expressions in closures that change each local variable of a function. */
+function changesIn(factory: Factory): Map<string, AnyNode[]> {
+  const locals = new Set<string>();
+  const parameters = new Set(factory.params.flatMap(namesIn).map(({ name }) => name));
+  ancestor(factory.body, {
+    VariableDeclarator: ({ id }, _, around) => {
+      if (!around.some(isFunction)) for (const { name } of namesIn(id)) locals.add(name);
+    },
+  });
+  const changes = new Map<string, AnyNode[]>();
+  fullAncestor(factory.body, (node, _, around) => {
+    let target = changedBy(node);
+    const isDirect = target?.type === "Identifier";
+    while (target?.type === "MemberExpression") target = target.object;
+    if (target?.type !== "Identifier" || !around.some(isFunction)) return;
+    const { name } = target;
+    // An object that was passed as an argument is likely to be that of a top-level variable.
+    if (!locals.has(name) && !(isDirect && parameters.has(name))) return;
+    // Parentheses within a chain with `?.` would change its meaning.
+    const chain = around.find(
+      ({ type, start }) => type === "ChainExpression" && start === node.start,
+    );
+    changes.set(name, [...(changes.get(name) ?? []), chain ?? node]);
+  });
+  return changes;
+}
+
+function changedBy(node: AnyNode): AnyNode | undefined {
+  if (node.type === "AssignmentExpression") return node.left;
+  if (node.type === "UpdateExpression") return node.argument;
+  if (node.type === "UnaryExpression" && node.operator === "delete") return node.argument;
+  if (node.type !== "CallExpression" || node.callee.type !== "MemberExpression") return undefined;
+  const { property } = node.callee;
+  return property.type === "Identifier" && CHANGING_METHOD.test(property.name)
+    ? node.callee
+    : undefined;
+}
