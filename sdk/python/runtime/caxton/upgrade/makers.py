@@ -27,14 +27,14 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
         found = classes.find(*arguments)
         name = arguments[2] or arguments[1]
         return Missing(recipe, f"{name}, which the new code does not have", name) if found is ABSENT else found
-    if maker in ("composite", "long"):
-        return classes.compose(arguments[0], arguments[1:] if maker == "composite" else arguments[1])
     if maker == "member":
         return _member(classes, recipe)
     if maker in ("call", "new") and (type(arguments[0]) is Missing or is_stand_in(arguments[0])):
         name = arguments[0].name if type(arguments[0]) is Missing else arguments[0].__qualname__
         return Missing(recipe, f"made by {name}, which the new code does not have", name)
     try:
+        if maker in ("composite", "long"):
+            return classes.compose(arguments[0], arguments[1:] if maker == "composite" else arguments[1])
         return _MAKERS[maker](*arguments)
     except MemoryError:
         raise

@@ -17,7 +17,7 @@ from typing import Any
 
 from .recipes import Recipes
 from .records import EMPTY, FILL, HEAD, ITEMS, LEAVES, LONG, MAKE, PART, PICKLED, RESULT, STATE
-from .shapes import ATOMS, COMPOSITE, MAPPING, OBJECT, attributes_of, content_of, is_hashed, items_of, shapes
+from .shapes import ATOMS, COMPOSITE, MAPPING, NAMED, OBJECT, attributes_of, content_of, is_hashed, items_of, shapes
 
 # Limits of one record.
 _ITEMS_MAX = 256
@@ -26,6 +26,9 @@ _TEXT_MAX = 1 << 16
 _LEVELS_MAX = 20
 # Deeper objects are filled last, so that a long chain needs no long stack.
 _STEPS_MAX = 300
+# From this depth on, objects share their records with those below them, so that a chain needs no records for each link.
+_STEPS_OF_CHAIN = 40
+_LINKS_MAX = 200
 # How often the arguments of an object may lead back to it.
 _ROUNDS_MAX = 20
 # References to an object with one holder, while `_find_nodes` counts them.
@@ -124,6 +127,9 @@ class Writer:
                 group = [*compress(level, map({cls}.__contains__, classes))]
                 if cls in _TEXTS and (size := sum(map(len, group))) <= text:
                     text -= size
+                elif cls is frozenset and not ATOMS.issuperset(map(type, chain.from_iterable(group))):
+                    # A hash may fail in a cycle. Only for a node can the reader say where.
+                    found += group
                 elif (cls in _CONTAINERS or _is_named_tuple(cls)) and levels and (size := sum(map(len, group))) <= objects:
                     objects -= size
                     if cls not in _CONTAINERS:
@@ -150,10 +156,12 @@ class Writer:
             cls = type(node)
             if (cls in _TEXTS and len(node) <= _TEXT_MAX) or (cls in self._values and not getattr(node, "tzinfo", None)):
                 leaves.append(node)
-            elif self._recipes.is_fillable(node) and _size(node) <= _ITEMS_MAX and not is_hashed(cls):
+            elif self._is_small(node):
                 small.append(node)
             else:
                 others.append(node)
+        if len(self._stack) > _STEPS_OF_CHAIN:
+            self._add_links(small)
         for group in _groups(leaves, [len(leaf) if type(leaf) in _TEXTS else 0 for leaf in leaves], _TEXT_MAX):
             self._emit(LEAVES, group, {}, self._values.isdisjoint(map(type, group)))
             self._number(group)
@@ -166,6 +174,19 @@ class Writer:
                 self._long(node)
             else:
                 yield self._empty_and_fill([node]) if self._recipes.is_fillable(node) else self._make(node)
+
+    def _is_small(self, node: Any) -> bool:
+        return self._recipes.is_fillable(node) and _size(node) <= _ITEMS_MAX and not is_hashed(type(node))
+
+    def _add_links(self, nodes: list[Any]) -> None:
+        known = {*map(id, nodes)}
+        for node in nodes:
+            if len(nodes) >= _LINKS_MAX:
+                return
+            for part in content_of(node):
+                if type(part) not in ATOMS and id(part) not in known and id(part) not in self.numbers and self._is_small(part):
+                    known.add(id(part))
+                    nodes.append(part)
 
     def _empty_and_fill(self, nodes: list[Any]) -> Steps:
         classes = {id(cls): cls for cls in map(type, nodes)}
@@ -191,6 +212,9 @@ class Writer:
         first = nodes[0]
         if is_hashed(type(first)):
             # In a cycle, a set may need the object's hash before all of its attributes are there.
+            flat = {name: value for name, value in attributes_of(first).items() if type(value) in ATOMS or _is_flat(value)}
+            if any(_is_key(value) and name not in flat for name, value in attributes_of(first).items()):
+                yield self._fill_record([first], [[len(flat), *flat, *flat.values()]])
             found = {name: value if _is_key(value) else None for name, value in attributes_of(first).items()}
             if any(value is not found[name] for name, value in attributes_of(first).items()):
                 yield self._fill_record([first], [[len(found), *found, *found.values()]])
@@ -253,6 +277,11 @@ def _size(node: Any) -> int:
 
 def _is_key(value: Any) -> bool:
     return type(value).__hash__ is not None
+
+
+def _is_flat(value: Any) -> bool:
+    """Whether a value can't lead back to its holder."""
+    return all(shapes[type(part)].kind <= NAMED for part in (value if type(value) in (tuple, frozenset) else [value]))
 
 
 def _is_array(node: Any) -> bool:
