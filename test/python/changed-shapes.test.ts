@@ -78,3 +78,84 @@ describe("a field with another name", () => {
     expect(actor.run("state")).toBe("{'total': 2, 'sum': 0}");
   });
 });
+
+describe("migrations", () => {
+  test("each run once, whether the actor follows all versions or sleeps", () => {
+    const version = (names: string) =>
+      `n = 0\ndef a(v): v['n'] += 10\ndef b(v): v['n'] += 100\ndef c(v): v['n'] += 1000\nmigrations = [${names}]`;
+    for (const lists of [["a", "a, b", "a, b, c", "a, b, c"], ["a, b, c"]]) {
+      const actor = actorAfter(version(""), "global n; n = 1");
+      for (const names of lists) expect(actor.upgrade(version(names)).gone).toEqual([]);
+      expect(actor.run("n")).toBe("1111");
+    }
+  });
+
+  test.each([
+    ["global n; n *= 100", "n"],
+    ["seen.append(v['n'])", "seen"],
+  ])("must not change a global: %s", (line, name) => {
+    const code = "n = 0\nseen = []\n";
+    expect(() =>
+      actorAfter(code, "global n; n = 1").upgrade(`${code}def m(v): ${line}\nmigrations = [m]`),
+    ).toThrow(`Change variables['${name}']`);
+  });
+
+  test("leave the defaults that they move open to later edits", () => {
+    const actor = actorAfter(
+      "history = [{'content': 'a'}]\nmodel = size = 'a'\nn = 0",
+      "global n; n = 1; history.append({'content': 'hi'})",
+    );
+    const version = (text: string) => `
+history = [{'text': '${text}'}]
+state = {'model': '${text}', 'n': 0}
+length = '${text}'
+def shape(v):
+    for turn in v['history']: turn['text'] = turn.pop('content')
+    v.update(state={'model': v.pop('model'), 'n': v.pop('n')}, length=v.pop('size'))
+migrations = [shape]`;
+    for (const text of "ab") actor.upgrade(version(text));
+    expect(actor.run("history, state, length")).toBe(
+      "([{'text': 'b'}, {'text': 'hi'}], {'model': 'b', 'n': 1}, 'b')",
+    );
+  });
+});
+
+describe("structures", () => {
+  const code = `
+class Link:
+    def __init__(self, rest): self.rest = rest
+class Named:
+    def __init__(self, holder): self.name = ("a", 1); self.holder = holder(self)
+    def __hash__(self): return hash(self.name)
+class Owned(Named):
+    def __hash__(self): return hash(self.holder)
+value = None`;
+
+  test.each([
+    ["Named(lambda me: frozenset([me]))", "value in value.holder"],
+    ["Named(lambda me: Link({me}))", "value in value.holder.rest"],
+  ])("a cycle through a hash is carried: %s", (expression, check) => {
+    const actor = actorAfter(code, `global value; value = ${expression}`);
+    expect(actor.upgrade(code).lost).toEqual([]);
+    expect(actor.run(check)).toBe("True");
+  });
+
+  test("a frozenset that can't be made again is named", () => {
+    const actor = actorAfter(
+      code,
+      "global value; value = Owned(lambda me: Link(0)); value.holder.rest = frozenset([value])",
+    );
+    expect(actor.upgrade(code).lost).toMatchObject([
+      { name: "value", detail: expect.stringContaining("value.holder.rest is") as string },
+    ]);
+  });
+
+  test("a long chain needs little fuel for each link", () => {
+    const actor = actorAfter(code, "global value", "for i in range(5000): value = Link(value)");
+    expect(() => actor.export("variables", 5000n * 200_000n)).not.toThrow();
+    actor.upgrade(code);
+    expect(actor.run("link, n = value, 0", "while link: link, n = link.rest, n + 1", "n")).toBe(
+      "5000",
+    );
+  });
+});

@@ -112,10 +112,10 @@ export class PythonActor {
   }
 
   /** Exports from a copy with more memory. */
-  export(kind: "variables" | "hooks" = "variables"): Buffer {
+  export(kind: "variables" | "hooks" = "variables", fuel = FUEL): Buffer {
     const copy = start({ ...this.version, module: largerModule(interpreter, PAGES, 16 * PAGES) });
     copy["instance"].restore(this.solo.image());
-    return control(copy).exportState(kind === "variables" ? EXPORT_VARIABLES : undefined)!;
+    return control(copy, fuel).exportState(kind === "variables" ? EXPORT_VARIABLES : undefined)!;
   }
 
   /** As on a node, the actor keeps its version if the import fails or would lose data. */
@@ -154,8 +154,8 @@ function start(version: LoadedModule): Solo {
   return solo;
 }
 
-function control(solo: Solo): WasmInstance["adapter"] {
+function control(solo: Solo, fuel = FUEL): WasmInstance["adapter"] {
   solo["beginControl"]();
-  solo["instance"].begin(FUEL);
+  solo["instance"].begin(fuel);
   return solo["instance"].adapter;
 }

@@ -16,6 +16,7 @@ class Base:
     def __init__(self, values: Iterable[Any], changed: dict[int, list[Any]], may_change: bool) -> None:
         """`changed` has the initial contents by the ids of the objects. With `may_change`, the others are copied."""
         self._changed = changed
+        self.may_change = may_change
         self._copies: dict[int, list[Any]] = {}
         self.objects: dict[int, Any] = {}
         todo = [*values]

@@ -104,7 +104,7 @@ def note_draw() -> None:
                 file.draws[frame.f_lasti] = is_choice
             return
         if file is not None:
-            file.by_chance.update((name, is_choice) for name in _rebound_by(code))
+            file.by_chance.update((name, is_choice) for name in rebound_by(code))
         is_choice &= code.co_name not in _IDS
         frame = frame.f_back
 
@@ -121,7 +121,7 @@ def instructions(code: CodeType) -> Iterator[tuple[int, str, int]]:
             high = 0
 
 
-def _rebound_by(code: CodeType) -> list[str]:
+def rebound_by(code: CodeType) -> list[str]:
     return [code.co_names[argument] for _, operation, argument in instructions(code) if operation == "STORE_GLOBAL"]
 
 

@@ -113,6 +113,9 @@ class Merge:
 
     def is_choice(self, ours: Any, base: Any, theirs: Any) -> bool:
         """Whether the next version would take a change of the actor for this version's initial value."""
+        if base is ABSENT and self._base.may_change:
+            # A migration has moved the value here.
+            return False
         return shapes[type(ours)].kind == LEAF and self._base.same(ours, theirs) and not self._base.same(ours, base)
 
     def _take(self, theirs: Any) -> Any:

@@ -2,8 +2,12 @@
 
 import inspect
 from collections.abc import Callable
-from types import FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
+
+from . import initial
+from .files import rebound_by
+from .shapes import ABSENT
 
 Migration = Callable[[dict[str, Any]], object]
 _EXAMPLE = "Write 'migrations = [split_name]', with 'def split_name(variables)'."
@@ -26,6 +30,9 @@ def migrations_of(agent: ModuleType) -> dict[str, Migration]:
             raise TypeError(f"migrations[{at}] is not a function with a name. {_EXAMPLE}")
         if inspect.iscoroutinefunction(migration) or inspect.isgeneratorfunction(migration):
             raise TypeError(f"the migration {name} must not be async or a generator")
+        for code in _codes(migration):
+            for assigned in rebound_by(code):
+                raise TypeError(_changes_global(name, assigned))
         if name in found:
             raise ValueError(f"two migrations have the name {name}. Actors record the names, so each needs its own.")
         found[name] = migration
@@ -51,3 +58,22 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> None:
         raise
     if type(result) is dict and result is not variables:
         raise TypeError(f"the migration {name} returns a dict. It must change the dict that it gets.")
+    used = {one for code in _codes(migration) for one in code.co_names}
+    given = {*map(id, variables.values())}
+    for one in initial.variables:
+        if one.name not in used or one.initial is ABSENT:
+            continue
+        if one.get() is not one.initial or (id(one.initial) not in given and any(one.changed_objects())):
+            raise TypeError(_changes_global(name, one.name))
+
+
+def _codes(migration: Migration) -> list[CodeType]:
+    codes = [migration.__code__] if type(migration) is FunctionType else []
+    for code in codes:
+        codes += [constant for constant in code.co_consts if type(constant) is CodeType]
+    return codes
+
+
+def _changes_global(migration: str, name: str) -> str:
+    fix = f"Change variables[{name!r}], in the dict that it gets."
+    return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"

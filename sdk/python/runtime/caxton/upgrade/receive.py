@@ -193,6 +193,9 @@ class Import:
         names = names_of([(one.file, one.name, False) for one in data])
         report["added"] += [name for name, one in zip(names, data, strict=True) if one not in used and "." not in one.name]
         report["gone"] = [key for key in report["gone"] if "." not in key.rpartition(":")[2] or key in self._drop]
+        for listed in (report["added"], report["gone"]):
+            # An empty list of migrations can't be told from a variable.
+            listed[:] = [name for name in listed if name != "migrations"]
 
     def _find_targets(self, old: dict[str, _Old], changed: set[str]) -> dict[str, Variable]:
         targets = Targets()
