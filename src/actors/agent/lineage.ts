@@ -52,8 +52,8 @@ export function changesBetween(from: Descendant, to: Descendant): VariableChange
   const only = (one: Descendant, other: Descendant): LineageStep[] =>
     (one.lineage ?? []).filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true);
   const undone = only(from, to)
-    .toReversed()
-    .flatMap(({ rename }) => rename.map(([to, from]) => ({ from, to, beforeMigration: 0 })));
+    .flatMap(({ rename }) => rename.map(([to, from]) => ({ from, to, beforeMigration: 0 })))
+    .toReversed();
   const steps = only(to, from);
   const taken = steps.flatMap(({ rename, migrationsBefore: beforeMigration }) =>
     rename.map(([from, to]) => ({ from, to, beforeMigration })),

@@ -36,10 +36,12 @@ export function judgeRehearsal(
     reports.flatMap((report) => report.notes),
     ({ name }) => name,
   );
+  const kept = names((report) => report.kept);
   return {
     actorsTried: actors.length,
-    kept: names((report) => report.kept),
-    added,
+    kept,
+    // After a rollback, only some actors have a variable.
+    added: added.filter((name) => !kept.includes(name)),
     gone: names((report) => report.gone),
     migrations: names((report) => report.migrations),
     notes: [...notes, ...staying],
@@ -101,10 +103,7 @@ function remedies(
   const [missing, droppable] = [names("gone", "class"), names("gone", "value")];
   const findings: Finding[] = [];
   if (missing.length > 0) {
-    const only = missing.length === 1 && added.length === 1 ? added[0] : undefined;
-    const guesses = missing.map(
-      (name) => [name, only ?? nearest(name, added) ?? "NEW_NAME"] as const,
-    );
+    const guesses = missing.map((name) => [name, guessName(name, missing, added)] as const);
     // A name can't be on both sides, and the lineage remembers the earlier line.
     const earlier = Object.entries(settings.rename ?? {}).filter(
       ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),
@@ -126,6 +125,19 @@ function remedies(
     });
   }
   return findings;
+}
+
+/** A field such as `Cart.items` can only become another field of `Cart`. */
+function guessName(name: string, missing: readonly string[], added: readonly string[]): string {
+  const ownerOf = (one: string): string => /^(.*\.)[^.:]*$/.exec(one)?.[1] ?? "";
+  const owner = ownerOf(name);
+  const ofOwner = (names: readonly string[]): string[] =>
+    names.filter((one) => ownerOf(one) === owner).map((one) => one.slice(owner.length));
+  const candidates = ofOwner(added);
+  const isOnly = ofOwner(missing).length === 1 && candidates.length === 1;
+  return (
+    owner + ((isOnly ? candidates[0] : nearest(name.slice(owner.length), candidates)) ?? "NEW_NAME")
+  );
 }
 
 /** Returns the end of a sentence that tells the author where to put a line of `spec.upgrade`. */
