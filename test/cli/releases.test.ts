@@ -73,6 +73,7 @@ test("rolls back and forward with the variables, pins actors, and restores their
   expect([await ask("back/x"), await ask("back/idle")]).toEqual(["A 4", "A 2"]);
   const unknown = await caxton("agent", "rollback", "back", "--to", "0".repeat(12));
   expect(unknown).toMatchObject({ code: 3, stderr: expect.stringContaining(`It has ${a}, ${b}`) });
+  expect(unknown.stderr).toContain("VERSION_NOT_FOUND");
   expect(await caxton("agent", "rollback", "back", "--to", "")).toMatchObject({ code: 2 });
 });
 

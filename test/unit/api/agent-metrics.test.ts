@@ -17,6 +17,7 @@ function agent(name: string): AgentCounts {
     latencySeconds: one,
     durationSeconds: one,
     fuel: one,
+    flags: [],
   };
 }
 
