@@ -1,25 +1,17 @@
 /** What an actor has changed is kept, and the rest follows the edited code. */
 import { describe, expect, test } from "vitest";
 import { mapTrace } from "../../../src/actors/wasm/quickjs/stack-trace.ts";
-import { build, type Changes, type Files, Running } from "./versions.ts";
-
-/** The message "go" runs `change`. Every message is answered with the JSON of `shown`. */
-const agent = (topLevel: string, change: string, shown: string): string => `${topLevel}
-export async function onMessage(m, ctx) {
-  if (m.text === "go") { ${change} }
-  return JSON.stringify(${shown}, (_, v) => (v instanceof Map || v instanceof Set ? [...v] : v));
-}`;
-
-async function changed(files: Files): Promise<Running> {
-  const actor = new Running(await build(files));
-  actor.ask("go");
-  return actor;
-}
-
-const upgrade = async (actor: Running, files: Files, changes?: Changes): Promise<Running> =>
-  actor.upgrade(await build(files), changes);
-const shown = (actor: Running, text = ""): unknown => JSON.parse(actor.ask(text));
-const rename = (from: string, to: string, beforeMigration = 0) => ({ from, to, beforeMigration });
+import {
+  agent,
+  build,
+  changed,
+  type Changes,
+  type Files,
+  rename,
+  Running,
+  shown,
+  upgrade,
+} from "./versions.ts";
 
 describe("the merge", () => {
   test("keeps changes and takes over edits, field by field", async () => {
@@ -122,6 +114,48 @@ describe("the merge", () => {
     expect(shown(after)).toEqual([[["a", { owner: "ada" }]], [1], 0]);
   });
 
+  test("names a field whose data a rename would leave behind", async () => {
+    const version = (turns: string, count: string, more = ""): string =>
+      agent(
+        `class Chat { ${turns} = []; } const chat = new Chat(), chats = [], state = { ${count}: 0, list: [{ ${count}: [] }] }; ${more}`,
+        `chats.push(new Chat()); for (const one of [chat, ...chats]) one.${turns}.push(1); state.${count}++; state.list[0].${count}.push(1);`,
+        "[chat, chats, state]",
+      );
+    const old = await build(version("turns", "count"));
+    const [before, code] = [new Running(old), await build(version("msgs", "total"))];
+    expect(before.upgrade(code).report).toMatchObject({ lost: [], notes: [] });
+    before.ask("go");
+    const { lost, added } = before.upgrade(code).report!;
+    const drop = lost.map(({ name }) => name);
+    expect([drop, added]).toEqual([
+      ["state.count", "state.list[0].count", "Chat.turns"],
+      ["state.total", "state.list[0].total", "Chat.msgs"],
+    ]);
+    const renames = drop.map((name, i) => rename(name, added[i]!));
+    const after = before.upgrade(code, { renames });
+    expect(after.report).toMatchObject({ lost: [], notes: [] });
+    expect(shown(after)).toEqual([
+      { msgs: [1] },
+      [{ msgs: [1] }],
+      { total: 1, list: [{ total: [1] }] },
+    ]);
+    const undone = renames.map(({ from, to }) => rename(to, from));
+    expect(shown(after.upgrade(old, { renames: undone, isRollback: true }))).toEqual(shown(before));
+    const back = after.upgrade(old, { isRollback: true }).report!;
+    expect([back.lost, back.notes[0]!.text]).toEqual([[], expect.stringContaining("does not see")]);
+    const dropped = before.upgrade(code, { drop });
+    expect(dropped.report).toMatchObject({ lost: [], notes: [] });
+    expect(shown(dropped)).toEqual([
+      { msgs: [] },
+      [{ msgs: [] }],
+      { total: 0, list: [{ total: [] }] },
+    ]);
+    const later = `export const migrations = [{ name: "a", run: (v) => (v.state.total *= 9) }];`;
+    expect(
+      shown(await upgrade(before, version("msgs", "total", later), { renames })),
+    ).toMatchObject([{}, [{}], { total: 9 }]);
+  });
+
   test("leaves a large table out of the export, and takes the new one", async () => {
     const version = (v: number): string =>
       agent(
@@ -213,7 +247,7 @@ describe("variables", () => {
       "0",
     );
     const { report } = await upgrade(await changed(source), source);
-    expect(report!.notes.map(({ name }) => name)).toEqual(["bus", "meta", "huge"]);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["huge", "bus", "meta"]);
   });
 
   test("in closures are lost if the actor has changed them, except in a rollback", async () => {
@@ -253,93 +287,6 @@ describe("variables", () => {
     );
     const [id, taken, ...others] = shown(actor) as unknown[];
     expect([taken, new Set([id, ...others]).size]).toEqual([["tick"], 3]);
-  });
-});
-
-test("a member of an enum can't get another value without a migration", async () => {
-  const version = (members: string, more = ""): Files => ({
-    "index.ts": agent(
-      `import { Status } from "./status.ts"; enum Fee { Due = -1, Paid = 2, Waived = "w" } let status = Status.Open; ${more}`,
-      "status = Status.Paid;",
-      "[status === Status.Paid, Fee.Paid]",
-    ),
-    "status.ts": `export const enum Status { ${members} }`,
-  });
-  const [old, code] = [
-    await build(version("Open, Paid")),
-    await build(version("Open, Sent, Paid")),
-  ];
-  const [before, after] = [new Running(old), new Running(code)];
-  expect(shown(before.upgrade(code), "go")).toEqual([true, 2]);
-  for (const actor of [before, after]) actor.ask("go");
-  expect(() => before.upgrade(code)).toThrow(/\(Status.Paid from 1 to 2\).* their old values/);
-  expect(() => after.upgrade(old, { isRollback: true })).toThrow(/from 2 to 1.* --restore/);
-  expect(shown(await upgrade(before, version("Open, Sent = 2, Paid = 1")))).toEqual([true, 2]);
-  const converting = `export const migrations = [{ name: "sent", run: (v) => (v.status *= 2) }];`;
-  expect(shown(await upgrade(before, version("Open, Sent, Paid", converting)))).toEqual([true, 2]);
-});
-
-describe("migrations", () => {
-  const first = agent(
-    `let name = ""; const list = [];`,
-    `name = "Ada Lovelace"; list.push("a");`,
-    "0",
-  );
-  const SPLIT = `{ name: "split", run(v) { [v.first, v.last] = v.name.split(" "); delete v.name; } }`;
-  const INDEX = `{ name: "index", run(v) { v.items = new Map(v.items.map((x) => [x, v.first])); } }`;
-  const last = (list: string): string =>
-    agent(
-      `let first = "", last = "?"; const items = new Map(), size = ((map) => () => map.size)(items); export const migrations = [${list}];`,
-      "",
-      "[first, last, items, size()]",
-    );
-  const renames = [rename("list", "items", 1)];
-
-  test("run in order and once, on the old variables", async () => {
-    const [before, code] = [await changed(first), await build(last(`${SPLIT}, ${INDEX}`))];
-    const actor = before.upgrade(code, { renames });
-    expect(actor.report).toMatchObject({ lost: [], migrations: ["split", "index"] });
-    const again = actor.upgrade(code);
-    expect([shown(again), again.report!.migrations]).toEqual([
-      ["Ada", "Lovelace", [["a", "Ada"]], 1],
-      [],
-    ]);
-    const reordered = await build(last(`${INDEX}, ${SPLIT}`));
-    expect(() => actor.upgrade(reordered)).toThrow(/has run the migration "split".*at its end/);
-    expect(() => before.upgrade(reordered)).toThrow(/the migration "index" failed/);
-  });
-
-  test("are no variables, whatever holds them", async () => {
-    const version = (count: number): string =>
-      agent(
-        `let n = 0; const one = { name: "0", run: (v) => (v.n += 10) }, more = [1, 2].map((i) => ({ name: "" + i, run: (v) => (v.n *= 2) }));
-         const all = { list: [one, ...more].slice(0, ${count}) }, list = all.list; export { list as migrations };`,
-        "n++;",
-        "n",
-      );
-    const [before, code] = [await changed(version(0)), await build(version(3))];
-    const actors = [before, await upgrade(before, version(1))].map((one) => one.upgrade(code));
-    expect(actors.map((actor) => shown(actor.upgrade(code)))).toEqual([44, 44]);
-    expect(actors[1]!.report).toMatchObject({ kept: ["n"], added: [], gone: [], notes: [] });
-  });
-
-  test("are asked for when the form of the data changes", async () => {
-    const { report } = await upgrade(await changed(first), last(SPLIT), { renames });
-    expect(report!.lost).toEqual([
-      {
-        name: "items",
-        reason: "value",
-        detail: expect.stringContaining("is an array, but a Map") as string,
-      },
-    ]);
-  });
-
-  test.each([
-    [`${SPLIT}, ${SPLIT}`, /split.* twice/],
-    [`{ name: "a" }`, /migrations\[0\] needs a name and a function/],
-    [`{ name: "a", async run() {} }`, /must not be async/],
-  ])("are checked at the build: %#", async (list, error) => {
-    await expect(build(last(list))).rejects.toThrow(error);
   });
 });
 

@@ -117,3 +117,25 @@ export class Running {
     this.report = parseReport(this.solo.importCarried(request, exported));
   }
 }
+
+/** The message "go" runs `change`. Every message is answered with the JSON of `shown`. */
+export const agent = (topLevel: string, change: string, shown: string): string => `${topLevel}
+export async function onMessage(m, ctx) {
+  if (m.text === "go") { ${change} }
+  return JSON.stringify(${shown}, (_, v) => (v instanceof Map || v instanceof Set ? [...v] : v));
+}`;
+
+export async function changed(files: Files): Promise<Running> {
+  const actor = new Running(await build(files));
+  actor.ask("go");
+  return actor;
+}
+
+export const upgrade = async (actor: Running, files: Files, changes?: Changes): Promise<Running> =>
+  actor.upgrade(await build(files), changes);
+export const shown = (actor: Running, text = ""): unknown => JSON.parse(actor.ask(text));
+export const rename = (from: string, to: string, beforeMigration = 0) => ({
+  from,
+  to,
+  beforeMigration,
+});

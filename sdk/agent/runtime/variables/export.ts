@@ -74,7 +74,8 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
   const nodes = nodesOf(ids);
   const values = presentValues();
   const keyOf = naming();
-  const notes = new Map<string, string>();
+  const large = [...values.keys()].filter(({ isLarge }) => isLarge === true);
+  const notes = new Map(large.map(({ file, name }) => [keyOf(file, name), TOO_LARGE]));
   const note: Noter = (node, text) => {
     const { value } = (node.root ?? node).initial;
     const variable = [...values.keys()].find(({ initial }) => initial === value);
@@ -124,8 +125,6 @@ export function exportVariables(surroundings: Surroundings): Uint8Array {
       },
     ];
   });
-  for (const { file, name, isLarge } of values.keys())
-    if (isLarge === true) notes.set(keyOf(file, name), TOO_LARGE);
   const header: Header = {
     ...surroundings,
     variables,

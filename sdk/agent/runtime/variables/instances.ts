@@ -1,6 +1,7 @@
 /** Adapts the objects of the author's classes to the fields that their new class declares. */
 import type { Lineage } from "./classes.ts";
 import { getField, lineageOfObject, NONE, setField } from "./contents.ts";
+import { leaveField, loseField } from "./fields.ts";
 import type { OldObject } from "./old-objects.ts";
 import type { Report } from "./report.ts";
 import { IS_REMADE, type Uncarried } from "./uncarried.ts";
@@ -25,9 +26,13 @@ export class Instances {
             !isInPlace &&
             lineage.fields.size === declared.length &&
             declared.every((key) => lineage.fields.has(key));
+          const taken = declared.flatMap((key) => [key, ...successorsOf(name, key, report)]);
+          const added = [...lineage.fields].flatMap(([key, [, , isMethod]]) =>
+            isMethod === true || taken.includes(key) ? [] : [`${name}.${key}`],
+          );
           const moves = isMissing
             ? []
-            : declared.flatMap((key) => moving(object, name, key, report));
+            : declared.flatMap((key) => moving(object, name, key, added, report));
           plan = { lineage, steps: [...moves, ...making(lineage, declared, uncarried)] };
         }
         for (const step of plan.steps) step(object);
@@ -36,19 +41,24 @@ export class Instances {
   }
 }
 
-/** Returns the step for a field that the new class no longer declares, if the field can't stay. */
+/** Returns the keys that may take the place of a field: its new name, and its public or private twin. */
+function successorsOf(className: string, key: string, report: Report): string[] {
+  const renamed = report.renamed(`${className}.${key}`).split(".").at(-1)!;
+  return [renamed, key.startsWith("#") ? key.slice(1) : `#${key}`];
+}
+
+/** Returns the step for a field that the new class no longer declares. `added` has the names of the new fields. */
 function moving(
   sample: object,
   className: string,
   key: string,
+  added: readonly string[],
   report: Report,
 ): ((object: object) => void)[] {
   const { fields } = lineageOfObject(sample);
   if (fields.has(key)) return [];
   const name = `${className}.${key}`;
-  const renamed = report.renamed(name).split(".").at(-1)!;
-  const twin = key.startsWith("#") ? key.slice(1) : `#${key}`;
-  const to = [renamed, twin].find((one) => fields.has(one));
+  const to = successorsOf(className, key, report).find((one) => fields.has(one));
   const isDropped = report.isDropped(name);
   // A public field may stay, unless it would hide a getter or a method.
   if (
@@ -57,7 +67,11 @@ function moving(
     !key.startsWith("#") &&
     !(key in Reflect.getPrototypeOf(sample)!)
   )
-    return [];
+    return [
+      (object) => {
+        if ((getField(object, key) ?? NONE) !== NONE) leaveField(name, added, report);
+      },
+    ];
   return [
     (object) => {
       const value = getField(object, key);
@@ -70,7 +84,7 @@ function moving(
       if (isDropped || value === undefined || (key in object && Reflect.set(object, key, value)))
         return;
       if (!report.isRollback) {
-        report.lose(name, "gone", "");
+        loseField(name, added, report);
         return;
       }
       if (key.startsWith("#"))

@@ -16,7 +16,11 @@ export interface Target {
   readonly name: string;
   readonly chance: readonly Chance[];
   /** Loads its file, if that has not run yet. */
-  load(): { readonly variable: Variable; readonly set: (value: unknown) => void };
+  load(): {
+    readonly variable: Variable;
+    readonly get: () => unknown;
+    readonly set: (value: unknown) => void;
+  };
   readonly isLoaded: () => boolean;
 }
 
@@ -32,8 +36,12 @@ export function targets(): Target[] {
         isLoaded: () => loadedFiles.has(index),
         load: () => {
           load?.();
-          const { variables, write } = loadedFiles.get(index)!;
-          return { variable: variables[i]!, set: (value) => write(i, value) };
+          const { variables, read, write } = loadedFiles.get(index)!;
+          return {
+            variable: variables[i]!,
+            get: () => read()[i],
+            set: (value: unknown) => write(i, value),
+          };
         },
       }))
       .filter((_, i) => !migrationParts.has(loadedFiles.get(index)?.variables[i]!.initial)),

@@ -2,6 +2,7 @@
  * Merges three values: `now`, which the actor has; `base`, which the old top level had made; and `fresh`, which the new one has
  * made. What the actor has changed stays, and the rest becomes what is fresh. Objects are merged where they are.
  */
+import { classOf } from "./classes.ts";
 import * as contents from "./contents.ts";
 import {
   ACCESSOR,
@@ -10,53 +11,41 @@ import {
   contentOf,
   getField,
   isObject,
-  isSameContent,
   kindOf,
   MAP,
   mapOf,
   NONE,
-  OBJECT,
   SET,
   setField,
 } from "./contents.ts";
+import { leaveField, renameFields } from "./fields.ts";
 import { forgetField, type Initial } from "./initial.ts";
 import type { OldObjects } from "./old-objects.ts";
+import { step, variableIn } from "./paths.ts";
+import type { Report } from "./report.ts";
 import { IS_LOST, IS_NOTED, Uncarried } from "./uncarried.ts";
 
-export interface MergeFindings {
-  /** A placeholder was replaced by what is fresh. */
-  remade(placeholder: Uncarried, path: string, isNoted: boolean): void;
-  /** The actor's data has the old form, and the new code expects another. */
-  mismatch(path: string, was: string, is: string): void;
-  /** The actor has changed a field that the new first value lacks. */
-  leftOver(path: string): void;
-}
+const COPY_DEPTH_MAX = 6;
 
 interface Slots {
   get(key: unknown): unknown;
   set(key: unknown, value: unknown): void;
 }
 
-export function step(key: unknown, isOfMap = false): string {
-  const shown =
-    typeof key === "string"
-      ? JSON.stringify(key.slice(0, 40))
-      : contents.hasIdentity(key)
-        ? "…"
-        : String(key);
-  if (isOfMap) return `.get(${shown})`;
-  return typeof key === "string" && /^#*[a-z_$][\w$]{0,39}$/i.test(key) ? `.${key}` : `[${shown}]`;
-}
-
 export class Merger {
   private readonly olds: OldObjects;
-  private readonly findings: MergeFindings;
+  private readonly uncarried: Set<Uncarried>;
+  /** Undefined while objects are merged that no variable leads to. */
+  private report: Report | undefined;
+  private readonly isMigrated: boolean;
   private readonly merged = new Set<unknown>();
   private readonly due: (() => void)[] = [];
 
-  constructor(olds: OldObjects, findings: MergeFindings) {
+  constructor(olds: OldObjects, uncarried: Set<Uncarried>, report: Report, isMigrated: boolean) {
     this.olds = olds;
-    this.findings = findings;
+    this.uncarried = uncarried;
+    this.report = report;
+    this.isMigrated = isMigrated;
   }
 
   /** True if the value of a place has data that would be lost with the place. */
@@ -70,7 +59,12 @@ export class Merger {
   /** Returns the value that a place gets. Each of the three may be NONE. `finish` merges what the value contains. */
   value(now: unknown, base: unknown, fresh: unknown, path: string): unknown {
     if (now instanceof Uncarried && now.fate !== IS_LOST) {
-      this.findings.remade(now, path, now.fate === IS_NOTED && now !== base);
+      this.uncarried.delete(now);
+      if (now.fate === IS_NOTED && now !== base)
+        this.report?.note(
+          variableIn(path),
+          `${path} is ${now.what}, which can't be carried: it starts anew`,
+        );
       return fresh;
     }
     const old = this.olds.byValue.get(now);
@@ -84,7 +78,11 @@ export class Merger {
       formOf(now) === was &&
       (isObject(base) || isObject(fresh))
     ) {
-      this.findings.mismatch(path, was, is);
+      this.report?.lose(
+        variableIn(path),
+        "value",
+        `${path} is ${was}, but ${is} in the new code: convert it in a migration`,
+      );
     }
     // An initial object that the actor has put here is merged in its own place.
     const isFromElsewhere = old !== undefined && now !== base && (base !== NONE || old.isInPlace);
@@ -108,7 +106,7 @@ export class Merger {
   }
 
   /** Merges an old object that is in place. */
-  inPlace(value: unknown, path: string): void {
+  private inPlace(value: unknown, path: string): void {
     const old = this.olds.byValue.get(value);
     if (old?.isInPlace !== true || this.merged.has(value)) return;
     if (this.olds.filled.has(old)) {
@@ -140,6 +138,14 @@ export class Merger {
   }
 
   finish(): void {
+    this.work();
+    // Closures may hold an object that a variable has replaced by another.
+    this.report = undefined;
+    for (const old of this.olds.filled) this.inPlace(old.value, "");
+    this.work();
+  }
+
+  private work(): void {
     for (const work of this.due) work();
     this.due.length = 0;
   }
@@ -158,18 +164,30 @@ export class Merger {
         get: (key: unknown) => getField(object, key),
         set: (key: unknown, value: unknown) => setField(object, key, value),
       };
-      this.keyed(
+      const before = renameFields(object, base?.fields ?? [], path, this.report);
+      const added = [...mapOf(fresh.fields)].flatMap(([key, value]) =>
+        before.has(key) || typeof value === "function" || (fields.get(key) ?? NONE) !== NONE
+          ? []
+          : [path + step(key)],
+      );
+      // instances.ts looks after the fields that a class has declared.
+      const Class = classOf(Reflect.getPrototypeOf(object) ?? object);
+      const declared: readonly unknown[] = this.olds.byValue.get(Class)?.declared ?? [];
+      const left = this.keyed(
         fields,
-        base?.fields ?? [],
+        before,
         fresh.fields,
         isUnchanged,
         (key) => path + step(key),
         object === fresh.value ? fresh.id : undefined,
       );
+      for (const key of left)
+        if (this.report !== undefined && !declared.includes(key))
+          leaveField(path + step(key), added, this.report);
       if (fresh.kind === MAP)
         this.keyed(
           slotsOf(object),
-          base?.items ?? [],
+          mapOf(base?.items ?? []),
           fresh.items,
           isUnchanged,
           (key) => path + step(key, true),
@@ -180,15 +198,17 @@ export class Merger {
     });
   }
 
+  /** Returns the keys with data of the actor that only the old first value had. */
   private keyed(
     slots: Slots,
-    base: readonly unknown[],
+    before: ReadonlyMap<unknown, unknown>,
     fresh: readonly unknown[],
     isUnchanged: boolean,
     pathOf: (key: unknown) => string,
     id?: number,
-  ): void {
-    const [before, after] = [mapOf(base), mapOf(fresh)];
+  ): unknown[] {
+    const after = mapOf(fresh);
+    const left: unknown[] = [];
     for (const key of new Set([...after.keys(), ...before.keys()])) {
       const now = slots.get(key);
       const was = before.has(key) ? before.get(key) : NONE;
@@ -197,12 +217,16 @@ export class Merger {
         if (now === NONE) slots.set(key, is);
         continue;
       }
-      const value = this.value(now, was, is, pathOf(key));
-      if (is === NONE && value !== NONE && !/^#/.test(String(key)))
-        this.findings.leftOver(pathOf(key));
+      const path = pathOf(key);
+      const value =
+        is === NONE && this.report?.isDropped(path) === true
+          ? NONE
+          : this.value(now, was, is, path);
+      if (is === NONE && value !== NONE) left.push(key);
       // The actor's choice stays its own, even while it equals the first value.
       if (
         id !== undefined &&
+        !this.isMigrated &&
         Object.is(value, is) &&
         was !== NONE &&
         !Object.is(now, was) &&
@@ -213,20 +237,25 @@ export class Merger {
       if (isUnchanged && !Object.is(value, NONE)) slots.set(key, NONE);
       slots.set(key, value);
     }
+    return left;
   }
 
   /** True if an element is the one of the old top level, or a copy of it. */
-  private isAsBefore(now: unknown, base: unknown): boolean {
+  private isAsBefore(now: unknown, base: unknown, depth = 0): boolean {
     if (Object.is(now, base)) return true;
     const old = this.olds.byValue.get(base);
-    if (
-      old?.kind !== OBJECT ||
-      !isObject(now) ||
-      this.olds.byValue.has(now) ||
-      kindOf(now) !== OBJECT
-    )
-      return false;
-    return isSameContent(contentOf(now, OBJECT, false), this.olds.baseOf(old));
+    if (old === undefined || old.kind > ARRAY || depth > COPY_DEPTH_MAX) return false;
+    if (!isObject(now) || this.olds.byValue.has(now) || kindOf(now) !== old.kind) return false;
+    const { items, fields } = contentOf(now, old.kind, false);
+    const before = this.olds.baseOf(old);
+    return (
+      items.length === before.items.length &&
+      fields.length === before.fields.length &&
+      items.every((item, i) => this.isAsBefore(item, before.items[i], depth + 1)) &&
+      [...mapOf(before.fields)].every(([key, was]) =>
+        this.isAsBefore(getField(now, key), was, depth + 1),
+      )
+    );
   }
 
   private array(

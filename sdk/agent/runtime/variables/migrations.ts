@@ -1,7 +1,9 @@
 /** Runs the migrations that an actor has not run yet. */
 import type { Migration } from "caxton";
-import type { Fields } from "./contents.ts";
+import { type Fields, isObject } from "./contents.ts";
+import type { Target } from "./matching.ts";
 import type { Rename, Report } from "./report.ts";
+import { walk } from "./walk.ts";
 
 /** Throws unless the list begins with the migrations that the actor has run. */
 export function requirePrefix(
@@ -21,10 +23,10 @@ export function requirePrefix(
 
 /** Runs the migrations from index `first` on. Calls `rename` for each rename when its turn has come. */
 export function migrate(
-  variables: Fields,
   migrations: readonly Migration[],
   first: number,
   report: Report,
+  run: (migration: Migration) => void,
   rename: (rename: Rename) => void,
 ): void {
   const renames = [...report.renames];
@@ -34,8 +36,7 @@ export function migrate(
       rename(renames.shift()!);
     if (migration === undefined) return;
     try {
-      const result = migration.run(variables);
-      if (result instanceof Promise) throw new TypeError("it must not be async");
+      run(migration);
     } catch (error) {
       const prefix = `the migration "${migration.name}" failed: `;
       if (!(error instanceof Error)) throw new Error(prefix + String(error), { cause: error });
@@ -44,4 +45,45 @@ export function migrate(
     }
     report.migrations.push(migration.name);
   }
+}
+
+/**
+ * Runs one migration. It may also use the variables of the new code directly, or call functions that do. So these have what the
+ * actor has changed while it runs, and what it assigns to them counts. `keys` has their keys in `variables`.
+ */
+export function runOn(
+  variables: Fields,
+  migration: Migration,
+  keys: ReadonlyMap<Target, string>,
+  isChanged: (key: string) => boolean,
+): void {
+  const bound = [...keys].map(([target, key]) => {
+    const { get, set } = target.load();
+    const [first, given] = [get(), variables[key]];
+    const shown = Object.hasOwn(variables, key) && isChanged(key) ? given : first;
+    if (!Object.is(shown, first)) set(shown);
+    return { key, get, set, first, given, shown };
+  });
+  const result = migration.run(variables);
+  if (result instanceof Promise) throw new TypeError("it must not be async");
+  for (const { key, get, set, first, given, shown } of bound) {
+    const now = get();
+    if (!Object.is(now, first)) set(first);
+    if (Object.is(now, shown) || Object.is(now, variables[key])) continue;
+    if (!Object.is(variables[key], given))
+      throw new TypeError(
+        `it assigns both ${key} and the field ${key} of its argument: use only one`,
+      );
+    variables[key] = now;
+  }
+  // A function without braces returns what it has assigned, which is part of the variables.
+  const names = new Set([...Object.keys(variables), ...keys.values()]);
+  if (!isObject(result) || result === variables || Array.isArray(result)) return;
+  if (!Object.keys(result).some((key) => names.has(key))) return;
+  let isPart = false as boolean;
+  walk(Object.entries(variables), new Map(), ({ value }) => !(isPart ||= value === result));
+  if (!isPart)
+    throw new TypeError(
+      "it returns an object, which has no effect: change its argument, and return nothing",
+    );
 }

@@ -7,13 +7,14 @@ import * as contents from "./contents.ts";
 import { clear, contentOf, type Fields, fill, isObject, kindOf, NONE } from "./contents.ts";
 import { requireSameEnums } from "./enums.ts";
 import type { ExportedVariable, Header, Surroundings } from "./export.ts";
+import { renameField } from "./fields.ts";
 import { FORMAT } from "./frames.ts";
 import { remember } from "./initial.ts";
 import { Instances } from "./instances.ts";
 import { findLosses, loseClosures } from "./losses.ts";
 import { match, type Target, targets } from "./matching.ts";
 import { Merger } from "./merge.ts";
-import { migrate, requirePrefix } from "./migrations.ts";
+import { migrate, requirePrefix, runOn } from "./migrations.ts";
 import { OldObject, OldObjects } from "./old-objects.ts";
 import { type Chance, parked } from "./program.ts";
 import { renameKey, type Report } from "./report.ts";
@@ -39,8 +40,6 @@ export function importVariables(migrations: readonly Migration[], report: Report
 }
 
 const isCode = (value: unknown): boolean => typeof value === "function";
-const variableIn = (path: string): string =>
-  /^(.*?:)?(globalThis\.)?[^.[]*/.exec(path.replace(/["[].*/, ""))![0];
 
 class Import {
   private readonly reader: ValueReader;
@@ -49,7 +48,6 @@ class Import {
   private readonly targets = targets();
   private readonly instances = new Instances();
   private readonly olds: OldObjects;
-  private readonly merger: Merger;
   /** True if the data may contain something that this version can't use. */
   private isDoubtful = false;
 
@@ -58,27 +56,6 @@ class Import {
     this.migrations = migrations;
     this.report = report;
     this.olds = new OldObjects(reader);
-    this.merger = new Merger(this.olds, {
-      remade: (placeholder, path, isNoted) => {
-        reader.uncarried.delete(placeholder);
-        if (isNoted)
-          report.note(
-            variableIn(path),
-            `${path} is ${placeholder.what}, which can't be carried: it starts anew`,
-          );
-      },
-      mismatch: (path, was, is) =>
-        report.lose(
-          variableIn(path),
-          "value",
-          `${path} is ${was}, but ${is} in the new code: convert it in a migration`,
-        ),
-      leftOver: (path) =>
-        report.note(
-          variableIn(path),
-          `${path} is kept, though the new first value lacks it: a migration can move or delete it`,
-        ),
-    });
   }
 
   run(): Surroundings {
@@ -102,31 +79,7 @@ class Import {
     this.pair(variables);
     olds.place(isMigrating);
     this.readData(header, variables);
-
-    const byKey = Object.fromEntries(variables.map((one) => [one.key, one]));
-    const data: Fields = Object.fromEntries(
-      variables
-        .filter(({ value, base }) => !isCode(value) || value !== olds.valueOf(base))
-        .map(({ key, value }) => [key, value]),
-    );
-    const code: Fields = Object.fromEntries(
-      variables
-        .filter(({ key }) => !Object.hasOwn(data, key))
-        .map(({ key, value }) => [key, value]),
-    );
-    olds.fillOthers();
-    migrate(data, migrations, header.migrations.length, report, (rename) => {
-      if (Object.hasOwn(data, rename.to) || !(renameKey(data, rename) || renameKey(code, rename)))
-        return;
-      Reflect.deleteProperty(byKey, rename.to);
-      renameKey(byKey, rename);
-    });
-    if (isMigrating) olds.review();
-    const values = this.assign(
-      new Map(Object.entries({ ...code, ...data })),
-      new Map(Object.entries(byKey)),
-      isMigrating,
-    );
+    const values = this.take(variables, header.migrations.length);
     if (!isMigrating && report.kept.length + parked.size > 0)
       requireSameEnums(header.enums, report);
     this.instances.adapt(report, reader.uncarried);
@@ -215,13 +168,62 @@ class Import {
     }
   }
 
+  /** Runs the migrations after the `ran` first ones, and the renames. Returns what `assign` returns. */
+  private take(variables: readonly OldVariable[], ran: number): Map<string, unknown> {
+    const { reader, olds, report, migrations } = this;
+    const isMigrating = migrations.length > ran;
+    const byKey = Object.fromEntries(variables.map((one) => [one.key, one]));
+    const data: Fields = Object.fromEntries(
+      variables
+        .filter(({ value, base }) => !isCode(value) || value !== olds.valueOf(base))
+        .map(({ key, value }) => [key, value]),
+    );
+    const code: Fields = Object.fromEntries(
+      variables
+        .filter(({ key }) => !Object.hasOwn(data, key))
+        .map(({ key, value }) => [key, value]),
+    );
+    olds.fillOthers();
+    const merger = new Merger(olds, reader.uncarried, report, isMigrating);
+    const isChanged = (key: string): boolean =>
+      merger.hasData(data[key], Object.hasOwn(byKey, key) ? olds.valueOf(byKey[key]!.base) : NONE);
+    const run = (migration: Migration): void => {
+      const files = Object.keys(data).map((key) => [key, byKey[key]?.file] as const);
+      const keys = new Map(
+        [...match(new Map(files), this.targets)].map(([key, one]) => [one, key]),
+      );
+      const loaded = this.targets.filter((one) => one.isLoaded());
+      runOn(
+        data,
+        migration,
+        new Map(loaded.map((one) => [one, keys.get(one) ?? one.key])),
+        isChanged,
+      );
+    };
+    migrate(migrations, ran, report, run, (rename) => {
+      if (isMigrating) renameField(data, rename);
+      if (Object.hasOwn(data, rename.to) || !(renameKey(data, rename) || renameKey(code, rename)))
+        return;
+      Reflect.deleteProperty(byKey, rename.to);
+      renameKey(byKey, rename);
+    });
+    if (isMigrating) olds.review();
+    return this.assign(
+      new Map(Object.entries({ ...code, ...data })),
+      new Map(Object.entries(byKey)),
+      merger,
+      isMigrating,
+    );
+  }
+
   /** Merges and sets the variables. Returns the values of those that have data of the actor. */
   private assign(
     values: ReadonlyMap<string, unknown>,
     byKey: ReadonlyMap<string, OldVariable>,
+    merger: Merger,
     isMigrating: boolean,
   ): Map<string, unknown> {
-    const { olds, report, merger } = this;
+    const { olds, report } = this;
     const matched = match(
       new Map([...values.keys()].map((key) => [key, byKey.get(key)?.file])),
       this.targets,
@@ -261,7 +263,8 @@ class Import {
       if (value === NONE) continue;
       if (!Object.is(value, fresh)) set(value);
       // The actor's choice stays its own, even while it equals the first value.
-      else if (isKept && !contents.hasIdentity(now)) variable.initial = NONE;
+      else if (isKept && !contents.hasIdentity(now) && Object.is(now, old?.value))
+        variable.initial = NONE;
       results.set(target.key, value);
       const isReplaced = value !== old?.value || old?.target !== target;
       if (isReplaced && uses?.get(value) === 1 && !uses.has(fresh)) {
@@ -273,8 +276,6 @@ class Import {
         });
       }
     }
-    merger.finish();
-    for (const old of olds.filled) merger.inPlace(old.value, old.name ?? "a first value");
     merger.finish();
     for (const move of moves) move();
     const taken = new Set(matched.values());

@@ -1,7 +1,7 @@
 /** Visits all values that variables contain. It needs little memory: it does not remember objects that contain no others. */
 import * as contents from "./contents.ts";
 import { contentOf, hasIdentity, isObject, kindOf } from "./contents.ts";
-import { step } from "./merge.ts";
+import { step } from "./paths.ts";
 import { Uncarried } from "./uncarried.ts";
 
 export interface Place {
