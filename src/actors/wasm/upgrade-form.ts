@@ -63,7 +63,8 @@ export function parseDescription(json: Buffer): readonly string[] {
 }
 
 export function describeLoss({ name, reason, detail = "" }: LostData): string {
-  if (reason === "gone") return `${name} has data, but the new code has no variable of this name`;
+  if (reason === "gone")
+    return `${name} has data, but the new code has no variable or field of this name`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;
   return `the new code has no class ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
 }
