@@ -17,6 +17,9 @@ const TIMED_ACTORS = 4;
 /** Size of the history of each of the many actors. */
 const LOADED_KB = 2;
 
+/** Size by which one message may grow a history, within its fuel. */
+const FILLED_KB = 1000;
+
 /** A reply of the agent. */
 interface Chat {
   readonly version: number;
@@ -83,7 +86,9 @@ function verify(actor: number, found: Chat, expected: Partial<Chat>): void {
 async function timeUpgrades(wire: Wire, kb: number, { rounds }: UpgradeOptions): Promise<number[]> {
   const filled: Chat[] = [];
   for (let actor = 0; actor < TIMED_ACTORS; actor++) {
-    filled.push(await ask(wire, actor, `fill ${kb}`));
+    for (let left = kb; left > 0; left -= FILLED_KB) {
+      filled[actor] = await ask(wire, actor, `fill ${Math.min(left, FILLED_KB)}`);
+    }
   }
   const times: number[] = [];
   for (let version = 1; version <= rounds + 1; version++) {

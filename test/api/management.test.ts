@@ -147,7 +147,7 @@ describe("an agent's life", () => {
   });
 
   test("shows which actors still run an older version, and why", async () => {
-    const { agents, actors } = wire;
+    const { agents, actors, releases } = wire;
     const { agent: old } = await wire.deploy(manifest("counter"), fixtureModule("counter-v1"));
     for (const actor of ["a", "b", "c", "d"]) await wire.askText(`default/counter/${actor}`, "add");
     const address = "default/counter/open";
@@ -158,9 +158,14 @@ describe("an agent's life", () => {
     await expect.poll(status).toBe(ActorStatus.OPEN);
     // The new code refuses to import a count of 13.
     for (let i = 0; i < 13; i++) await wire.askText("default/counter/unlucky", "add");
-    const deployed = await wire.deploy(manifest("counter"), fixtureModule("counter-v2"));
+    const deploy = () => wire.deploy(manifest("counter"), fixtureModule("counter-v2"));
+    expect(await refusal(deploy())).toMatchObject({ detail: { code: "UPGRADE_FAILED" } });
+    const unlucky = { address: "default/counter/unlucky", version: "" };
+    await wire.call(releases.pinActor.bind(releases), unlucky);
+    const deployed = await deploy();
     expect(deployed).toMatchObject({ actorsWithOpenHandlers: 1, actorsWithTimers: 0 });
-    await refusal(wire.askText("default/counter/unlucky", "add"));
+    await wire.call(releases.unpinActor.bind(releases), unlucky);
+    expect(await wire.askText(unlucky.address, "add")).toBe("v1: 14");
 
     const outdated = async () => {
       const { agent } = await wire.call(agents.getAgent.bind(agents), named("counter"));

@@ -8,7 +8,9 @@ interface Entry {
 
 /** The benchmark changes this number for each deployment. */
 const VERSION = 0;
-const WORDS = "the order was sent to your address on Monday and should arrive soon".split(" ");
+const WORDS = "the order was sent to your address on Monday and should arrive soon "
+  .repeat(6)
+  .split(" ");
 
 const history: Entry[] = [];
 let count = 0;
@@ -25,8 +27,8 @@ export function onMessage(message: Message): string {
 function fill(bytes: number): void {
   for (let size = 0; size < bytes;) {
     const role = history.length % 2 === 0 ? "user" : "assistant";
-    const word = (): string => WORDS[Math.floor(Math.random() * WORDS.length)]!;
-    const content = Array.from({ length: role === "user" ? 12 : 60 }, word).join(" ");
+    const from = Math.floor(Math.random() * 12);
+    const content = `${history.length} ${WORDS.slice(from, from + (role === "user" ? 11 : 59)).join(" ")}`;
     history.push({ role, content, atMs: Date.now() + history.length });
     size += JSON.stringify(history.at(-1)).length + 1;
   }
