@@ -475,6 +475,8 @@ export class Ledger {
         return;
       case "cluster-version":
       case "unpin":
+      case "flags":
+      case "flag-usage":
       case "skip-lost":
         return;
       case "stream-wait":

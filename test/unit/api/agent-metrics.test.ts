@@ -18,6 +18,7 @@ function agent(name: string): AgentCounts {
     durationSeconds: one,
     fuel: one,
     flags: [],
+    canaryPercent: 0,
   };
 }
 

@@ -54,7 +54,10 @@ export class TurnMetrics {
 /** Returns the histograms and counts in an array of the format of `TurnMetrics.values`. */
 export function turnCounts(
   values: Float64Array,
-): Omit<AgentCounts, "agent" | "isSuspended" | "canaryPercent" | "actors" | "memoryBytes"> {
+): Pick<
+  AgentCounts,
+  "messagesHandled" | "messagesFailed" | "latencySeconds" | "durationSeconds" | "fuel"
+> {
   const durationSeconds = distribution(DURATION, values);
   const turns = durationSeconds.counts.reduce((sum, count) => sum + count, 0);
   const messagesFailed = values[FAILED_AT]!;
