@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../sdk/client-ts/index.ts";
-import { TestCluster } from "../../support/cluster.ts";
-import { runCommand } from "../../support/command-line.ts";
-import { fixtureModule, manifest } from "../../support/wire.ts";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { runCommand } from "../support/command-line.ts";
+import { fixtureModule, manifest } from "../support/wire.ts";
 
 const FLAG = { namespace: "default", agent: "probe", name: "prompt" };
 const ADDRESSES = Array.from({ length: 24 }, (_, key) => `default/probe/${key}`);

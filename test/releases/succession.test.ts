@@ -53,7 +53,7 @@ test("compiled code keeps its memory under other limits, and otherwise needs a p
   const deploy = (version: string, spec: object) =>
     node.deploy(
       "compiled",
-      readFileSync(join(import.meta.dirname, `fixtures/counter-${version}/agent.wasm`)),
+      readFileSync(join(import.meta.dirname, `../agents/fixtures/counter-${version}/agent.wasm`)),
       spec,
     );
   await deploy("v2", {});

@@ -1,8 +1,8 @@
 /** Ten ordinary changes of a chat agent without hooks. No conversation loses a word, or the deployment says what to write. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
-import type { CaxtonError } from "../../../src/base/errors.ts";
-import { AgentKernel } from "../../support/agent-kernel.ts";
+import type { CaxtonError } from "../../src/base/errors.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => i);
 const clientOf = (release: number): string =>
