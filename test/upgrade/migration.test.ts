@@ -47,6 +47,7 @@ async function viewOf(node: Node) {
     ...actor,
     frame: 0,
     memoryBytes: 0,
+    restorableUntilMs: 0,
   }));
   return { actors, deadLetters: await list(node, "dead-letter", "list") };
 }

@@ -85,7 +85,8 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
     deploy(2);
     expect(add()).toBe("v2: 12");
     restart(driver);
-    // The second checkpoint deletes the log that the first one still needed.
+    // The next checkpoint deletes the images that only the first one needs.
+    add();
     restart(driver);
     deploy(1, { restore: true });
     restart(driver);
