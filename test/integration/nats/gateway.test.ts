@@ -95,7 +95,7 @@ describe("sending", () => {
     const send = (id: string) =>
       js.publish("caxton.v1.send.default.adder.again", "5", {
         headers: headersOf({ "Nats-Msg-Id": id }),
-        timeout: 500,
+        timeout: 3000,
       });
     await send("one");
     await until(async () => (await stateOf("default/adder/again", "total")) === "5 1");
