@@ -20,6 +20,9 @@ const LOADED_KB = 2;
 /** Size by which one message may grow a history, within its fuel. */
 const FILLED_KB = 1000;
 
+/** With several thousand live actors in TypeScript, V8 collects garbage most of the time. */
+const LIVE_ACTORS_MAX = 1000;
+
 /** A reply of the agent. */
 interface Chat {
   readonly version: number;
@@ -54,7 +57,8 @@ async function onServer<T>(
   name: string,
   measure: (wire: Wire) => Promise<T>,
 ): Promise<T> {
-  const server = await ServerProcess.start(join(directory, name), ["workers.count=1"]);
+  const settings = ["workers.count=1", `limits.liveActorsMax=${LIVE_ACTORS_MAX}`];
+  const server = await ServerProcess.start(join(directory, name), settings);
   const wire = new Wire(server.endpoint);
   try {
     await deploy(wire, 0);
