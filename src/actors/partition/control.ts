@@ -119,7 +119,7 @@ export interface SkipLost {
 
 /** Whether only the checkpoints of cluster version 3 can store the change. */
 export function needsClusterVersion3(control: Control): boolean {
-  return control.kind === "pin" || (control.kind === "deploy" && control.generation !== undefined);
+  return control.kind === "pin" || ("generation" in control && control.generation !== undefined);
 }
 
 /** A deployment as the log stores it. The id of the agent revision is in the field `environment`. */

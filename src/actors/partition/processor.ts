@@ -278,14 +278,6 @@ export class PartitionProcessor {
 
   /** Writes a control entry to the log and applies its change. `done` is called when the entry is durable. */
   control(control: Control, done?: () => void): void {
-    // The node that has made the change may have heard of the cluster version before this one.
-    if (
-      "generation" in control &&
-      control.generation !== undefined &&
-      this.state.clusterVersion < 3
-    ) {
-      this.control({ kind: "cluster-version", version: 3 });
-    }
     // The sender knows that the cluster version has risen. This partition may not have heard that yet.
     if (needsClusterVersion3(control)) this.control({ kind: "cluster-version", version: 3 });
     const json = encodeControl(control);
