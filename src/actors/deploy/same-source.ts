@@ -2,7 +2,7 @@
  * Lets actors keep their whole memory when a deployment has the source that they run. The new revision then has the initial
  * memory of the earlier one, and so its runtime, even if a newer Caxton builds something else from the source.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { memoryKeyOf, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentLimits } from "../agent/manifest.ts";
 import { decodeDelta, encodeDelta } from "../wasm/memory-delta.ts";
@@ -18,7 +18,7 @@ const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as 
 
 /** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
 export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
-  return sha256(code.template ?? code.module.bytes) === templateKeyOf(revision);
+  return hash("sha256", code.template ?? code.module.bytes) === templateKeyOf(revision);
 }
 
 /** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */
@@ -29,10 +29,13 @@ export async function hasSameSource(
 ): Promise<boolean> {
   const { original, code, sourceSha256, bundles } = built;
   if (revision.sourceSha256 !== undefined) return revision.sourceSha256 === sourceSha256;
-  if (revision.originalSha256 === sha256(original)) return true;
-  if (code.guestKind === "python") return revision.sourceMapSha256 === sha256(code.sourceMap!);
+  if (revision.originalSha256 === hash("sha256", original)) return true;
+  if (code.guestKind === "python")
+    return revision.sourceMapSha256 === hash("sha256", code.sourceMap!);
   const program = await blobs.blob(revision.originalSha256);
-  return bundles.some((bundle) => sha256(program.subarray(-bundle.bytes)) === bundle.sha256);
+  return bundles.some(
+    (bundle) => hash("sha256", program.subarray(-bundle.bytes)) === bundle.sha256,
+  );
 }
 
 /** Returns the revision's code with the new limits, or undefined if its actors can't keep their memory under them. */
@@ -47,8 +50,8 @@ export async function withEarlierCode(
   if (globals.join() !== earlier.globals.join()) return undefined;
   const bytes = await moduleWithLimits(built, limits, earlier, blobs);
   if (bytes === undefined) return undefined;
-  const read = async (hash: string | undefined): Promise<Uint8Array | undefined> =>
-    hash === undefined ? undefined : blobs.blob(hash);
+  const read = async (sha256: string | undefined): Promise<Uint8Array | undefined> =>
+    sha256 === undefined ? undefined : blobs.blob(sha256);
   const [template, sourceMap] = [
     await read(earlier.templateSha256),
     await read(earlier.sourceMapSha256),
@@ -60,7 +63,8 @@ export async function withEarlierCode(
     memoryKey: memoryKeyOf(earlier),
     code: {
       module: { bytes, info },
-      template: template && encodeDelta(decodeDelta(template, earlier.moduleSha256), sha256(bytes)),
+      template:
+        template && encodeDelta(decodeDelta(template, earlier.moduleSha256), hash("sha256", bytes)),
       sourceMap: sourceMap && Buffer.from(sourceMap).toString(),
       plainSha256: earlier.plainSha256,
       guestKind,
@@ -89,8 +93,4 @@ async function moduleWithLimits(
   if (changed.some((name) => name !== "memoryPagesMax")) return undefined;
   const module = await blobs.blob(earlier.moduleSha256);
   return withMemoryLimit(module, before.memoryPagesMax, limits.memoryPagesMax);
-}
-
-function sha256(content: Uint8Array | string): string {
-  return createHash("sha256").update(content).digest("hex");
 }

@@ -18,6 +18,8 @@ import { webGlobalsOf } from "./web-globals.ts";
 
 export interface LinkedProgram {
   readonly program: Uint8Array;
+  /** The author's bundle, without its source map. */
+  readonly bundle: string;
   /** Source map of the program. It has positions only for the agent's own code. */
   readonly sourceMap: string;
 }
@@ -39,6 +41,7 @@ export async function withRuntime(bundle: string): Promise<LinkedProgram> {
   const { sources, mappings } = sourceMap;
   const shift = ";".repeat(runtime.split("\n").length - 1);
   return {
+    bundle: code,
     program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners)}\n`),
     sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
   };

@@ -11,12 +11,11 @@ import { checkSourceFiles, withoutSourceMap } from "./source-files.ts";
 import { onlyFilesIn, triedToLeave } from "./typescript-imports.ts";
 
 export type BundleResult =
-  | ({ readonly kind: "bundled"; readonly bundle: string } & LinkedProgram)
+  | ({ readonly kind: "bundled" } & LinkedProgram)
   | { readonly kind: "failed"; readonly findings: readonly Finding[] };
 
 const ENTRIES = ["index.ts", "index.js", "src/index.ts"];
 
-const SOURCE_MAP_COMMENT = /\n\/\/# sourceMappingURL=\S+\s*$/;
 const FINDINGS_MAX = 50;
 const NO_ENTRY: Finding = {
   at: "source",
@@ -40,8 +39,7 @@ export async function compileTypeScript(
   if (typeof bundle !== "string") return { kind: "failed", findings: bundle };
   const linked = await withRuntime(bundle);
   const { length } = linked.program;
-  if (length <= bundleBytesMax)
-    return { kind: "bundled", bundle: bundle.replace(SOURCE_MAP_COMMENT, ""), ...linked };
+  if (length <= bundleBytesMax) return { kind: "bundled", ...linked };
   const message = `The bundle has ${length} bytes; limits.bundleBytesMax is ${bundleBytesMax}.`;
   const hint = "Import less, or raise the limit in the server's configuration.";
   return { kind: "failed", findings: [{ at: entry, message, hint }] };

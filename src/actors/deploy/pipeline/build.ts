@@ -2,7 +2,7 @@
  * Builds an upload into code that a node can run. Runs in a build process, because the time and memory of a build grow
  * with the size of the upload.
  */
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { parse } from "acorn";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode, Finding } from "../../../base/errors.ts";
@@ -79,8 +79,11 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
     return { kind: "refused", code, findings };
   }
   const forms = bundle !== undefined && request.wantsBundles === true ? earlierForms(bundle) : [];
-  const bundles = forms.map((form) => ({ bytes: Buffer.byteLength(form), sha256: sha256(form) }));
-  const sourceSha256 = sha256(bundle ?? contentOf(request.source));
+  const bundles = forms.map((form) => ({
+    bytes: Buffer.byteLength(form),
+    sha256: hash("sha256", form),
+  }));
+  const sourceSha256 = hash("sha256", bundle ?? contentOf(request.source));
   const built = { original, code: outcome.code, sourceSha256, bundles };
   return { kind: "built", built, stages: outcome.stages };
 }
@@ -98,10 +101,6 @@ function earlierForms(bundle: string): string[] {
 function contentOf(source: DeploySource): Uint8Array | string {
   if (source.kind === "module") return source.bytes;
   return JSON.stringify([...source.files].sort(([a], [b]) => (a < b ? -1 : 1)));
-}
-
-function sha256(content: Uint8Array | string): string {
-  return createHash("sha256").update(content).digest("hex");
 }
 
 type Compiled =
