@@ -28,7 +28,7 @@ interface Chat {
   readonly version: number;
   readonly count: number;
   readonly messages: number;
-  /** Of the whole history. Only the answers to `fill` and `check` have it. */
+  /** Checksum of the whole history. Only the answers to `fill` and `check` have it. */
   readonly checksum?: number;
 }
 

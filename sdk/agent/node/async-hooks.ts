@@ -26,7 +26,7 @@ function runIn<T>(stores: Stores, code: () => T): T {
 
 /**
  * Remembers the AsyncLocalStorage values and the handler that are current now. The returned function runs code with them,
- * whoever calls it later.
+ * for any later caller.
  */
 function captured(): Scope {
   const stores = current;

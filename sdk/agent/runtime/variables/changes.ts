@@ -136,7 +136,7 @@ export function neededOf(
 ): Node[] {
   const nodeOf = (value: unknown): Node | undefined =>
     typeof value === "string" ? undefined : nodes.get(ids.get(value) ?? -1);
-  // What the actor's data refers to is needed whole, in case the new code lacks it.
+  // Objects that the actor's data references are needed whole, in case the new code lacks it.
   const needed = new Set([...writer.used].map((id) => nodes.get(id)!));
   for (const { initial } of needed) {
     for (const one of [...initial.items, ...initial.fields]) {

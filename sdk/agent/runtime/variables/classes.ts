@@ -14,7 +14,7 @@ type Private = readonly [
 /** `make` computes the first value, if that needs no argument. `isMethod` says that this value is a function. */
 type Field = readonly [key: string, make?: (this: object) => unknown, isMethod?: boolean];
 
-/** What a class of the author tells about itself. Keys of private fields begin with "#". */
+/** Describes a class of the author. Keys of private fields begin with "#". */
 export interface ClassShape {
   readonly fields: readonly Field[];
   readonly privates: readonly Private[];

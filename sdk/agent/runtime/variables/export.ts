@@ -50,7 +50,7 @@ export interface ExportedVariable {
   readonly isLeftOut: boolean;
 }
 
-/** What the runtime exports besides the variables. */
+/** Data that the runtime exports besides the variables. */
 export interface Surroundings {
   readonly migrations: readonly string[];
   readonly timers: string;

@@ -1,4 +1,4 @@
-/** What serve.ts needs for an import. */
+/** The parts that serve.ts needs for an import. */
 export { importChecked, readWhole } from "./hooks.ts";
 export { Report } from "./report.ts";
 export { importVariables } from "./variables-import.ts";

@@ -39,7 +39,7 @@ export class OldObject {
   isDirty = false;
   fresh: Initial | undefined;
   isInPlace = false;
-  /** What stands for it in this version; NONE until that is needed. */
+  /** The object that replaces it in this version; NONE until that is needed. */
   value: unknown = NONE;
   /** Keys of fields that count as the actor's although it has not changed them, or all of its content. */
   kept: unknown[] | "all" | undefined;
