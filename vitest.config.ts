@@ -16,6 +16,8 @@ const SPECIAL = {
   python: ["python"],
   crash: ["crash"],
   proxies: ["proxies"],
+  install: ["install"],
+  clients: ["clients"],
   clusterCases: ["cluster-cases"],
 } as const;
 
@@ -104,6 +106,12 @@ export default defineConfig({
       project("upgrade", { include: globs(SPECIAL.upgrade), testTimeout: 600_000, maxWorkers: 1 }),
       project("python", { include: globs(SPECIAL.python), testTimeout: 120_000, maxWorkers: 1 }),
       project("bench", { include: globs(SPECIAL.bench), testTimeout: 120_000, maxWorkers: 1 }),
+      project("install", {
+        include: globs(SPECIAL.install),
+        testTimeout: 1_200_000,
+        maxWorkers: 1,
+      }),
+      project("clients", { include: globs(SPECIAL.clients), testTimeout: 600_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
       project("cluster-cases", {
         include: globs(SPECIAL.clusterCases),

@@ -1,0 +1,46 @@
+/** Makes the files of a release. Usage: npm run release -- --help */
+import { mkdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import yargs from "yargs";
+import { VERSION } from "../src/base/version.ts";
+import { PLATFORMS, type Release, ReleaseError, REPOSITORY } from "./release/release.ts";
+
+/** The steps in the order in which they run. Each may use the results of earlier ones. */
+const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>> = {};
+
+const fromCaller = (path: string): string => resolve(process.env["INIT_CWD"] ?? "", path);
+const options = yargs(process.argv.slice(2))
+  .usage("Usage: npm run release -- [options]")
+  .version(false)
+  .options({
+    platform: { array: true, choices: PLATFORMS, default: PLATFORMS, describe: "build only these" },
+    only: { array: true, choices: Object.keys(STEPS), describe: "run only these steps" },
+    out: { type: "string", coerce: fromCaller, describe: "folder for the results (default: dist)" },
+    version: { type: "string", default: VERSION, describe: "version of the release" },
+    url: { type: "string", describe: "address at which the folder will be published" },
+    "signing-key": { type: "string", coerce: fromCaller, describe: "secret OpenPGP key, a file" },
+  })
+  .strict()
+  .parseSync();
+
+const release: Release = {
+  version: options.version,
+  out: options.out ?? join(REPOSITORY, "dist"),
+  platforms: options.platform,
+  url: options.url?.replace(/\/$/, ""),
+  signingKey: options.signingKey,
+};
+
+try {
+  mkdirSync(release.out, { recursive: true });
+  for (const [name, step] of Object.entries(STEPS)) {
+    if (options.only?.includes(name) === false) continue;
+    console.error(`release: ${name}`);
+    await step(release);
+  }
+  console.error(`release: Caxton ${release.version} is in ${release.out}`);
+} catch (error) {
+  if (!(error instanceof ReleaseError)) throw error;
+  console.error(`error: ${error.message}\n  fix: ${error.fix}`);
+  process.exitCode = 1;
+}
