@@ -94,8 +94,14 @@ export class Channel {
   constructor({ timeoutMs, attemptsMax, token, ...nodes }: ChannelOptions) {
     this.timeoutMs = timeoutMs;
     this.#attemptsMax = attemptsMax;
+    // A token that was read from a file ends with a newline.
+    const secret = token?.trim() ?? "";
+    // The error of grpc-js would show the token.
+    if (/[^ -~]/.test(secret)) {
+      throw new RangeError("The token has a line break or a character that is not ASCII.");
+    }
+    if (secret !== "") this.#headers.set("authorization", `Bearer ${secret}`);
     this.#nodes = new Nodes(nodes, CHANNEL_OPTIONS);
-    if (token !== undefined) this.#headers.set("authorization", `Bearer ${token}`);
   }
 
   async call<Q, A>(method: Method<Q, A>, plan: CallPlan<Q>): Promise<A> {

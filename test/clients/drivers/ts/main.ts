@@ -1,0 +1,86 @@
+/** The driver of the library for TypeScript. test/clients/driver.ts describes the commands. */
+import { createInterface } from "node:readline";
+import { type CaxtonClient, CaxtonError, connect } from "@caxton/client";
+import type { Commands } from "../../driver.ts";
+
+type Command = {
+  [Op in keyof Commands]: Commands[Op][0] & { id: number; op: Op; on: number };
+}[keyof Commands];
+
+const clients = new Map<number, CaxtonClient>();
+const subscriptions = new Map<number, { close(): void }>();
+
+function outgoing(command: Commands["send"][0]) {
+  const { to, text, bytes, json, messageId = "", ...options } = command;
+  const content = text ?? json ?? Buffer.from(bytes!, "base64");
+  return [to, content, { ...options, id: messageId }] as const;
+}
+
+async function run(command: Command, emit: (event: object) => void): Promise<object> {
+  const client = clients.get(command.on)!;
+  switch (command.op) {
+    case "connect":
+      clients.set(command.id, connect({ ...command, endpoint: command.endpoints }));
+      return {};
+    case "close":
+      client.close();
+      return {};
+    case "send": {
+      const { id, duplicate } = await client.send(...outgoing(command));
+      return { id, duplicate };
+    }
+    case "ask": {
+      const [to, content, options] = outgoing(command);
+      const onPart = command.parts ? ({ text }: { text: string }) => emit({ text }) : undefined;
+      const reply = await client.ask(to, content, { ...options, onPart });
+      const read = {
+        text: () => reply.text,
+        bytes: () => Buffer.from(reply.bytes).toString("base64"),
+        json: () => reply.json(),
+      }[command.as ?? "text"];
+      const { id, duplicate, message } = reply;
+      return { id, duplicate, sender: message.sender, content: read() };
+    }
+    case "subscribe": {
+      const { address, resumeToken = "" } = command;
+      const events = client.subscribe({ address, resumeToken });
+      subscriptions.set(command.id, events);
+      await events.opened;
+      emit({ resumeToken: events.resumeToken });
+      for await (const { message, resumeToken } of events) {
+        emit({ id: message!.id, text: Buffer.from(message!.content).toString(), resumeToken });
+      }
+      return {};
+    }
+    case "cancel":
+      subscriptions.get(command.target)!.close();
+      return {};
+    case "deploy": {
+      const { manifest, module } = command;
+      const source = { $case: "module" as const, value: Buffer.from(module ?? "", "base64") };
+      const { agent } = await client.deploy({ manifest, ...(module && { source }) });
+      return { name: agent!.name };
+    }
+    case "createToken":
+      return { secret: (await client.tokens.createToken({ name: command.name })).secret };
+  }
+}
+
+function failure(error: unknown): object {
+  if (!(error instanceof CaxtonError)) return { thrown: String(error) };
+  const { code, status, message, hint, traceId, retryable, retryAfterMs, isAnswer, isSent } = error;
+  const findings = error.findings.map(({ at }) => at);
+  const advice = { hint, retryable, retryAfterMs };
+  return { error: { code, status, message, findings, traceId, isAnswer, isSent, ...advice } };
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const command = JSON.parse(line) as Command;
+  const write = (fields: object): void =>
+    console.log(JSON.stringify({ id: command.id, ...fields }));
+  run(command, (event) => write({ event })).then(
+    (result) => write({ result }),
+    (error: unknown) => write(failure(error)),
+  );
+}
+for (const client of clients.values()) client.close();

@@ -1,0 +1,73 @@
+/**
+ * The client libraries under test. A language needs one row, and a folder drivers/LIBRARY with its driver and `install.sh`.
+ *
+ * `install` makes a folder outside the checkout. It gets a copy of drivers/LIBRARY, the output of
+ * sdk/client-LIBRARY/package.sh in `packages`, and each code block of the library's README that is marked `file=PATH`.
+ * `install.sh` runs there, installs the package as a user would, and builds the driver and the example. It may keep
+ * downloads in the folder that the variable CACHE names.
+ */
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+
+export interface Language {
+  /** Lower-case letters and hyphens, because it becomes a part of addresses. */
+  readonly name: string;
+  readonly library: string;
+  /** Command that starts the driver in the installed folder. */
+  readonly driver: readonly string[];
+  /**
+   * A file of the README, and the command that runs it. It gets CAXTON_ENDPOINT, CAXTON_TOKEN and CAXTON_CA_FILE of a cluster
+   * with the agent default/counter, whose actors reply with the number of their messages. It must print the next `text` block.
+   */
+  readonly example: readonly [file: string, command: readonly string[]];
+}
+
+const ALL: readonly Language[] = [
+  {
+    name: "typescript",
+    library: "ts",
+    driver: ["node", "main.ts"],
+    example: ["example.mjs", ["node", "example.mjs"]],
+  },
+];
+
+/** The variable CLIENTS chooses some of them: CLIENTS=typescript,go. */
+export const LANGUAGES = ALL.filter(
+  ({ name }) => process.env["CLIENTS"]?.split(",").includes(name) ?? true,
+);
+
+const ROOT = join(import.meta.dirname, "../..");
+
+export const run = promisify(execFile);
+
+export async function install(library: string, folder: string): Promise<void> {
+  cpSync(join(import.meta.dirname, "drivers", library), folder, { recursive: true });
+  for (const { file, text } of blocksOf(library)) {
+    if (file === undefined) continue;
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), text);
+  }
+  const env = { ...process.env, CACHE: join(ROOT, ".cache") };
+  try {
+    await run("sh", [join(ROOT, `sdk/client-${library}/package.sh`), join(folder, "packages")]);
+    await run("sh", ["install.sh"], { cwd: folder, env });
+  } catch (error) {
+    // Some build tools report their errors on standard output.
+    throw new Error(`${String(error)}\n${(error as { stdout: string }).stdout}`, { cause: error });
+  }
+}
+
+/** Returns the output that the README shows for the example. */
+export function outputOfExample({ library, example: [file] }: Language): string {
+  const blocks = blocksOf(library);
+  const at = blocks.findIndex((block) => block.file === file);
+  return blocks.slice(at).find(({ kind }) => kind === "text")!.text;
+}
+
+function blocksOf(library: string) {
+  const readme = readFileSync(join(ROOT, `sdk/client-${library}/README.md`), "utf8");
+  const blocks = readme.matchAll(/^```(\w+)(?: file=(\S+))?\n(.*?)^```$/gms);
+  return [...blocks].map(([, kind, file, text]) => ({ kind, file, text: text! }));
+}

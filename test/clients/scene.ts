@@ -1,0 +1,62 @@
+/** What a behaviour gets to work with, and steps that several behaviours share. */
+import { expect, onTestFinished, vi } from "vitest";
+import { PATIENTLY } from "../cluster-cases/clients.ts";
+import { TcpProxy } from "../support/tcp-proxy.ts";
+import type { Client, Connection, Running } from "./driver.ts";
+import type { SecureCluster } from "./secure-cluster.ts";
+
+export interface Scene extends SecureCluster {
+  /** A name that no other behaviour or language has. */
+  readonly name: string;
+  /** An actor of the agent `counter` that has had no message. More of them begin with this address. */
+  readonly to: string;
+  readonly folder: string;
+  /** Makes a client of the library under test. By default it has the token, and calls the nodes in order. */
+  readonly connect: (options?: Partial<Connection>) => Promise<Client>;
+}
+
+export type Behaviours = Readonly<Record<string, (scene: Scene) => Promise<void>>>;
+
+export const range = (count: number): number[] => [...Array(count).keys()];
+
+export async function countOf({ admin }: Scene, actor: string): Promise<number> {
+  return Number((await admin.ask(actor, "", { performative: "peek" })).text);
+}
+
+/** Starts a proxy in front of node a, until the test ends. */
+export async function proxyOf({ nodes }: Scene): Promise<{ proxy: TcpProxy; endpoint: string }> {
+  const proxy = await TcpProxy.start(nodes.node("a").server.grpcPort);
+  onTestFinished(() => proxy.close());
+  return { proxy, endpoint: `https://${proxy.url}` };
+}
+
+/** Returns the endpoint of a node that has stopped. */
+export async function deadEndpoint(scene: Scene): Promise<string> {
+  const { proxy, endpoint } = await proxyOf(scene);
+  await proxy.close();
+  return endpoint;
+}
+
+async function firstEvent(running: Running<unknown>): Promise<void> {
+  await Promise.race([running, vi.waitUntil(() => running.events.length > 0, PATIENTLY)]);
+}
+
+/** Resolves when the subscription has begun. */
+export async function subscribed(client: Client, address: string, resumeToken?: string) {
+  const running = client("subscribe", { address, ...(resumeToken && { resumeToken }) });
+  await firstEvent(running);
+  const texts = () => running.events.slice(1).map(({ text }) => text);
+  return { running, texts };
+}
+
+/** Asks for a streamed reply, and resolves after its first part. `finish` lets the actor reply, and checks all parts. */
+export async function streaming({ admin, to: gate }: Scene, client: Client, to: string) {
+  const running = client("ask", { to, text: gate, performative: "stream", parts: true });
+  await firstEvent(running);
+  const finish = async (): Promise<void> => {
+    await admin.send(gate, "open");
+    const parts = range(Number((await running).content));
+    expect(running.events).toEqual(parts.map((n) => ({ text: `é${n}` })));
+  };
+  return { finish };
+}
