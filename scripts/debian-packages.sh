@@ -26,11 +26,11 @@ sources_for() {
   done
 }
 
-# Runs a program of apt with these sources.
+# Runs a program of apt with these sources. It installs nothing, so it needs no lock of the machine's packages.
 apt_here() {
   tool=$1
   shift
   "$tool" -q=2 -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$work/sources" \
     -o "Dir::State=$work/state" -o "Dir::State::Lists=$work/lists" -o "Dir::Cache=$work/cache" \
-    -o Acquire::Languages=none -o Acquire::Retries=2 -o APT::Sandbox::User=root "$@" >&2
+    -o Debug::NoLocking=true -o Acquire::Languages=none -o Acquire::Retries=2 -o APT::Sandbox::User=root "$@" >&2
 }

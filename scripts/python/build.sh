@@ -173,6 +173,24 @@ link() {
   mv "$out/with-library.wasm" "$folder/python.wasm"
 }
 
+# Writes the licences of all that is in the interpreter. Releases read the names and versions from the headings.
+write_notices() {
+  docs=$work/tools/usr/share/doc
+  notice() {
+    printf '\n==== %s\n\n' "$1"
+    shift
+    cat "$@"
+  }
+  version_in() { gzip -dc "$docs/$1"/changelog*.Debian.gz | sed -n '1s/.*(\(.*\)).*/\1/p'; }
+  {
+    notice "cpython $(sed -n 's/^#define PY_VERSION  *"\(.*\)"/\1/p' "$work/source/Include/patchlevel.h") Python-2.0" \
+      "$work/source/LICENSE" "$work/source/Doc/license.rst"
+    notice "zlib $(sed -n 's/^#define ZLIB_VERSION "\(.*\)"/\1/p' "$work/zlib/zlib.h") Zlib" "$work/zlib/LICENSE"
+    notice "wasi-libc $(version_in wasi-libc) MIT" "$docs/wasi-libc/copyright"
+    notice "tzdata $(version_in tzdata) LicenseRef-public-domain" "$docs/tzdata/copyright"
+  } >"$folder/notices.txt"
+}
+
 if [ -f "$folder/python.wasm" ] && [ -z "$(find "$recipe" -newer "$folder/python.wasm")" ]; then
   say "$folder/python.wasm is up to date"
   exit
@@ -188,5 +206,6 @@ need make cc dpkg-deb dpkg-source apt-get xz
 python=$(find_python) || { build_native && python=$(find_python); }
 [ -n "$(find "$work/wasm/built" -newer "$recipe/build.sh" 2>/dev/null)" ] || build_wasm
 rm -rf "$work/cache" "$work/lists" "$work/packages"
+write_notices
 link
 say "built $folder/python.wasm. Agents in Python can be deployed now."
