@@ -138,7 +138,7 @@ module.exports = {
       name: "examples-use-the-public-surface",
       severity: "error",
       from: { path: "^examples/" },
-      to: { path: "^(src|bench|test)/", pathNot: "^src/gen/" },
+      to: { path: "^(src|bench|test)/", pathNot: "^src/gen/|^src/base/assets\\.ts$" },
     },
     {
       name: "no-cycles",

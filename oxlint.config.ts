@@ -73,6 +73,7 @@ export default defineConfig({
     "node_modules/",
     "coverage/",
     "**/dist/",
+    "/lib/",
     // A table for a tool, without types.
     ".dependency-cruiser.cjs",
     ".cache/",

@@ -1,5 +1,6 @@
 /** Defines the command line with all commands and their common options. */
 import { Command, Help, Option, type ParseOptionsResult } from "commander";
+import { entryFile } from "../src/base/assets.ts";
 import { EXIT, EXIT_TEXT, type ExitName } from "../src/base/exit-codes.ts";
 import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
@@ -27,9 +28,6 @@ import { OUTPUTS, outputFormat, TABLE } from "./output-format.ts";
 import { writeError, writeOut } from "./terminal.ts";
 
 const HELP_WIDTH = 100;
-/** Programs that run in their own processes, because the command line imports no code of the server. */
-const SERVER_FILE = "../src/main.ts";
-const STORAGE_FILE = "../src/commands/storage-main.ts";
 
 class Program extends Command {
   /** Joins `--version` of `actor pin` with its value. Otherwise it would count as the program's own option. */
@@ -51,9 +49,13 @@ export function createProgram(showGlobalOptions = true): Command {
         .default(TABLE, TABLE.kind),
     )
     .option("--no-color", "print no colours; same as NO_COLOR")
-    .command("server", "start a node", { executableFile: SERVER_FILE })
+    // These run in their own processes, because the command line imports no code of the server.
+    .command("server", "start a node", { executableFile: entryFile("server") })
+    .command("demo", "count words on a node of its own, which it kills half-way", {
+      executableFile: entryFile("demo"),
+    })
     .command("storage", "copy stored data while no node uses it", {
-      executableFile: STORAGE_FILE,
+      executableFile: entryFile("storage"),
     })
     .addHelpText("after", `\n${exitCodeHelp()}`);
   for (const command of [

@@ -1,55 +1,26 @@
 /**
- * Bundles the server, the command line interface and their threads into a few files in .cache/bundle, from which they
- * start in half the time. bin/caxton uses the bundle unless a source is newer.
- * Usage: node scripts/bundle.ts
+ * Bundles the server, the command line interface and their threads into a few files. The npm package and the releases have only
+ * these. In a clone they start in half the time, and bin/caxton uses them unless a source is newer.
+ * Usage: node scripts/bundle.ts [FOLDER [VERSION]]
  */
-import { readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { ENTRIES, ROOT } from "../src/base/assets.ts";
+import { VERSION } from "../src/base/version.ts";
+import { UNBUNDLED } from "./release/npm-packages.ts";
 
-const ROOT = join(import.meta.dirname, "..");
-const FOLDER = ".cache/bundle";
+const [path = "lib", version = VERSION] = process.argv.slice(2);
+const folder = resolve(ROOT, path);
 
-/** Files that a process or thread starts with, by the name of their bundle. */
-const ENTRIES: Readonly<Record<string, string>> = {
-  server: "src/main.ts",
-  cli: "cli/main.ts",
-  worker: "src/actors/worker/worker-main.ts",
-  "long-turns": "src/actors/wasm/long-turns/long-turn-main.ts",
-  build: "src/actors/deploy/pipeline/build-main.ts",
-  egress: "src/actors/egress/sender/gateway-main.ts",
-};
-
-/** Packages that read files of their own, or that only builds use. */
-const EXTERNAL = ["assemblyscript", "esbuild", "pino", "pino-pretty", "@grpc/reflection"];
-
-/**
- * Keeps the places that a source computes from its own location: other files of the repository stay where they are, and
- * the entries are taken from the bundle.
- */
-const locations: Plugin = {
-  name: "locations",
+const ownVersion: Plugin = {
+  name: "version",
   setup: (bundler) => {
-    bundler.onLoad({ filter: /\.[jt]s$/ }, ({ path }) => {
-      const text = readFileSync(path, "utf8");
-      const isModule = path.endsWith(".ts");
-      if (!text.includes(isModule ? "import.meta." : "__dirname")) return undefined;
-      const own = (file: string): string =>
-        `new URL(${JSON.stringify(file.slice(ROOT.length + 1))}, bundledRoot)`;
-      const ownPath = `require("node:url").fileURLToPath(${own(dirname(path))})`;
-      if (!isModule) {
-        return { contents: `const __dirname = ${ownPath};${text}` };
-      }
-      const contents = text
-        .replace(/new URL\("(\.[^"]*)", import\.meta\.url\)/g, (_, target: string) => {
-          const file = fileURLToPath(new URL(target, pathToFileURL(path)));
-          const entry = Object.keys(ENTRIES).find((name) => join(ROOT, ENTRIES[name]!) === file);
-          return entry === undefined ? own(file) : `new URL("./${entry}.js", import.meta.url)`;
-        })
-        .replaceAll("import.meta.dirname", ownPath);
-      return { contents, loader: "ts" };
-    });
+    bundler.onLoad({ filter: /package\.json$/ }, (file) =>
+      file.path === join(ROOT, "package.json")
+        ? { contents: JSON.stringify({ version }), loader: "json" }
+        : undefined,
+    );
   },
 };
 
@@ -68,7 +39,7 @@ const lazyHttp: Plugin = {
 };
 
 const startedAt = new Date();
-const made = `${FOLDER}.${process.pid}`;
+const made = `${folder}.${process.pid}`;
 await build({
   absWorkingDir: ROOT,
   entryPoints: ENTRIES,
@@ -77,17 +48,17 @@ await build({
   splitting: true,
   format: "esm",
   platform: "node",
-  external: EXTERNAL,
+  external: Object.keys(UNBUNDLED),
   logLevel: "warning",
   // The generated code has one for each alias in an enum of the protocol.
   logOverride: { "duplicate-case": "silent" },
   banner: {
-    js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url); const bundledRoot = new URL("../../", import.meta.url);',
+    js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
   },
-  plugins: [locations, lazyHttp],
+  plugins: [ownVersion, lazyHttp],
 });
 // Sources that change during the build are newer than this file.
-writeFileSync(join(ROOT, made, "sources"), "");
-utimesSync(join(ROOT, made, "sources"), startedAt, startedAt);
-rmSync(join(ROOT, FOLDER), { recursive: true, force: true });
-renameSync(join(ROOT, made), join(ROOT, FOLDER));
+writeFileSync(join(made, "sources"), "");
+utimesSync(join(made, "sources"), startedAt, startedAt);
+rmSync(folder, { recursive: true, force: true });
+renameSync(made, folder);

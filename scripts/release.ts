@@ -3,10 +3,18 @@ import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import yargs from "yargs";
 import { VERSION } from "../src/base/version.ts";
+import { listFiles, makeArchives } from "./release/archive.ts";
+import { makeFolders } from "./release/folder.ts";
+import { makeNpmPackages } from "./release/npm.ts";
 import { PLATFORMS, type Release, ReleaseError, REPOSITORY } from "./release/release.ts";
 
 /** The steps in the order in which they run. Each may use the results of earlier ones. */
-const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>> = {};
+const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>> = {
+  folder: makeFolders,
+  archive: makeArchives,
+  npm: makeNpmPackages,
+  checksums: listFiles,
+};
 
 const fromCaller = (path: string): string => resolve(process.env["INIT_CWD"] ?? "", path);
 const options = yargs(process.argv.slice(2))
@@ -31,6 +39,8 @@ const release: Release = {
   signingKey: options.signingKey,
 };
 
+// Every user must be able to read an installation.
+process.umask(0o022);
 try {
   mkdirSync(release.out, { recursive: true });
   for (const [name, step] of Object.entries(STEPS)) {

@@ -38,16 +38,26 @@ if ! up_to_date; then
     run_npm ci --ignore-scripts --include=dev --include=optional \
       --no-audit --no-fund --loglevel=error >&2
     cp package-lock.json "$installed"
-    node_modules/.bin/node scripts/bundle.ts || say "can't bundle the server: it starts more slowly"
   fi
 fi
 
 # Checks the version of Node.js, because npm silently skips an optional package that can't be downloaded.
-node_found=$(node_modules/.bin/node -v 2>/dev/null || echo none)
+node_found=$(node_modules/.bin/node -v 2>&1) || true
+case $node_found in
+  *libatomic*)
+    say "Node $node_wanted needs the library libatomic.so.1, which this machine lacks."
+    say "Install the package libatomic1 (Debian, Ubuntu) or libatomic (Fedora, RHEL), and run this command again."
+    exit 1
+    ;;
+esac
 if [ "$node_found" != "$node_wanted" ]; then
-  say "Node $node_wanted is not in node_modules (found: $node_found)."
+  say "Node $node_wanted is not in node_modules, or does not start: $node_found"
   say "It comes as an optional package for linux-x64, linux-arm64, darwin-arm64 and darwin-x64;"
-  say "this machine is $(uname -s) $(uname -m). If that is one of them the download failed:"
+  say "this machine is $(uname -s) $(uname -m). If that is one of them, with glibc on Linux, the download failed:"
   say "run 'rm -rf node_modules' and this command again."
   exit 1
+fi
+
+if [ -z "$(find lib/sources -newer "$installed" 2>/dev/null)" ]; then
+  node_modules/.bin/node scripts/bundle.ts || say "can't bundle the server: it starts more slowly"
 fi

@@ -1,12 +1,12 @@
 /** The command `agent init` creates the folder of a new agent from the templates and typings in sdk/. */
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { asset, packageFile, ROOT } from "../../src/base/assets.ts";
 import { UsageError } from "../usage-error.ts";
 import { inSession, type Session } from "../session.ts";
 
-const ROOT = join(import.meta.dirname, "../..");
-const SDK = join(ROOT, "sdk");
+const SDK = asset("sdk");
 
 interface Language {
   readonly name: string;
@@ -29,7 +29,7 @@ const LANGUAGES = {
     name: "Python",
     template: "python",
     kit: ["python/*.pyi"],
-    steps: [`npm run --prefix ${ROOT} python     # once, where the server runs`],
+    steps: [],
   },
   as: { name: "AssemblyScript", template: "assemblyscript", kit: [], steps: [] },
   rust: { name: "Rust", template: "rust", kit: [], steps: ["sh build.sh"] },
@@ -37,9 +37,10 @@ const LANGUAGES = {
   c: { name: "C", template: "c", kit: ["c/*"], steps: ["sh build.sh"] },
 } satisfies Record<string, Language>;
 
-/** Placeholders in the templates. They are replaced by the agent's name and the path of this repository. */
+/** Placeholders in the templates. They are replaced by the agent's name and by paths of this installation. */
 const NAME_IN_TEMPLATES = "my-agent";
 const ROOT_IN_TEMPLATES = "/path/to/caxton";
+const COMPILER_IN_TEMPLATES = "/path/to/assemblyscript";
 
 interface InitOptions {
   readonly lang: keyof typeof LANGUAGES;
@@ -91,6 +92,9 @@ function fillIn(file: string, name: string): void {
   const text = readFileSync(file, "utf8");
   writeFileSync(
     file,
-    text.replaceAll(NAME_IN_TEMPLATES, name).replaceAll(ROOT_IN_TEMPLATES, () => ROOT),
+    text
+      .replaceAll(NAME_IN_TEMPLATES, name)
+      .replaceAll(ROOT_IN_TEMPLATES, () => ROOT)
+      .replaceAll(COMPILER_IN_TEMPLATES, () => dirname(packageFile("assemblyscript/package.json"))),
   );
 }

@@ -7,10 +7,11 @@ import { globSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Command } from "commander";
+import { entryFile } from "../../src/base/assets.ts";
 import { UsageError } from "../usage-error.ts";
 import { inSession } from "../session.ts";
 
-const REGISTER = join(import.meta.dirname, "../../sdk/agent/testing/register.ts");
+const REGISTER = entryFile("test-register");
 const TEST_FILES = "**/*.test.{ts,mts,js,mjs}";
 
 export function testCommand(): Command {

@@ -1,8 +1,8 @@
 /** The command `backup` creates, verifies and restores backups. A backup is one file with all data of a node. */
 import { existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
 import { Command } from "commander";
+import { entryFile } from "../../src/base/assets.ts";
 import { verifyBackup } from "../../src/base/backup-format.ts";
 import { ensureError } from "../../src/base/errors.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
@@ -12,7 +12,7 @@ import { UsageError } from "../usage-error.ts";
 /**
  * Program that restores a backup. It runs in its own process, because the command line imports no code of the server.
  */
-const RESTORE_FILE = join(import.meta.dirname, "../../src/commands/restore-main.ts");
+const RESTORE_FILE = entryFile("restore");
 
 export function backupCommand(): Command {
   const command = new Command("backup").description("create, verify and restore backups of a node");

@@ -1,6 +1,6 @@
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Command, Option } from "commander";
+import { entryFile } from "../../src/base/assets.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
 import { durationMs } from "../arguments.ts";
@@ -15,7 +15,7 @@ const MOVES_MS_MAX = 300_000;
 const ELECTION_MS_MAX = 10_000;
 const NODE_ARGUMENT = ["<node>", "id of the node"] as const;
 /** Program that recovers a cluster. It runs in its own process, because the command line imports no code of the server. */
-const RECOVER_FILE = join(import.meta.dirname, "../../src/commands/recover-main.ts");
+const RECOVER_FILE = entryFile("recover");
 
 interface WaitOptions {
   readonly wait: boolean;

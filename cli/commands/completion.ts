@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
+import { asset } from "../../src/base/assets.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { printableCell } from "../../src/base/printable.ts";
 import { type Candidate, completionOf, type NameSource } from "../completion.ts";
@@ -8,7 +9,7 @@ import { connectTo, type ConnectionOptions } from "../connection.ts";
 import { writeOut } from "../terminal.ts";
 
 const SHELLS = ["bash", "zsh", "fish"];
-const SCRIPTS = join(import.meta.dirname, "../shells");
+const SCRIPTS = asset("cli/shells");
 /** Timeout for reading names from the server. It is short, because the user waits for the completion. */
 const NAMES_TIMEOUT_MS = 500;
 const NAMES_MAX = 1000;

@@ -1,5 +1,5 @@
 /**
- * The demonstration that `npm start` runs. It counts the words of a text with actors, kills its own node half-way, and
+ * The demonstration that `caxton demo` and `npm start` run. It counts the words of a text with actors, kills its own node half-way, and
  * shows that every count is still right.
  */
 import { parseArgs } from "node:util";
@@ -13,14 +13,15 @@ import { number } from "./screen.ts";
 
 const FAULTS_SHOWN = 10;
 
-const HELP = `Usage: npm start -- [options]
+const HELP = `Usage: caxton demo [options]
+       npm start -- [options]
 
 Counts the words of a text with actors, kills the node with SIGKILL half-way, restarts
 it, and compares the counts with the text. Then it serves until Ctrl-C. The data is in
-.caxton/wordcount-<pid> and is deleted at the end.
+a temporary folder and is deleted at the end.
 
 Options:
-  --input FILE  text to count (default: the README and docs of this repository)
+  --input FILE  text to count (default: Caxton's README and docs)
   --port N      port of the API (default: a free one)
   --storage S   embedded (default), or jetstream: the nats-server is killed as well
   --once        exit after the comparison: 0 if all counts are right, else 1

@@ -1,11 +1,13 @@
 /** Finds the nats-server program, kills the server that a node runs, and runs one for several nodes. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { asset } from "../../src/base/assets.ts";
 import type { NodePlace } from "./node-process.ts";
 
-const SCRIPT = join(import.meta.dirname, "../../scripts/nats-server.sh");
+const SCRIPT = asset("scripts/nats-server.sh");
+const OF_RELEASE = asset("libexec/nats-server");
 const START_MS_MAX = 20_000;
 const POLL_MS = 20;
 /** Shell script that kills the server when the pipe from this process closes, for whatever reason. */
@@ -16,6 +18,7 @@ const GUARD = 'cat > /dev/null; kill -9 "$0"';
  * download on standard error.
  */
 export function natsServerPath(): string {
+  if (existsSync(OF_RELEASE)) return OF_RELEASE;
   const { status, stdout } = spawnSync("sh", [SCRIPT], {
     stdio: ["ignore", "pipe", "inherit"],
     encoding: "utf8",

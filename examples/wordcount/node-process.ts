@@ -6,8 +6,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { asset } from "../../src/base/assets.ts";
 
-const ROOT = join(import.meta.dirname, "../..");
 const READY = /^caxton ready .*grpc=(\S+) .*rest=(\S+)/;
 const LOG_LINES_SHOWN = 12;
 
@@ -50,7 +50,7 @@ export class NodeProcess {
       ...further,
     };
     const sets = Object.entries(settings).map(([key, value]) => `--set=${key}=${String(value)}`);
-    const child = spawn(join(ROOT, "bin/caxton"), ["server", "--stop-on-eof", ...sets], {
+    const child = spawn(asset("bin/caxton"), ["server", "--stop-on-eof", ...sets], {
       stdio: ["pipe", "pipe", log],
       // Keeps the signal of Ctrl-C away from the node, because this process ends the node itself.
       detached: true,

@@ -1,10 +1,10 @@
 /** The parts that both demonstrations share: options, the text to count, and an end that leaves nothing behind. */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { styleText } from "node:util";
+import { ROOT } from "../../src/base/assets.ts";
 import { makeRunFolder, removeFolder } from "./run-folder.ts";
 
-const ROOT = join(import.meta.dirname, "../..");
 const EXIT_USAGE = 2;
 const EXIT_INTERRUPTED = 130;
 
@@ -90,7 +90,12 @@ export function readText(input: string | undefined): { name: string; bytes: Uint
 
 /** Returns the path of the command line, as the user can type it. */
 export function caxtonPath(): string {
-  return relative(process.env["INIT_CWD"] ?? process.cwd(), join(ROOT, "bin/caxton"));
+  const own = join(ROOT, "bin/caxton");
+  const files = (process.env["PATH"] ?? "").split(":").map((folder) => join(folder, "caxton"));
+  const found = files.find((file) => existsSync(file));
+  if (found !== undefined && realpathSync(found) === own) return "caxton";
+  const near = relative(process.env["INIT_CWD"] ?? process.cwd(), own);
+  return near.startsWith("..") ? own : near;
 }
 
 /** Prints a text to standard error, because standard output has only results. */

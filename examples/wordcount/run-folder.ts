@@ -1,21 +1,21 @@
 /**
- * The folder of one run: `.caxton/wordcount-<pid>` in the repository. It is deleted at the end of the run. If a run was
+ * The folder of one run: `caxton-wordcount-<pid>` among the temporary files, because an installation may be read-only. It is deleted at the end of the run. If a run was
  * killed, the next run deletes its folder.
  */
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-const PARENT = join(import.meta.dirname, "../../.caxton");
-const PREFIX = "wordcount-";
+const PARENT = tmpdir();
+const PREFIX = "caxton-wordcount-";
 
 export function makeRunFolder(): string {
-  mkdirSync(PARENT, { recursive: true });
   for (const name of readdirSync(PARENT)) {
     const pid = name.startsWith(PREFIX) ? Number(name.slice(PREFIX.length)) : NaN;
     if (pid === process.pid || (pid > 0 && !isAlive(pid))) removeFolder(join(PARENT, name));
   }
   const folder = join(PARENT, `${PREFIX}${String(process.pid)}`);
-  mkdirSync(folder);
+  mkdirSync(folder, { mode: 0o700 });
   return folder;
 }
 

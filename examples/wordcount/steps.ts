@@ -1,6 +1,6 @@
 /** The steps that both demonstrations share: deploy the agents, wait until all words are counted, compare the counts. */
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { asset } from "../../src/base/assets.ts";
 import type { Api } from "./api.ts";
 import { type Counts, countsOfActors, differences, totalOf } from "./counts.ts";
 import { many, number, step } from "./screen.ts";
@@ -26,7 +26,7 @@ export async function deploy(api: Api, isShort: boolean): Promise<void> {
   const deploying = step("deploy");
   for (const agent of AGENTS) {
     deploying.update(agent);
-    await api.deploy(join(import.meta.dirname, agent), isShort ? { pauseMs: PAUSE_MS } : {});
+    await api.deploy(asset(`examples/wordcount/${agent}`), isShort ? { pauseMs: PAUSE_MS } : {});
   }
   const pause = isShort ? `, with a pause of ${number(PAUSE_MS / 1000)} s: the text is short` : "";
   deploying.done(`${AGENTS.join(" -> ")}${pause}`);

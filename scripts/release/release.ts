@@ -1,7 +1,14 @@
 /** The description of a release that every step of `npm run release` gets, and the names of its files. */
+import { homedir } from "node:os";
 import { join } from "node:path";
 
 export const REPOSITORY = join(import.meta.dirname, "../..");
+
+/** Keeps downloads and builds of other projects' programs for later releases. */
+export const CACHE = join(
+  process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"),
+  "caxton/release",
+);
 
 export const PLATFORMS = ["linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64"] as const;
 export type Platform = (typeof PLATFORMS)[number];

@@ -12,6 +12,7 @@ export function listFiles(folder = ""): string[] {
   return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     if (SKIPPED.has(entry.name)) return [];
     const path = folder === "" ? entry.name : `${folder}/${entry.name}`;
+    if (path === "lib") return [];
     if (entry.isDirectory()) return listFiles(path);
     return entry.isFile() && !entry.name.endsWith(".log") ? [path] : [];
   });

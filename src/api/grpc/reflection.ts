@@ -2,7 +2,6 @@
  * Adds server reflection, so that tools such as grpcurl need no proto files. The package for it is loaded with the first
  * request, because loading it takes long and most servers never get such a request.
  */
-import { createRequire } from "node:module";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import type * as Reflection from "@grpc/reflection";
 import type {
@@ -12,6 +11,7 @@ import type {
   ServiceDefinition,
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { requirePackage } from "../../base/assets.ts";
 import { readDescriptors } from "../descriptors.ts";
 
 /** Number of the field with the files in google.protobuf.FileDescriptorSet. */
@@ -49,8 +49,7 @@ export function addReflection(server: Server): void {
 
 /** Returns the services of the package, by the path of their method. */
 function loadServices(): Map<string, Loaded> {
-  const require = createRequire(import.meta.url);
-  const { ReflectionService } = require("@grpc/reflection") as typeof Reflection;
+  const { ReflectionService } = requirePackage("@grpc/reflection") as typeof Reflection;
   const fileDescriptorProtos = splitFiles(readDescriptors());
   type Definition = ConstructorParameters<typeof ReflectionService>[0];
   // Contains only the encoded files, because the reflection service reads nothing else.

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
+import { asset } from "../../base/assets.ts";
 import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import {
   AGENT_ROUTE,
@@ -39,8 +40,8 @@ import { type HttpRule, readHttpRules } from "./schema.ts";
 
 const BASE = "/api/v1";
 const JSON_TYPE = "application/json";
-const OPENAPI = new URL("../../gen/openapi.json", import.meta.url);
-const DOCS_PAGE = new URL("./docs-page.html", import.meta.url);
+const OPENAPI = asset("src/gen/openapi.json");
+const DOCS_PAGE = asset("src/api/rest/docs-page.html");
 /** Time after which a client may retry when the node stops: on another node, or on this node after its restart. */
 const RETRY_AFTER_STOP_MS = 1000;
 /** Maximum length of a path in an error message. */

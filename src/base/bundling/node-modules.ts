@@ -1,8 +1,9 @@
 /** Gives agents modules of Node.js whose code needs only JavaScript, not the functions of an operating system. */
 import { readFile } from "node:fs/promises";
 import { builtinModules } from "node:module";
-import { relative } from "node:path";
+import { join, relative } from "node:path";
 import type { Message, OnLoadResult, OnResolveResult, Plugin } from "esbuild";
+import { asset, packageFile } from "../assets.ts";
 import { otherWay } from "./other-ways.ts";
 
 /** Modules from a library that replaces them in browsers. */
@@ -11,14 +12,19 @@ const LIBRARY_MODULES = [
   ...["path/posix", "process", "punycode", "querystring", "stream", "stream/promises"],
   ...["stream/web", "string_decoder", "util/types"],
 ];
-const LIBRARY = new URL("../browser/", import.meta.resolve("@jspm/core/nodelibs/events"));
+/**
+ * The bundler writes the addresses of files into the bundle, whose hash is part of the agent's version. So this address and
+ * OWN are the same wherever Caxton is installed, and `load` finds the real files.
+ */
+const LIBRARY = "file:///caxton/node_modules/@jspm/core/nodelibs/browser/";
 
 /** Modules that the library lacks, or that do less there. */
 const OWN_MODULES = [
   ...["async_hooks", "buffer", "crypto", "events", "perf_hooks", "timers", "timers/promises"],
   ...["url", "util"],
 ];
-const OWN = new URL("../../../sdk/agent/node/", import.meta.url);
+const OWN_ROOT = "file:///caxton/";
+const OWN = `${OWN_ROOT}sdk/agent/node/`;
 
 const PROVIDED = new Set([...LIBRARY_MODULES, ...OWN_MODULES]);
 
@@ -147,7 +153,10 @@ function fileAt(href: string): OnResolveResult {
 }
 
 async function load(href: string): Promise<OnLoadResult> {
-  const text = await readFile(new URL(href), "utf8");
+  const file = href.startsWith(LIBRARY)
+    ? join(packageFile("@jspm/core/nodelibs/events"), "../../browser", href.slice(LIBRARY.length))
+    : asset(href.slice(OWN_ROOT.length));
+  const text = await readFile(file, "utf8");
   if (href.endsWith(".ts")) return { contents: text, loader: "ts" };
   // Runs callbacks of process.nextTick before all timers, as Node.js does, and not in a turn of their own.
   return {

@@ -1,8 +1,8 @@
 /** The server's log: written with pino to standard error, pretty on a terminal and as JSON elsewhere. */
-import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { pino, type Logger } from "pino";
 import type * as PinoPretty from "pino-pretty";
+import { requirePackage } from "../assets.ts";
 import type { LogConfig } from "../config/config-schema.ts";
 import { printableEntry, printableJson } from "../printable.ts";
 import { isJournal, withPriority } from "./journal.ts";
@@ -56,8 +56,7 @@ export function droppedLogLines(): number {
 
 /** Loads the package only when it is needed, because that takes a tenth of a start. */
 function prettyLine(colorize: boolean): (line: string) => string {
-  const load = createRequire(import.meta.url);
-  const { prettyFactory } = load("pino-pretty") as typeof PinoPretty;
+  const { prettyFactory } = requirePackage("pino-pretty") as typeof PinoPretty;
   const pretty = prettyFactory({ colorize });
   // The package prints texts without their JSON escapes, and some texts come from agents.
   const escape = (_: string, value: unknown): unknown =>

@@ -3,9 +3,10 @@
  * the web globals and locales that the agent uses.
  */
 import { readFile } from "node:fs/promises";
-import { posix } from "node:path";
+import { join, posix } from "node:path";
 import { parse, type Program } from "acorn";
 import type { Plugin } from "esbuild";
+import { asset, packageFile } from "../../../base/assets.ts";
 import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling/bundling.ts";
 import { wrapAwaits, WRAPPERS } from "./awaits.ts";
 import { Insertions } from "./insertions.ts";
@@ -24,7 +25,9 @@ export interface LinkedProgram {
   readonly sourceMap: string;
 }
 
-const FOLDER = new URL("../../../../sdk/agent/runtime/", import.meta.url);
+const FOLDER = asset("sdk/agent/runtime");
+/** Marks the name of a package. Its path would make the program depend on where Caxton is installed. */
+const PACKAGE = "node_modules/";
 const SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
 
 /** Runtimes by their entry and locales. Most agents use the same few web globals. */
@@ -121,13 +124,17 @@ function runtimeFiles(made: Readonly<Record<string, () => string | Promise<strin
           ? path.slice("caxton:".length)
           : path.startsWith(".")
             ? posix.join(posix.dirname(importer), path)
-            : import.meta.resolve(path),
+            : PACKAGE + path,
         namespace: "caxton",
       }));
       build.onLoad({ filter: /.*/, namespace: "caxton" }, async ({ path }) => ({
-        contents: await (made[path]?.() ?? readFile(new URL(path, FOLDER), "utf8")),
+        contents: await (made[path]?.() ?? readFile(fileOf(path), "utf8")),
         loader: "ts",
       }));
     },
   };
+}
+
+function fileOf(path: string): string {
+  return path.startsWith(PACKAGE) ? packageFile(path.slice(PACKAGE.length)) : join(FOLDER, path);
 }

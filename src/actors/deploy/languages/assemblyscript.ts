@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { asset } from "../../../base/assets.ts";
 import type { Finding } from "../../../base/errors.ts";
 
 export type CompileResult =
@@ -14,7 +15,7 @@ export interface CompileInput {
   readonly kit: ReadonlyMap<string, string>;
 }
 
-const KIT_FOLDER = new URL("../../../../sdk/assemblyscript/caxton/", import.meta.url);
+const KIT_FOLDER = asset("sdk/assemblyscript/caxton");
 
 const FILES_MAX = 200;
 const SOURCE_BYTES_MAX = 1024 * 1024;
@@ -67,9 +68,6 @@ function readKit(): Map<string, string> {
   return new Map(
     readdirSync(KIT_FOLDER)
       .filter((name) => name.endsWith(".ts"))
-      .map((name) => [
-        name.slice(0, -".ts".length),
-        readFileSync(new URL(name, KIT_FOLDER), "utf8"),
-      ]),
+      .map((name) => [name.slice(0, -".ts".length), readFileSync(`${KIT_FOLDER}/${name}`, "utf8")]),
   );
 }

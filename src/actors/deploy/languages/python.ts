@@ -1,6 +1,6 @@
 /** Collects the files of an agent in Python into one program for the CPython module. */
-import { globSync, readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { asset } from "../../../base/assets.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
@@ -18,8 +18,9 @@ type ProgramResult =
     }
   | { readonly kind: "failed"; readonly findings: readonly Finding[] };
 
-const INTERPRETER = new URL("../../../../.cache/python/python.wasm", import.meta.url);
-const RUNTIME = fileURLToPath(new URL("../../../../sdk/python/runtime/", import.meta.url));
+/** Where `npm run python` puts the interpreter, and where a release has it. */
+const INTERPRETERS = [asset(".cache/python/python.wasm"), asset("libexec/python.wasm")];
+const RUNTIME = asset("sdk/python/runtime/");
 
 /** Functions with a meaning for the server, by their names in Python. */
 const EXPORTS: Readonly<Record<string, string>> = {
@@ -49,7 +50,8 @@ export function collectPython(
   const module = readInterpreter();
   if (module === undefined) {
     const message = "This server has no Python yet.";
-    const hint = "Run 'npm run python' in the server's folder, once. It takes some minutes.";
+    const hint =
+      "In a clone, run 'npm run python' once; it takes some minutes. Otherwise copy libexec/python.wasm from the archive of this release to the same path below the server's installation.";
     findings.push({ at: "source", message, hint });
   }
   if (findings.length > 0 || entry === undefined || module === undefined) {
@@ -131,10 +133,6 @@ function runtimeFiles(): [string, string][] {
 }
 
 function readInterpreter(): Uint8Array | undefined {
-  try {
-    return readFileSync(INTERPRETER);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  const file = INTERPRETERS.find((path) => existsSync(path));
+  return file === undefined ? undefined : readFileSync(file);
 }

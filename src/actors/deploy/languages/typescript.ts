@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { BuildFailure, Message } from "esbuild";
+import { packageFile } from "../../../base/assets.ts";
 import { BUNDLE_MARK, bundleAgent, bundleFinding } from "../../../base/bundling/bundling.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { type LinkedProgram, withRuntime } from "./agent-runtime.ts";
@@ -85,5 +86,5 @@ function findingsOf(messages: readonly Message[]): Finding[] {
 
 /** Reads the QuickJS module, which runs all agents in TypeScript and JavaScript. */
 export function readQuickJs(): Uint8Array {
-  return readFileSync(new URL(import.meta.resolve("quickjs-wasi/quickjs.wasm")));
+  return readFileSync(packageFile("quickjs-wasi/quickjs.wasm"));
 }

@@ -13,7 +13,7 @@ import { mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { entryFile } from "../../../base/assets.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { BuildOutcome, BuildRequest, Interpreter } from "./build.ts";
@@ -30,7 +30,6 @@ export type BuildAnswer =
 
 type BuildLimits = Pick<NodeLimits, "buildsMax" | "buildCpuMsMax" | "buildMemoryBytesMax">;
 
-const MAIN = fileURLToPath(new URL("./build-main.ts", import.meta.url));
 const IDLE_MS = 60_000;
 /** Maximum number of builds that wait for a process. Each of them keeps its upload in memory. */
 const WAITING_MAX = 20;
@@ -43,6 +42,8 @@ const USED_SHARE_MAX = 0.1;
 const UNUSED_KIB = 640 * 1024;
 /** Maximum running time of a build, as a multiple of its CPU time limit. A build that runs longer is killed. */
 const STUCK_FACTOR = 10;
+/** Matches the errors of `spawn`, and the exit codes of a shell that can't run a program. */
+const NOT_STARTED = /^(spawn |code 12[67]$)/;
 
 /**
  * A shell script that sets the limits and then replaces itself with the build process. The memory limit counts writable
@@ -208,6 +209,12 @@ class BuildProcess {
   }
 
   #explain(how: string): Refusal {
+    if (NOT_STARTED.test(how)) {
+      const message = `The server could not start the process of the build: ${how}.`;
+      const hint =
+        "The agent may be correct. Check that the server may run /bin/sh and its own Node.js, and that its installation was not removed or replaced while it ran.";
+      return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
+    }
     const { buildCpuMsMax, buildMemoryBytesMax } = this.#limits;
     const message =
       how === "SIGXCPU"
@@ -222,11 +229,12 @@ function start(limits: BuildLimits, folder: string): ChildProcess {
   const memoryKib = String(UNUSED_KIB + Math.ceil(limits.buildMemoryBytesMax / 1024));
   const cpuS = String(Math.ceil(limits.buildCpuMsMax / 1000));
   const flags = ["--no-warnings", "--stack-size=7600"];
-  const { NODE_COMPILE_CACHE: cache } = process.env;
-  const program = [process.execPath, ...flags, MAIN];
+  // A release has a library of its own for Node.js.
+  const { NODE_COMPILE_CACHE, LD_LIBRARY_PATH } = process.env;
+  const program = [process.execPath, ...flags, entryFile("build")];
   return spawn("/bin/sh", ["-c", START, "caxton-build", memoryKib, cpuS, ...program], {
     cwd: folder,
-    env: { TMPDIR: folder, ...(cache === undefined ? {} : { NODE_COMPILE_CACHE: cache }) },
+    env: { TMPDIR: folder, NODE_COMPILE_CACHE, LD_LIBRARY_PATH },
     stdio: ["ignore", "ignore", "ignore", "ipc"],
     serialization: "advanced",
     // Starts the process in a process group of its own. Killing the group also ends the tools that the build started.

@@ -3,6 +3,7 @@
  * crashes, its attempts fail, and the next attempt starts a new thread.
  */
 import { Worker } from "node:worker_threads";
+import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type {
@@ -76,7 +77,7 @@ export class GatewayThread {
   }
 
   #startWorker(): Worker {
-    const worker = new Worker(new URL("./gateway-main.ts", import.meta.url), {
+    const worker = new Worker(entryFile("egress"), {
       workerData: this.#start,
       name: "caxton-http-gateway",
     });

@@ -1,5 +1,6 @@
 /** Starts worker threads. The simulation has a function of the same type that runs the workers itself. */
 import { Worker } from "node:worker_threads";
+import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { GUEST_STACK_MEGABYTES } from "../../wasm/rewrite/bounds.ts";
 import type { FromWorker, ToWorker, WorkerStart } from "../../worker/worker-protocol.ts";
@@ -27,7 +28,7 @@ export const startWorkerThread: StartThread = (start, listener) => {
 
 function createThread(start: WorkerStart): Worker {
   try {
-    return new Worker(new URL("../../worker/worker-main.ts", import.meta.url), {
+    return new Worker(entryFile("worker"), {
       workerData: start,
       name: `caxton-worker-${String(start.worker)}`,
       resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },

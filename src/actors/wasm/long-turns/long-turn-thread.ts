@@ -4,6 +4,7 @@
  * the same way as for turns in a batch.
  */
 import { Worker } from "node:worker_threads";
+import { entryFile } from "../../../base/assets.ts";
 import { invariant } from "../../../base/assert.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { templateKeyOf } from "../../agent/agent-revision.ts";
@@ -52,7 +53,7 @@ export class LongTurnThread {
   }
 
   #startThread(): Worker {
-    const thread = new Worker(new URL("./long-turn-main.ts", import.meta.url), {
+    const thread = new Worker(entryFile("long-turns"), {
       workerData: this.#start,
       name: "caxton-long-turns",
       resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },

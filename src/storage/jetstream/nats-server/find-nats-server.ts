@@ -1,17 +1,19 @@
 /**
- * Finds the nats-server program. Tries CAXTON_NATS_SERVER, then PATH, then the programs that scripts/nats-server.sh
- * downloaded.
+ * Finds the nats-server program. Tries CAXTON_NATS_SERVER, then the one of the release, then PATH, then the programs that
+ * scripts/nats-server.sh downloaded.
  */
 import { execFile } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { asset } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { isNewEnough, NATS_VERSION_MIN } from "../client/server-version.ts";
 
 const run = promisify(execFile);
 const ANSWER_MS_MAX = 10_000;
-const FETCHED = join(import.meta.dirname, "../../../../.cache/nats-server");
+const FETCHED = asset(".cache/nats-server");
+const OF_RELEASE = asset("libexec");
 
 /**
  * Returns the path of the program. If none is new enough, rejects with NATS_SERVER_FAILED and lists the programs found.
@@ -24,7 +26,7 @@ export async function findNatsServer(
   const found: string[] = [];
   const candidates =
     given === undefined || given === ""
-      ? [...onPath(env["PATH"] ?? ""), ...fetchedOnes(fetched)]
+      ? [...onPath(OF_RELEASE), ...onPath(env["PATH"] ?? ""), ...fetchedOnes(fetched)]
       : [given];
   for (const path of candidates) {
     const version = await versionOf(path);

@@ -3,13 +3,15 @@
  * compressed bytecode, which is a fifth of its loaded size. sdk/agent/runtime/variables/resident.ts loads it.
  */
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { deflateRawSync } from "node:zlib";
 import type { Plugin } from "esbuild";
+import { asset, packageFile } from "../../../../base/assets.ts";
 import { runBundler } from "../../../../base/bundling/bundling.ts";
 import { STRIP_SOURCE } from "../../../wasm/quickjs/quickjs-exports.ts";
 import { PROGRAM_FILE } from "../../../wasm/quickjs/quickjs-guest.ts";
 
-const FOLDER = new URL("../../../../../sdk/agent/runtime/variables/", import.meta.url);
+const FOLDER = asset("sdk/agent/runtime/variables");
 /** The files that every program has loaded. The code gets their exports as an argument. */
 const RESIDENT = /\/(host|classes|contents|initial|program|uncarried)\.ts$/;
 const ARGUMENT = "__resident";
@@ -24,7 +26,7 @@ export function upgradeCodeModule(): Promise<string> {
 async function buildModule(): Promise<string> {
   const { QuickJS } = await import("quickjs-wasi");
   const texts = await Promise.all(["export.ts", "import.ts"].map(bundlePart));
-  const wasm = await readFile(new URL(import.meta.resolve("quickjs-wasi/quickjs.wasm")));
+  const wasm = await readFile(packageFile("quickjs-wasi/quickjs.wasm"));
   using engine = await QuickJS.create({ wasm });
   // Stack traces leave out the first line of the program, because it has no source.
   const [exporting, importing] = texts.map((text) =>
@@ -48,7 +50,7 @@ const partFiles: Plugin = {
   setup(build) {
     build.onResolve({ filter: /.*/ }, ({ path }) => ({ path, namespace: "part" }));
     build.onLoad({ filter: /.*/ }, async ({ path }) => {
-      const source = await readFile(new URL(path, FOLDER), "utf8");
+      const source = await readFile(join(FOLDER, path), "utf8");
       if (!RESIDENT.test(path)) return { contents: source, loader: "ts" };
       const exports = [
         ...source.matchAll(/^export (?:const|function|class) (\w+)(?: = (\d+);)?/gm),

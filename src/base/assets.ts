@@ -1,0 +1,48 @@
+/**
+ * Finds the files that Caxton reads and starts besides its own modules. No other file of src/ or cli/ may compute a path from
+ * its own location, because the bundle moves it.
+ *
+ * A clone, the npm package and a release have these files at the same paths below their root. The list `files` in package.json
+ * says what the last two contain.
+ */
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+/** True in the bundle of scripts/bundle.ts, which is the folder lib. */
+const IS_BUNDLED = import.meta.filename.endsWith(".js");
+
+export const ROOT = join(import.meta.dirname, IS_BUNDLED ? ".." : "../..");
+
+/** Files with which a process or a thread starts, by their names in the bundle. */
+export const ENTRIES = {
+  server: "src/main.ts",
+  cli: "cli/main.ts",
+  storage: "src/commands/storage-main.ts",
+  restore: "src/commands/restore-main.ts",
+  recover: "src/commands/recover-main.ts",
+  demo: "examples/wordcount/demo.ts",
+  worker: "src/actors/worker/worker-main.ts",
+  "long-turns": "src/actors/wasm/long-turns/long-turn-main.ts",
+  build: "src/actors/deploy/pipeline/build-main.ts",
+  egress: "src/actors/egress/sender/gateway-main.ts",
+  "test-register": "sdk/agent/testing/register.ts",
+  "test-kit": "sdk/agent/testing/index.ts",
+} as const;
+
+export function entryFile(name: keyof typeof ENTRIES): string {
+  return join(ROOT, IS_BUNDLED ? `lib/${name}.js` : ENTRIES[name]);
+}
+
+/** Returns the absolute path of a file or folder. `path` begins at the root of the repository. */
+export function asset(path: string): string {
+  return join(ROOT, path);
+}
+
+/** Returns the path of a file of an npm package, wherever the package manager has put it. */
+export function packageFile(specifier: string): string {
+  return fileURLToPath(import.meta.resolve(specifier));
+}
+
+/** Loads a CommonJS package at once. The bundle must leave such a package out. */
+export const requirePackage: (name: string) => unknown = createRequire(import.meta.url);
