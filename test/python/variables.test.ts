@@ -285,6 +285,17 @@ describe("migrations", () => {
     expect(() => new PythonActor("").upgrade(code)).toThrow(reason);
   });
 
+  test.each([
+    "migrations = ['CREATE TABLE a (n)']",
+    "def create(db): pass\nmigrations = {1: create}",
+    "def all_of_them(): pass\nmigrations = all_of_them",
+    "migrations = ['CREATE TABLE a (n)', lambda: 0]",
+  ])("are not looked for in a program's own variable: %s", (own) => {
+    const actor = actorAfter(`seen = []\n${own}`, "seen.append(1)");
+    actor.upgrade(`seen, added = [], 0\n${own}`);
+    expect(actor.run("seen")).toBe("[1]");
+  });
+
   test("may rename an object, and read a large constant, which both take later edits", () => {
     const version = (name: string, text: string) =>
       `${name} = ["${text}"]\nTABLE = "${text}" * 100_000\n`;

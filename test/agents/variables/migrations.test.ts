@@ -139,4 +139,29 @@ describe("migrations", () => {
   ])("are checked at the build: %#", async (list, error) => {
     await expect(build(last(list))).rejects.toThrow(error);
   });
+
+  test("are refused without their list, or among other things", async () => {
+    const single = agent(`export const migrations = ${SPLIT};`, "", "0");
+    await expect(build(single)).rejects.toThrow(/migrations must be an array/);
+    await expect(build(last(`${SPLIT}, "index"`))).rejects.toThrow(/migrations\[1\] needs a name/);
+  });
+
+  test.each([
+    `export const migrations = ["CREATE TABLE a (n)", { name: "b", up() {} }, () => {}];`,
+    `export const migrations = [];`,
+    `export function migrations() {}`,
+    `export const migrations = { first: "CREATE TABLE a (n)" };`,
+  ])("are not looked for in a program's own export: %s", async (own) => {
+    const change = `count++; migrations.push?.("applied");`;
+    const view = `[count, migrations.includes?.("applied") ?? true]`;
+    const version = (more: string): string => agent(`let count = 0; ${own} ${more}`, change, view);
+    const actor = await upgrade(await changed(version("")), version("let added = 1;"));
+    expect([shown(actor), actor.report!.lost]).toEqual([[1, true], []]);
+  });
+
+  test("may follow an empty list", async () => {
+    const before = await changed(`${first}\nexport const migrations = [];`);
+    const actor = await upgrade(before, last(`${SPLIT}, ${INDEX}`), { renames });
+    expect(actor.report).toMatchObject({ lost: [], migrations: ["split", "index"] });
+  });
 });

@@ -75,7 +75,7 @@ export const program = Object.assign(restoring, {
 
 /** Called at the end of the top level. */
 export function started(migrations: unknown): void {
-  if (Array.isArray(migrations))
+  if (Array.isArray(migrations) && migrations.some(isMeantAsMigration))
     for (const part of [migrations, ...migrations.filter(isObject)]) migrationParts.add(part);
   hasStarted = true;
   program.loading = 0;
@@ -109,9 +109,20 @@ export function naming(): (file: string, name: string) => string {
 
 const EXAMPLE = 'export const migrations = [{ name: "split-name", run(variables) { … } }]';
 
-/** Returns the list that the agent exports. Throws if it is malformed. */
+/** True for an object with a function `run`, and for one that has only got as far as its name. */
+function isMeantAsMigration(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return (
+    typeof (value as Partial<Migration>).run === "function" || Object.keys(value).join() === "name"
+  );
+}
+
+/**
+ * Returns the list that the agent exports. Throws if it is malformed. An export without any migration, such as the program's own
+ * SQL, is a variable like any other: programs may be older than this meaning of the name.
+ */
 export function migrationsOf(exported: unknown): readonly Migration[] {
-  if (exported === undefined) return [];
+  if (![exported].flat().some(isMeantAsMigration)) return [];
   if (!Array.isArray(exported)) throw new TypeError(`migrations must be an array: ${EXAMPLE}`);
   const names = new Set<string>();
   for (const [i, one] of (exported as (Partial<Migration> | null | undefined)[]).entries()) {

@@ -14,17 +14,26 @@ _EXAMPLE = "Write 'migrations = [split_name]', with 'def split_name(variables)'.
 
 
 def migrations_of(agent: ModuleType) -> dict[str, Migration]:
-    """Returns them by name. A variable `migrations` without functions is data like any other."""
-    listed = vars(agent).get("migrations")
-    items = listed.values() if type(listed) is dict else listed if type(listed) in (list, tuple, set) else ()
-    if type(listed) is FunctionType and listed.__name__ != "migrations":
-        raise TypeError(f"migrations must be a list. {_EXAMPLE}")
-    if not any(map(callable, items)):  # type: ignore[arg-type]
+    """Returns them by name. Any other variable `migrations` is data: programs may be older than this meaning of the name."""
+    listed: Any = vars(agent).get("migrations")
+    items = [*listed] if type(listed) in (list, tuple, set) else [listed]
+    try:
+        return _checked(listed, items) if any(map(callable, items)) else {}
+    except (TypeError, ValueError):
+        if any(map(_is_meant_as_migration, items)):
+            raise
         return {}
+
+
+def _is_meant_as_migration(value: object) -> bool:
+    return type(value) is FunctionType and value.__code__.co_argcount == 1 and value.__name__ != "migrations"
+
+
+def _checked(listed: object, items: list[Any]) -> dict[str, Migration]:
     if not isinstance(listed, (list, tuple)):
         raise TypeError(f"migrations must be a list. {_EXAMPLE}")
     found: dict[str, Migration] = {}
-    for at, migration in enumerate(listed):
+    for at, migration in enumerate(items):
         name = getattr(migration, "__name__", "")
         if not callable(migration) or not name.isidentifier():
             raise TypeError(f"migrations[{at}] is not a function with a name. {_EXAMPLE}")
