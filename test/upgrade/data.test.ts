@@ -20,13 +20,22 @@ const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes
 const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7") };
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
+/** The releases between the first and the last one get one signal for each engine, so that a release adds only two cases. */
 const CASES = [
   ...RELEASES.flatMap((commit) => [
-    { commit, signal: "SIGTERM" as const },
-    { commit, signal: "SIGKILL" as const },
+    { commit, engine: "embedded", signal: "SIGKILL" as const },
+    { commit, engine: "jetstream", signal: "SIGTERM" as const },
   ]),
-  { commit: CHECKPOINT_4, signal: "SIGKILL" as const },
-].flatMap((each) => ["embedded", "jetstream"].map((engine) => ({ ...each, engine })));
+  ...[OLDEST, PREVIOUS].flatMap((commit) => [
+    { commit, engine: "embedded", signal: "SIGTERM" as const },
+    { commit, engine: "jetstream", signal: "SIGKILL" as const },
+  ]),
+  ...["embedded", "jetstream"].map((engine) => ({
+    commit: CHECKPOINT_4,
+    engine,
+    signal: "SIGKILL" as const,
+  })),
+];
 
 const keepers = (wire: Wire, text: "add" | "show"): Promise<KeeperMemory[]> =>
   Promise.all(KEYS.map((key) => askKeeper(wire, `default/keeper/${key}`, text)));

@@ -1,4 +1,4 @@
-/** Deployments over actors that the last release has stored, and in a cluster that still has one of its nodes. */
+/** Deployments over actors that a release of cluster version 2 has stored, and in a cluster that still has one of its nodes. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -7,7 +7,7 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { manifest } from "../support/wire.ts";
 import { command, type Node, startNode, temporaryDirectory } from "./nodes.ts";
-import { launcherOf, PREVIOUS } from "./versions.ts";
+import { CLUSTER_VERSION_2, launcherOf } from "./versions.ts";
 
 /** Writes an agent without hooks into a folder. Returns the folder. */
 function greeter(word: string, spec = "{}", { name = "greeter", statement = "" } = {}): string {
@@ -42,7 +42,7 @@ test.for([
   "actors without hooks keep their memory with the same source, and their version with another, after $signal",
   async ({ signal, statement }) => {
     const agent = (word: string, spec?: string): string => greeter(word, spec, { statement });
-    const launcher = launcherOf(PREVIOUS);
+    const launcher = launcherOf(CLUSTER_VERSION_2);
     const options = { directory: temporaryDirectory() };
     let node = await startNode({ ...options, launcher });
     const ask = (key: string): Promise<string> => node.wire.askText(`default/greeter/${key}`, "");
@@ -73,7 +73,7 @@ test.for([
 );
 
 test("a cluster refuses the new features until its last node is upgraded", async () => {
-  const previous = launcherOf(PREVIOUS);
+  const previous = launcherOf(CLUSTER_VERSION_2);
   const cluster = await TestCluster.start([], ["partitions.count=8"]);
   onTestFinished(() => cluster.dispose());
   await Promise.all(["a", "b", "c"].map((id) => cluster.add(id, undefined, previous)));
@@ -122,4 +122,5 @@ test("a cluster refuses the new features until its last node is upgraded", async
   await succeed(node, ...features[1]!);
   expect(await askAll()).toEqual(new Set(["Hello 4"]));
   for (const args of features.slice(2)) await succeed(node, ...args);
+  await expect(cluster.add("old", undefined, previous)).rejects.toThrow(/STORAGE_FORMAT_NEWER/);
 });

@@ -6,7 +6,7 @@ import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER } from "../support/server.ts";
 import { bytes } from "../support/wire.ts";
 import { askKeeper, deployKeeper } from "./keeper.ts";
-import { launcherOf, PREVIOUS } from "./versions.ts";
+import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 
 const NODES = ["a", "b", "c"];
 const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
@@ -62,12 +62,11 @@ test("nodes of two versions take partitions over from each other, and callers no
     return (JSON.parse(stdout) as { clusterVersion: number }).clusterVersion;
   };
   for (const id of ["a", "b"]) await replace(id, "SIGTERM", LAUNCHER);
-  expect(await clusterVersion()).toBe(2);
+  expect(await clusterVersion()).toBe(PREVIOUS_CLUSTER_VERSION);
   await replace("c", "SIGTERM", LAUNCHER);
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
   // The partitions of this node continue from the new formats.
   await replace("a", "SIGKILL", LAUNCHER);
-  await expect(cluster.add("old", undefined, previous)).rejects.toThrow(/STORAGE_FORMAT_NEWER/);
 
   for (const agent of ["early", "late"])
     await askKeeper(wireOf("c"), `default/${agent}/gate`, "open");

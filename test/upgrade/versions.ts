@@ -8,9 +8,12 @@ export const OLDEST = "4974169";
 export const CHECKPOINT_4 = "b2f221de";
 /** The release without a cluster version. */
 const CLUSTER_VERSION_1 = "c83afb19";
-/** The last release. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "acbafe35";
-export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
+/** The last release whose code carries no variables, and which has no rollouts. */
+export const CLUSTER_VERSION_2 = "acbafe35";
+/** The last release: frames of version 5, checkpoints of version 9, cluster version 3. Its nodes work in one cluster with nodes of this version. */
+export const PREVIOUS = "e302d90c";
+export const PREVIOUS_CLUSTER_VERSION = 3;
+export const RELEASES = [OLDEST, CLUSTER_VERSION_1, CLUSTER_VERSION_2, PREVIOUS] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
 export function launcherOf(commit: string): string {
