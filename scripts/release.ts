@@ -4,15 +4,25 @@ import { join, resolve } from "node:path";
 import yargs from "yargs";
 import { VERSION } from "../src/base/version.ts";
 import { listFiles, makeArchives } from "./release/archive.ts";
+import { makeDebs } from "./release/deb.ts";
 import { makeFolders } from "./release/folder.ts";
+import { makeFormula } from "./release/homebrew.ts";
+import { copyInstallScript } from "./release/install-script.ts";
 import { makeNpmPackages } from "./release/npm.ts";
 import { PLATFORMS, type Release, ReleaseError, REPOSITORY } from "./release/release.ts";
+import { makeRepositories } from "./release/repositories.ts";
+import { makeRpms } from "./release/rpm.ts";
 
 /** The steps in the order in which they run. Each may use the results of earlier ones. */
 const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>> = {
   folder: makeFolders,
   archive: makeArchives,
   npm: makeNpmPackages,
+  deb: makeDebs,
+  rpm: makeRpms,
+  repositories: makeRepositories,
+  homebrew: makeFormula,
+  "install-script": copyInstallScript,
   checksums: listFiles,
 };
 

@@ -9,4 +9,5 @@ _caxton() {
   done
   if (( $#described )); then _describe caxton described; else _files; fi
 }
-compdef _caxton caxton
+# As a file of fpath, this script runs at the first completion and has to answer it.
+if [[ $funcstack[1] == _caxton ]]; then _caxton "$@"; else compdef _caxton caxton; fi
