@@ -151,7 +151,7 @@ function filesIn(folder: string, recursive = false): string[] {
     .sort();
 }
 
-function nameFrom(path: string): string {
+export function nameFrom(path: string): string {
   const name = basename(path, extname(path))
     // Turns letters with accents into plain ones.
     .normalize("NFKD")

@@ -14,6 +14,7 @@ import { completeCommand, completionCommand } from "./commands/completion.ts";
 import { deadLetterCommand } from "./commands/dead-letter.ts";
 import { flagCommand } from "./commands/flag.ts";
 import { messageCommand } from "./commands/message.ts";
+import { migrateCommand } from "./commands/migrate.ts";
 import { healthCommand, nodeCommand } from "./commands/node.ts";
 import { rolloutCommand } from "./commands/rollout.ts";
 import { scheduleCommand } from "./commands/schedule.ts";
@@ -77,6 +78,7 @@ export function createProgram(showGlobalOptions = true): Command {
     configCommand(),
     topCommand(),
     supportCommand(),
+    migrateCommand(),
     healthCommand(),
     completionCommand(),
     versionCommand(),
