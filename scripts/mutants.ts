@@ -23,7 +23,15 @@ import { natsServerPath } from "../examples/wordcount/nats-server.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const PATCHES = "test/mutants";
-const NOT_COPIED = new Set([".git", "node_modules", ".cache", ".caxton", "coverage"]);
+const NOT_COPIED = new Set([
+  ".git",
+  "node_modules",
+  ".cache",
+  ".caxton",
+  "coverage",
+  "dist",
+  "lib",
+]);
 /**
  * Maximum duration of a test run. A mutant whose test hangs counts as caught. It is listed separately, because the test
  * may also hang on a slow machine.

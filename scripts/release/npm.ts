@@ -1,16 +1,47 @@
 /** The step `npm` makes the npm packages. They run on all platforms, because npm fetches Node.js and esbuild for each. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { buildSync } from "esbuild";
 import manifest from "../../package.json" with { type: "json" };
-import { copyFiles, filesIn } from "./files.ts";
+import { copyFile, copyFiles, filesIn } from "./files.ts";
 import { OWN_FILES } from "./folder.ts";
 import { UNBUNDLED } from "./npm-packages.ts";
-import { folderOf, type Release } from "./release.ts";
+import { folderOf, type Release, REPOSITORY } from "./release.ts";
 import { run } from "./run.ts";
+
+const OF_THE_CLIENT = ["@bufbuild/protobuf", "@grpc/grpc-js"];
 
 export function makeNpmPackages(release: Release): void {
   const { name, description, bin } = manifest;
   pack(release, { name, description, bin, private: true });
+  const embedded = {
+    name: "@caxton/embedded",
+    description: "A Caxton node that belongs to a Node.js program",
+    engines: { node: ">=20.11" },
+    exports: { types: "./types/sdk/embedded/index.d.ts", default: "./lib/embedded.js" },
+    // sdk/embedded/node.sh says why.
+    bin: { node: "bin/node" },
+  };
+  pack(release, embedded, addLibrary);
+}
+
+/** The library runs on the program's Node.js. So it is not part of the bundle, which is made for the pinned one. */
+function addLibrary(folder: string): void {
+  buildSync({
+    entryPoints: [join(REPOSITORY, "sdk/embedded/index.ts")],
+    outfile: join(folder, "lib/embedded.js"),
+    ...{ bundle: true, format: "esm", platform: "node", target: "node20", packages: "external" },
+    logLevel: "error",
+  });
+  run([
+    "node_modules/.bin/tsc",
+    "-p",
+    "sdk/embedded",
+    "--noCheck",
+    "--outDir",
+    join(folder, "types"),
+  ]);
+  copyFile(join(REPOSITORY, "sdk/embedded/node.sh"), join(folder, "bin/node"));
 }
 
 /** Packs the files of a release folder that are the same for all platforms. `add` may put more into the package's folder. */
@@ -23,7 +54,7 @@ function pack(release: Release, fields: object, add?: (folder: string) => void):
   const { license, type, engines, optionalDependencies } = manifest;
   const dependencies = Object.fromEntries(
     Object.entries(manifest.dependencies).filter(
-      ([name]) => name in UNBUNDLED || name === "@grpc/grpc-js",
+      ([name]) => name in UNBUNDLED || OF_THE_CLIENT.includes(name),
     ),
   );
   const all = {

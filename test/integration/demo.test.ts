@@ -95,7 +95,7 @@ async function gone(pid: number): Promise<void> {
   }
 }
 
-const folderOf = (pid: number): string => join(ROOT, `.caxton/wordcount-${pid}`);
+const folderOf = (pid: number): string => join(tmpdir(), `caxton-wordcount-${pid}`);
 
 describe.concurrent("counts every word through a kill", { timeout: 120_000 }, () => {
   async function resultOf(input: string, ...args: string[]): Promise<Result> {
@@ -153,7 +153,7 @@ describe("ends", () => {
   test("with the usage for what is no port", async () => {
     const demo = startDemo("--port", "70000");
     expect(await demo.ended).toBe(2);
-    expect(demo.output.stderr).toContain("Usage: npm start");
+    expect(demo.output.stderr).toContain("Usage: caxton demo");
   });
 
   test("with the usage for a cluster of one node", async () => {

@@ -86,6 +86,13 @@ export const NODE_ERRORS = define({
     text: "The operating system gives the node too few files, threads or too little memory.",
     hint: "Raise the limit that the message names: with ulimit, in the systemd unit or for the container.",
   },
+  INSTALLATION_INCOMPLETE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The Node.js that Caxton runs on is missing, or does not start on this machine.",
+    hint: "Install Caxton again, or the library that the message names. docs/install.md says what each way needs.",
+  },
   WORKER_FAILED: {
     grpc: "UNAVAILABLE",
     http: 503,

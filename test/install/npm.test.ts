@@ -1,0 +1,52 @@
+/** The npm package, installed with the machine's own Node.js and npm. The git URL has the last commit, not the working tree. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { scratchFolder, sh } from "./support/installed.ts";
+
+const scratch = scratchFolder();
+const NPM = {
+  npm_config_prefer_offline: "true",
+  npm_config_audit: "false",
+  npm_config_fund: "false",
+};
+
+const SOURCES = {
+  "the file of a release": "package=$DIST/caxton-$VERSION.tgz",
+  "npm pack in a fresh clone": `git clone -q "$REPOSITORY" clone; (cd clone && npm pack --silent --pack-destination ..)
+    rm -rf clone; package=$(echo "$PWD"/caxton-*.tgz)`,
+  "a git URL": 'package=git+file://$REPOSITORY#$(git -C "$REPOSITORY" rev-parse HEAD)',
+};
+const PLACES = {
+  "in a project":
+    'echo {} > package.json; npm install "$package"; export PATH="$PWD/node_modules/.bin:$PATH"',
+  globally:
+    'npm install --global --prefix "$PWD/global" "$package"; export PATH="$PWD/global/bin:$PATH"',
+};
+
+test.for([
+  ["the file of a release", "globally"],
+  ["npm pack in a fresh clone", "in a project"],
+  ["a git URL", "globally"],
+] as const)("runs the quick start with a kill after installing from %s, %s", ([source, place]) => {
+  const folder = join(scratch, source);
+  mkdirSync(folder);
+  const output = sh(
+    folder,
+    `${SOURCES[source]}
+    ${PLACES[place]}
+    find . -path '*/node_modules/caxton/test' -o -path '*/node_modules/caxton/src/main.ts' -o -name vitest | sed 's/^/needless: /'
+    mkdir work; cd work
+    sh "$SUPPORT/killed-server.sh"
+    caxton demo --help`,
+    NPM,
+  );
+  expect(output).toContain("python: Hello Ada, you are number 3.");
+  expect(output).not.toMatch(/needless|EBADENGINE/);
+});
+
+test("says how to mend an installation without optional packages", () => {
+  const script = `mkdir bare; cd bare; echo {} > package.json
+    npm install --omit=optional --ignore-scripts "$DIST/caxton-$VERSION.tgz"; node_modules/.bin/caxton version`;
+  expect(sh(scratch, script, NPM, 5)).toMatch(/--omit=optional.*\n.*INSTALLATION_INCOMPLETE/);
+});
