@@ -16,6 +16,12 @@ copy() {
   done
 }
 
+# A second run waits, and then finds the result of the first one.
+if [ ! -f "$kept/python.wasm" ] && [ "${1-}" != --no-build ] && command -v flock >/dev/null 2>&1; then
+  mkdir -p .cache
+  exec 8>.cache/python.lock
+  flock 8
+fi
 if [ -f "$kept/python.wasm" ]; then
   echo "python: using $kept" >&2
   copy "$kept" "$built"

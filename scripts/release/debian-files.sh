@@ -8,8 +8,7 @@ architecture=$1 folder=$2
 shift 2
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-# shellcheck source=/dev/null
-sources_for "$(. /etc/os-release && echo "$VERSION_CODENAME")" deb
+sources_for "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" deb
 apt_get() {
   apt_here apt-get -o "APT::Architecture=$architecture" -o "APT::Architectures=$architecture" \
     -o Dir::State::status=/dev/null "$@"
@@ -19,5 +18,5 @@ apt_get update
 mkdir -p "$folder"
 for package in "$work"/*.deb; do
   dpkg-deb -x "$package" "$folder"
-  dpkg-deb --show --showformat '${Package} ${Version}\n' "$package"
+  dpkg-deb --show "$package" | tr '\t' ' '
 done

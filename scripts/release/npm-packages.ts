@@ -12,7 +12,7 @@ export const UNBUNDLED: Readonly<Record<string, readonly string[]>> = {
   esbuild: ["lib/main.js"],
   pino: ["*.js", "lib/**"],
   "pino-pretty": ["index.js", "lib/**"],
-  "@grpc/reflection": ["build/**/*.js", "proto/**"],
+  "@grpc/reflection": ["build/**/*.{js,proto}"],
   "@jspm/core": ["nodelibs/browser/**", "nodelibs/node/events.js"],
   "web-streams-polyfill": ["dist/ponyfill.mjs"],
   "quickjs-wasi": ["dist/*.js", "quickjs.wasm"],

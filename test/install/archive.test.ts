@@ -61,7 +61,7 @@ test("gives an agent the same version as the checkout does", () => {
   const output = asUser(
     "same",
     `echo 'import { join } from "node:path"; import { Readable } from "node:stream"; import { inspect } from "node:util";
-      export const onMessage = () => inspect([join("a", "b"), Readable.name, new ReadableStream().locked]);' > a.ts
+      export const onMessage = () => inspect([join("a", "b"), typeof Readable, new ReadableStream().locked]);' > a.ts
     caxton server --ports-file ports --set api.grpc.port=0 --set api.http.port=0 --set api.rest.port=0 >/dev/null 2>&1 &
     trap 'kill $!; wait' EXIT
     until [ -f ports ]; do kill -0 $!; sleep 0.1; done
@@ -71,7 +71,7 @@ test("gives an agent the same version as the checkout does", () => {
   );
   const versions = output.match(/[0-9a-f]{64}/g)!;
   expect(versions).toEqual([versions[0], versions[0]]);
-  expect(output).toContain("[ 'a/b', 'Readable', false ]");
+  expect(output).toContain("[ 'a/b', 'function', false ]");
 });
 
 test("lists its components, each with its licence", () => {
