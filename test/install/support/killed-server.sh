@@ -36,7 +36,7 @@ caxton backup create all.backup
 stop
 caxton storage copy --help >/dev/null
 caxton backup verify all.backup
-caxton backup restore all.backup --set storage.directory=restored
+caxton backup restore all.backup --to-directory restored
 start --set storage.directory=restored
 sh "$quick_start" ask 3
 stop
