@@ -33,7 +33,7 @@ test("text files end with one newline and hold no tabs or carriage returns", () 
     .filter(({ path }) => !path.startsWith("src/gen/"))
     .filter(({ path, text }) => {
       // gofmt indents with tabs, in documents too.
-      const unwanted = /\.(go|md)$/.test(path) ? /\r/ : /[\t\r]/;
+      const unwanted = /\.(go|mod|md)$/.test(path) ? /\r/ : /[\t\r]/;
       return text !== "" && (!/[^\n]\n$/.test(text) || unwanted.test(text));
     })
     .map(({ path }) => path);
