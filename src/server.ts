@@ -34,6 +34,8 @@ export interface RunningServer {
   readonly grpcPort: number;
   readonly httpPort: number;
   readonly restPort: number;
+  /** Resolves when the node's own copy of the data is complete, or with false if the node stops before. */
+  readonly caughtUp: Promise<boolean>;
   /** Accepts no more work, finishes the calls in flight and releases all resources. */
   stop(): Promise<void>;
 }
@@ -99,12 +101,12 @@ export async function startServer(
     },
   );
   if (nats !== undefined) await startNats(nats, api, lifecycle);
-  nats?.started();
   readiness.serving(kernel);
   return {
     grpcPort: grpc.port,
     httpPort: http.port,
     restPort: rest.port,
+    caughtUp: nats?.started() ?? Promise.resolve(true),
     stop: () => {
       readiness.stopping();
       return lifecycle.stop();

@@ -46,8 +46,11 @@ export interface OpenedNats extends Pick<
    * So are the calls to the storage.
    */
   readonly whenReady: Repeat;
-  /** Called when the node has started. From then on, calls fail while the servers are unreachable. */
-  started(): void;
+  /**
+   * Called when the node has started. From then on, calls fail while the servers are unreachable. Resolves when the node's
+   * own copy of the data is complete, or with false if the node stops before.
+   */
+  started(): Promise<boolean>;
 }
 
 export async function openStorage(options: StorageOptions): Promise<OpenedStorage> {
@@ -174,8 +177,12 @@ async function openParts(
   opened.push(() => storage.close());
   await servers.checkData?.();
   let isStarting = true;
-  const started = (): void => {
+  availability.isCopyIncomplete = servers.waitForOwnCopy !== undefined;
+  const started = async (): Promise<boolean> => {
     isStarting = false;
+    const isComplete = (await servers.waitForOwnCopy?.()) ?? true;
+    availability.isCopyIncomplete = !isComplete;
+    return isComplete;
   };
   return {
     storage: withRetries(storage, (call) => (isStarting ? whenReady(call) : call())),

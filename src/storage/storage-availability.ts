@@ -20,6 +20,8 @@ export class StorageAvailability {
   readonly #reporters = new Set<string>();
   #since: number | undefined;
   #timer: NodeJS.Timeout | undefined;
+  /** True from the node's start until its own nats-server has caught up. Requests are accepted, but the node is not ready. */
+  isCopyIncomplete = false;
 
   constructor(longMs = LONG_MS) {
     this.#longMs = longMs;

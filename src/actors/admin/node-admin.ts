@@ -195,6 +195,9 @@ export class NodeAdmin implements NodeOperations {
     }
     if (this.health.isStopping) add("node", "the node is stopping");
     if (this.health.isStorageFull) add("storage", `STORAGE_FULL: ${this.health.whyStorageFull}`);
+    if (this.health.isCopyIncomplete) {
+      add("storage", "storage: the node's copy of the data is not complete yet");
+    }
     if (outage !== undefined) add("storage", `storage: ${outage}`);
     if (outage !== undefined) return reasons;
     const silent = partitions

@@ -22,6 +22,7 @@ import { joinCluster } from "./membership/join-cluster.ts";
 import { NODE_USER } from "./nats-server/managed-config.ts";
 import { ManagedNatsServer, type ManagedServerOptions } from "./nats-server/managed-server.ts";
 import { leaderMover, type MoveLeaders } from "./membership/move-leaders.ts";
+import { waitForOwnCopy } from "./membership/own-copy.ts";
 import { systemRequests } from "./membership/system-account.ts";
 import { removeServer } from "./membership/shrinking.ts";
 
@@ -47,6 +48,8 @@ export interface ConnectedServers {
   readonly whenReady: Repeat;
   /** Called when the streams exist, before the node uses them. Only the servers of several nodes have it. */
   readonly checkData?: () => Promise<void>;
+  /** See `waitForOwnCopy` in own-copy.ts. Only the servers of several nodes have it. */
+  readonly waitForOwnCopy?: () => Promise<boolean>;
   /** See `removeServer` in shrinking.ts. Only the servers of several nodes have it. */
   readonly removeServer?: (name: string) => Promise<boolean>;
   /** Undefined if the node has a single server of its own. */
@@ -103,17 +106,15 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   membership.enter("member");
   const { address } = server;
   const owner = { directory, serverName: cluster.serverName, cluster: nats.cluster };
+  const system = systemRequests(address, cluster);
   return {
     connection,
     addresses: [address],
     space: server,
     whenReady,
     checkData: () => whenReady(() => keepDataId(owner, connection)),
-    moveLeaders: leaderMover({
-      connection,
-      cluster: nats.cluster,
-      system: systemRequests(address, cluster),
-    }),
+    waitForOwnCopy: () => waitForOwnCopy({ ...owner, connection, system, log }),
+    moveLeaders: leaderMover({ connection, cluster: nats.cluster, system }),
     nodeLost: () => void server.stopIfIsolated(),
     removeServer: (name) =>
       removeServer(name, { connection, address, servers: cluster, cluster: nats.cluster }),

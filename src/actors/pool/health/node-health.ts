@@ -84,6 +84,10 @@ export class NodeHealth {
     return this.isStorageFull ? "its storage is full" : undefined;
   }
 
+  get isCopyIncomplete(): boolean {
+    return this.ports.availability.isCopyIncomplete;
+  }
+
   /** Says how long the storage servers have been unreachable; undefined if they are reachable. */
   get outage(): string | undefined {
     return this.ports.availability.reason;

@@ -33,11 +33,17 @@ export class CopyProgress {
     });
   }
 
+  /** Returns true when the server has all streams of which it keeps a copy. */
+  hasStreams(api: JetStreamApi, server: string): Promise<boolean> {
+    return this.#forAllStreams(api, async (stream) =>
+      isUpToDate(server, (await api.streamInfo(stream)).cluster),
+    );
+  }
+
   /** Returns true when the server has all streams and consumers of which it keeps a copy. */
   isComplete(api: JetStreamApi, server: string): Promise<boolean> {
-    const isCopied = (name: string, { leader, replicas = [] }: Group = {}): boolean => {
-      const isBehind = replicas.some((each) => each.name === server && !each.current);
-      if (leader && !isBehind) this.#done.add(name);
+    const isCopied = (name: string, group?: Group): boolean => {
+      if (isUpToDate(server, group)) this.#done.add(name);
       return this.#done.has(name);
     };
     return this.#forAllStreams(api, async (stream) => {
@@ -61,6 +67,10 @@ export class CopyProgress {
     });
     return (await Promise.all(checks)).every(Boolean);
   }
+}
+
+function isUpToDate(server: string, { leader, replicas = [] }: Group = {}): boolean {
+  return Boolean(leader) && !replicas.some(({ name, current }) => name === server && !current);
 }
 
 /** Returns the servers that have all messages. None while there is no leader, because only a leader knows them. */
