@@ -12,19 +12,22 @@ export interface ConnectionOptions {
   readonly token?: string;
   readonly tokenFile?: string;
   readonly caFile?: string;
+  readonly tlsName?: string;
 }
 
 export function withConnection(program: Command): Command {
   const endpoint =
     "address of the server, or those of several nodes with commas between them; https://host:port for TLS";
   const token = "your token; other users of the machine can see it, so better name a file";
+  const tlsName = "name in the certificate of the server, if it is not that of the endpoint";
   return program
     .addOption(
       option("--endpoint <host:port>", endpoint, "CAXTON_ENDPOINT").default(ENDPOINT_DEFAULT),
     )
     .addOption(option("--token-file <file>", "file with your token", "CAXTON_TOKEN_FILE"))
     .addOption(option("--token <token>", token, "CAXTON_TOKEN").conflicts("tokenFile"))
-    .addOption(option("--ca-file <file>", "certificates to trust, PEM", "CAXTON_CA_FILE"));
+    .addOption(option("--ca-file <file>", "certificates to trust, PEM", "CAXTON_CA_FILE"))
+    .addOption(option("--tls-name <name>", tlsName, "CAXTON_TLS_NAME"));
 }
 
 /** Ignores an empty variable, which container tools pass if it has no value. */
@@ -35,7 +38,7 @@ function option(flags: string, description: string, variable: string): Option {
 
 /** Makes a single attempt for each call. The exit code shows the caller whether a retry may help. */
 export async function connectTo(
-  { endpoint, token, tokenFile, caFile }: ConnectionOptions,
+  { endpoint, token, tokenFile, caFile, tlsName }: ConnectionOptions,
   timeoutMs: number,
 ): Promise<CaxtonClient> {
   // Loads the client library only when a command runs. Help and completion do not need the library, and start in half
@@ -44,6 +47,7 @@ export async function connectTo(
   const options = {
     token: tokenFile === undefined ? token : textOf(tokenFile).trim(),
     ca: caFile === undefined ? undefined : textOf(caFile),
+    tlsName,
   };
   try {
     // Calls the first node of the list while it works. So commands about a single node all show the same node.

@@ -54,6 +54,8 @@ export interface ConnectOptions {
   readonly token?: string | undefined;
   /** Certificates to trust, in PEM. Needed if the server's certificate is not from a public authority. */
   readonly ca?: string | undefined;
+  /** Name for which the certificate must be valid, if not the host of the endpoint: for a forwarded port, for example. */
+  readonly tlsName?: string | undefined;
   /**
    * Name of this program, shown as the sender of its messages. With a token, the sender is the name of the token. This
    * name can then only add a suffix: shop:worker-1.
@@ -114,11 +116,12 @@ export class CaxtonClient {
     inOrder = false,
     token,
     ca,
+    tlsName,
     client = "",
     timeoutMs = TIMEOUT_MS,
     attemptsMax = Infinity,
   }: ConnectOptions) {
-    const channel = new Channel({ endpoint, inOrder, timeoutMs, attemptsMax, token, ca });
+    const channel = new Channel({ endpoint, inOrder, timeoutMs, attemptsMax, token, ca, tlsName });
     this.#channel = channel;
     this.#client = client;
     this.agents = callsOf(channel, AgentServiceService);

@@ -24,7 +24,7 @@ const REASONS: readonly (ConnectionFailure & { readonly pattern: RegExp })[] = [
   {
     pattern: /ERR_TLS_CERT_ALTNAME_INVALID/,
     message: "has a certificate for another name.",
-    hint: "Use a name that the certificate contains, or add this name to the certificate.",
+    hint: "Use a name that the certificate contains, or add this name to the certificate. For a forwarded port, pass its name in --tls-name or 'tlsName'.",
     retryable: false,
   },
   {

@@ -1,7 +1,18 @@
 /** Finds out from endpoints where to connect, and whether to use TLS. */
 import { isIP } from "node:net";
-import { checkServerIdentity } from "node:tls";
-import { type ChannelCredentials, type ChannelOptions, credentials } from "@grpc/grpc-js";
+import { checkServerIdentity, createSecureContext } from "node:tls";
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  credentials,
+  type VerifyOptions,
+} from "@grpc/grpc-js";
+
+/** See `ConnectOptions`. */
+export interface Trust {
+  readonly ca: string | undefined;
+  readonly tlsName?: string | undefined;
+}
 
 export interface Target {
   /** Host and port. */
@@ -38,28 +49,29 @@ export function endpointsOf(endpoint: string | readonly string[]): readonly stri
   return [...new Set(endpoints)];
 }
 
-/**
- * `endpoint` is host:port, or a URL that begins with https:// for TLS. `ca` has the certificates in PEM that the client
- * trusts; if undefined, it trusts the usual authorities.
- */
-export function targetOf(endpoint: string, ca: string | undefined): Target {
+/** `endpoint` is host:port, or a URL that begins with https:// for TLS. */
+export function targetOf(endpoint: string, { ca, tlsName }: Trust): Target {
   const plain = { credentials: credentials.createInsecure(), options: {} };
   if (!URL_START.test(endpoint)) return { address: endpoint, ...plain };
   const url = new URL(endpoint);
   const address = `${url.hostname}:${url.port || DEFAULT_PORTS[url.protocol]!}`;
   if (!usesTls(endpoint)) return { address, ...plain };
-  const trusted = ca === undefined ? null : Buffer.from(ca);
-  const ip = url.hostname.replace(/^\[(.*)\]$/, "$1");
-  if (isIP(ip) === 0) return { address, credentials: credentials.createSsl(trusted), options: {} };
-  return {
-    address,
-    credentials: credentials.createSsl(trusted, null, null, {
-      checkServerIdentity: (_, certificate) => checkServerIdentity(ip, certificate),
-    }),
-    // grpc-js sends the host as the name of the TLS server, and Node.js refuses an IP address there. The name is not
-    // used for anything else.
-    options: { "grpc.ssl_target_name_override": "ip-address.invalid" },
+  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  const verify: VerifyOptions = {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(tlsName ?? host, certificate),
   };
+  // Trusts each certificate of `ca`, also the server's own without its authority, as curl does.
+  const secured =
+    ca === undefined
+      ? credentials.createSsl(null, null, null, verify)
+      : credentials.createFromSecureContext(
+          createSecureContext({ ca, allowPartialTrustChain: true }),
+          verify,
+        );
+  // grpc-js sends the host as the name of the TLS server, and Node.js refuses an IP address there. The name is not used for
+  // anything else.
+  const options = isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": "ip-address.invalid" };
+  return { address, credentials: secured, options };
 }
 
 function usesTls(endpoint: string): boolean {

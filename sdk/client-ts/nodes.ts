@@ -10,7 +10,7 @@
  */
 import { Client, type ChannelOptions, connectivityState } from "@grpc/grpc-js";
 import { setTimeout as delay } from "node:timers/promises";
-import { endpointsOf, targetOf } from "./endpoint.ts";
+import { endpointsOf, targetOf, type Trust } from "./endpoint.ts";
 
 /** Time that a node has to accept a connection before the client tries the next node at the same time. */
 const HEAD_START_MS = 250;
@@ -22,9 +22,8 @@ export interface Node {
   readonly client: Client;
 }
 
-export interface NodesOptions {
+export interface NodesOptions extends Trust {
   readonly endpoint: string | readonly string[];
-  readonly ca: string | undefined;
   readonly inOrder: boolean;
 }
 
@@ -33,9 +32,9 @@ export class Nodes {
   /** Index of the node that is called. */
   #current: number;
 
-  constructor({ endpoint, ca, inOrder }: NodesOptions, channelOptions: ChannelOptions) {
+  constructor({ endpoint, ca, tlsName, inOrder }: NodesOptions, channelOptions: ChannelOptions) {
     this.#nodes = endpointsOf(endpoint).map((each) => {
-      const { address, credentials, options } = targetOf(each, ca);
+      const { address, credentials, options } = targetOf(each, { ca, tlsName });
       return {
         endpoint: each,
         client: new Client(address, credentials, { ...channelOptions, ...options }),
