@@ -8,6 +8,7 @@ export interface ServerOptions extends ConfigOptions {
   readonly insecure?: boolean;
   readonly portsFile?: string;
   readonly stopOnEof?: boolean;
+  readonly inContainer?: boolean;
   readonly daemon?: boolean;
 }
 
@@ -32,6 +33,8 @@ export function serverCommand(): Command {
         "write the open ports to this file as JSON when the node is ready",
       )
       .option("--stop-on-eof", "stop when standard input ends, together with the parent process")
+      // Passed by deploy/container/caxton.sh.
+      .addOption(new Option("--in-container").hideHelp())
       // Accepts --daemon only to refuse it with an explanation.
       .addOption(new Option("--daemon").hideHelp())
       .version(VERSION)

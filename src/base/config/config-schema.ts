@@ -384,7 +384,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       count: z.int().min(1).max(256).optional().meta({
         description: "Worker threads that run agents. At most partitions.count.",
-        defaultText: "one per core",
+        defaultText: "one per core, or per core of the container's CPU limit",
       }),
     })
     .prefault({}),

@@ -3,7 +3,7 @@
  * sources override earlier ones. Validates the configuration, adds the defaults and freezes it. config-schema.ts lists
  * all settings.
  */
-import { availableParallelism, hostname } from "node:os";
+import { hostname } from "node:os";
 import { relative, resolve } from "node:path";
 import type { z } from "zod";
 import { clusterConflicts, compileCluster, countPeers } from "./config-cluster.ts";
@@ -17,6 +17,7 @@ import { didYouMean, nearest } from "./nearest.ts";
 import { type RenamedSetting, withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
+import { usableCores } from "./usable-cores.ts";
 import { readText } from "../read-text.ts";
 
 export interface ConfigSources {
@@ -25,6 +26,8 @@ export interface ConfigSources {
   /** `key=value` pairs. They override all other sources. */
   readonly sets?: readonly string[] | undefined;
   readonly insecure?: boolean;
+  /** Values by path that replace the usual defaults. */
+  readonly defaults?: Readonly<Record<string, string>>;
 }
 
 export type ConfigSource = "default" | "file" | "environment" | "flag";
@@ -51,7 +54,11 @@ export function readConfig(given: ConfigSources): LoadedConfig {
   const { sources: named, used: renamed } = withCurrentNames(raw, given, variableName);
   const sources = { ...named, env: withoutUnset(named.env ?? {}, settings) };
   const origins = originsOf(settings, raw, sources);
+  const defaults = Object.entries(given.defaults ?? {})
+    .filter(([path]) => !origins.has(path))
+    .map((pair) => pair.join("="));
   const findings = [
+    ...applySets(raw, defaults, settings),
     ...applyVariables(raw, sources.env, settings),
     ...applySets(raw, sources.sets ?? [], settings),
   ];
@@ -112,12 +119,14 @@ const COMMON_VARIABLES: Readonly<Record<string, string>> = {
 const OTHER_VARIABLES: ReadonlySet<string> = new Set([
   "CAXTON_CLUSTER_SECRET",
   "CAXTON_CA_FILE",
+  "CAXTON_CERTIFICATE_NAMES",
   "CAXTON_ENCRYPTION_KEY",
   "CAXTON_ENDPOINT",
   "CAXTON_NATS_PASSWORD",
   "CAXTON_NATS_SERVER",
   "CAXTON_NATS_TOKEN",
   "CAXTON_OPERATOR_TOKEN",
+  "CAXTON_TLS_NAME",
   "CAXTON_TOKEN",
   "CAXTON_TOKEN_FILE",
 ]);
@@ -138,7 +147,7 @@ function compileConfig(
   const findings = [...earlier, ...(checked.ok ? [] : checked.findings)];
   if (!checked.ok || findings.length > 0) throw invalidConfig(findings);
   const { value } = checked;
-  const workers = value.workers.count ?? Math.min(availableParallelism(), value.partitions.count);
+  const workers = value.workers.count ?? Math.min(usableCores(), value.partitions.count);
   const config: Config = {
     ...value,
     node: { id: value.node.id ?? hostNodeId() },
