@@ -5,9 +5,11 @@ import yargs from "yargs";
 import { VERSION } from "../src/base/version.ts";
 import { listFiles, makeArchives } from "./release/archive.ts";
 import { makeDebs } from "./release/deb.ts";
+import { packChart } from "./release/chart.ts";
 import { makeFolders } from "./release/folder.ts";
 import { makeFormula } from "./release/homebrew.ts";
 import { copyInstallScript } from "./release/install-script.ts";
+import { buildImages } from "./release/image.ts";
 import { makeNpmPackages } from "./release/npm.ts";
 import { PLATFORMS, type Release, ReleaseError, REPOSITORY } from "./release/release.ts";
 import { makeRepositories } from "./release/repositories.ts";
@@ -23,6 +25,8 @@ const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>
   repositories: makeRepositories,
   homebrew: makeFormula,
   "install-script": copyInstallScript,
+  image: buildImages,
+  chart: packChart,
   checksums: listFiles,
 };
 

@@ -1,0 +1,163 @@
+/**
+ * Runs in a job before each installation, upgrade and rollback of the chart. Refuses changes that the data would not survive,
+ * and makes the credentials once. If it fails, the release stays as it was.
+ */
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
+import { json } from "node:stream/consumers";
+
+interface SecretUse {
+  readonly name: string;
+  /** The value of the chart that names the Secret. Empty for the Secret that this job makes. */
+  readonly value: string;
+  readonly keys: readonly string[];
+}
+
+interface Installation {
+  readonly storage: "embedded" | "own-nats" | "existing-nats";
+  readonly replicas: number;
+  readonly secrets: Readonly<Record<string, SecretUse>>;
+}
+
+interface Plan extends Installation {
+  readonly name: string;
+  readonly namespace: string;
+  /** Host name of the Service for clients. */
+  readonly host: string;
+  readonly certificateNames: readonly string[];
+}
+
+interface ClusterStatus {
+  readonly nodes?: readonly { readonly id: string }[];
+  readonly incompleteCopies?: readonly string[];
+  readonly storageUnavailable?: boolean;
+}
+
+const ANSWER_MS_MAX = 30_000;
+const plan = JSON.parse(process.env["PLAN"]!) as Plan;
+
+function refuse(message: string, fix: string): never {
+  console.error(`error: ${message}\n  fix: ${fix}\n  code: INVALID_CONFIG`);
+  process.exit(1);
+}
+
+/** Reads an object of the namespace, or creates one. Returns its data, or undefined if there is no such object. */
+async function kubernetes(
+  path: string,
+  created?: object,
+): Promise<Record<string, string> | undefined> {
+  const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "" } = process.env;
+  const origin = `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const token = readFileSync("/var/run/secrets/kubernetes.io/serviceaccount/token", "utf8");
+  const response = await fetch(`${origin}/api/v1/namespaces/${plan.namespace}/${path}`, {
+    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    signal: AbortSignal.timeout(ANSWER_MS_MAX),
+    ...(created && { method: "POST", body: JSON.stringify(created) }),
+  });
+  if (response.status === 404 && created === undefined) return undefined;
+  if (!response.ok) throw new Error(`Kubernetes refused ${path}: ${await response.text()}`);
+  return ((await response.json()) as { data?: Record<string, string> }).data ?? {};
+}
+
+async function checkSecret({ name, value, keys }: SecretUse): Promise<void> {
+  const data = await kubernetes(`secrets/${name}`);
+  if (data === undefined) {
+    const message = `${value} names the Secret ${name}, which is not in the namespace ${plan.namespace}.`;
+    refuse(message, "Create it first, or remove the value.");
+  }
+  const missing = keys.filter((key) => !data[key]).join(", ");
+  if (missing !== "")
+    refuse(`The Secret ${name} lacks ${missing}.`, `Give it the keys ${keys.join(", ")}.`);
+}
+
+async function makeSecretOnce(name: string, installed: Installation | undefined): Promise<void> {
+  if ((await kubernetes(`secrets/${name}`)) !== undefined) return;
+  if (plan.secrets["cluster"]?.name === name && installed?.secrets["cluster"]?.name === name) {
+    refuse(
+      `The Secret ${name} was deleted. The nodes would refuse their data with a new one.`,
+      "Restore it from a backup, or from the files below /secrets of a running pod.",
+    );
+  }
+  execFileSync("caxton-credentials", ["/tmp/made", ...plan.certificateNames], { stdio: "inherit" });
+  const read = (file: string): string => readFileSync(`/tmp/made/${file}`, "utf8").trim();
+  const [cert, key] = [`${read("tls.crt")}\n`, `${read("tls.key")}\n`];
+  await kubernetes("secrets", {
+    metadata: { name, labels: { "app.kubernetes.io/name": "caxton" } },
+    stringData: {
+      "tls.crt": cert,
+      "tls.key": key,
+      "ca.crt": cert,
+      "operator-token": read("operator-token"),
+      "cluster-secret": read("cluster-secret"),
+    },
+  });
+  console.log(`created the Secret ${name}`);
+}
+
+async function clusterStatus(): Promise<ClusterStatus> {
+  const read = async (folder: string, key: string): Promise<string | undefined> => {
+    const name = plan.secrets[folder]?.name;
+    const data = name === undefined ? undefined : await kubernetes(`secrets/${name}`);
+    return data && Buffer.from(data[key] ?? "", "base64").toString();
+  };
+  const [ca, token] = [await read("tls", "tls.crt"), await read("auth", "operator-token")];
+  const options = {
+    host: plan.host,
+    port: 8080,
+    path: "/api/v1/cluster",
+    headers: token === undefined ? {} : { authorization: `Bearer ${token.trim()}` },
+    signal: AbortSignal.timeout(ANSWER_MS_MAX),
+    // Trusts the nodes' own certificate, which need not have the name of the Service.
+    ca,
+    allowPartialTrustChain: true,
+    checkServerIdentity: (): undefined => undefined,
+  };
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    (ca === undefined ? http : https).get(options, resolve).on("error", reject);
+  });
+  if (response.statusCode !== 200) throw new Error(`status ${String(response.statusCode)}`);
+  return ((await json(response)) as { cluster: ClusterStatus }).cluster;
+}
+
+/** A nats-server that was not removed still counts for majorities, so the smaller cluster would stop at its next restart. */
+async function checkRemoved(replicasBefore: number): Promise<void> {
+  const falls = `replicas falls from ${replicasBefore} to ${plan.replicas}`;
+  const fix = `For each node from the last one: run 'caxton cluster drain NODE --wait', stop it with 'kubectl scale statefulset ${plan.name}', and run 'caxton cluster remove NODE'. Then upgrade again.`;
+  const status = await clusterStatus().catch((error: unknown) =>
+    refuse(`${falls}, but the cluster can't be asked for its nodes: ${String(error)}.`, fix),
+  );
+  const { nodes = [], incompleteCopies = [], storageUnavailable = false } = status;
+  const staying = Array.from({ length: plan.replicas }, (_, ordinal) => `${plan.name}-${ordinal}`);
+  const known = new Set([...nodes.map(({ id }) => id), ...incompleteCopies]);
+  const left = [...known].filter((id) => !staying.includes(id));
+  if (left.length > 0) refuse(`${falls}, but the cluster still has ${left.join(", ")}.`, fix);
+  if (storageUnavailable) refuse(`${falls}, but the nats-servers have no majority.`, fix);
+}
+
+async function prepare(): Promise<void> {
+  const text = (await kubernetes(`configmaps/${plan.name}`))?.["installed.json"];
+  const installed = text === undefined ? undefined : (JSON.parse(text) as Installation);
+  if (installed !== undefined && installed.storage !== plan.storage) {
+    refuse(
+      `These values change the storage from ${installed.storage} to ${plan.storage}, and the data would not follow.`,
+      `Keep replicas (${installed.replicas}) and nats.servers, or install a second release and move the data with 'caxton storage copy'.`,
+    );
+  }
+  if (installed && "cluster-tls" in installed.secrets !== "cluster-tls" in plan.secrets) {
+    refuse(
+      "cluster.tls.enabled can't change in an upgrade: nodes with and without TLS can't connect.",
+      "Run 'helm uninstall', which keeps the data and the Secrets, and install again.",
+    );
+  }
+  const uses = Object.values(plan.secrets);
+  for (const use of uses) if (use.value !== "") await checkSecret(use);
+  if (installed?.storage === "own-nats" && plan.replicas < installed.replicas) {
+    await checkRemoved(installed.replicas);
+  }
+  const made = uses.find(({ value }) => value === "");
+  if (made !== undefined) await makeSecretOnce(made.name, installed);
+}
+
+await prepare();
