@@ -1,6 +1,7 @@
 /** Defines the command line with all commands and their common options. */
 import { Command, Help, Option, type ParseOptionsResult } from "commander";
 import { entryFile } from "../src/base/assets.ts";
+import { warnOfDeprecatedArguments } from "../src/base/deprecated-arguments.ts";
 import { EXIT, EXIT_TEXT, type ExitName } from "../src/base/exit-codes.ts";
 import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
@@ -42,7 +43,8 @@ class Program extends Command {
 export function createProgram(showGlobalOptions = true): Command {
   const program = new Program("caxton")
     .description("Caxton runs durable WebAssembly agents.")
-    .version(VERSION, "-V, --version", "version of this program");
+    .version(VERSION, "-V, --version", "version of this program")
+    .hook("preAction", warnOfDeprecatedArguments);
   withConnection(program)
     .addOption(
       new Option("-o, --output <format>", `output format: ${OUTPUTS}`)

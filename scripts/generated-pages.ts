@@ -1,10 +1,11 @@
 /** Generates pages of docs/ from code. The result maps the path of each page to its Markdown text. */
+import { readFileSync } from "node:fs";
 import { createProgram } from "../cli/program.ts";
 import { manifestSchema } from "../src/actors/agent/manifest.ts";
 import { ApiMetrics } from "../src/api/index.ts";
 import { variableName } from "../src/base/config/config.ts";
-import { RENAMED_SETTINGS } from "../src/base/config/renamed-settings.ts";
 import { configSchema } from "../src/base/config/config-schema.ts";
+import { DEPRECATIONS } from "../src/base/deprecations.ts";
 import { ERRORS } from "../src/base/errors.ts";
 import { EXIT, EXIT_TEXT, type ExitName, exitCodeOfStatus } from "../src/base/exit-codes.ts";
 import { type Setting, settingsOf } from "../src/base/config/schema.ts";
@@ -19,7 +20,22 @@ export async function generatedPages(): Promise<Map<string, string>> {
     ["docs/errors.md", errorsPage()],
     ["docs/metrics.md", await metricsPage()],
     ["docs/cli.md", cliPage()],
+    ["docs/compatibility.md", compatibilityPage()],
   ]);
+}
+
+/** Keeps the page up to the end of its comment. scripts/compatibility.ts reads the table of each release. */
+function compatibilityPage(): string {
+  const text = readFileSync(new URL("../docs/compatibility.md", import.meta.url), "utf8");
+  const rows = DEPRECATIONS.map(({ name, kind, replacement, since, until }) => [
+    code(name),
+    kind,
+    code(replacement),
+    since,
+    until,
+  ]);
+  const list = table(["name", "kind", "replacement", "since", "end date"], rows);
+  return `${text.split("-->")[0]!}-->\n\n${list}\n`;
 }
 
 function configurationPage(): string {
@@ -35,10 +51,13 @@ function configurationPage(): string {
     "`caxton server --config FILE` reads a YAML file. Environment variables take precedence over the file, and `--set key=value` over both. The node refuses unknown keys and suggests the nearest valid one. Names end with their unit, such as `Bytes` or `Ms`.",
     RELOAD_TEXT,
     table(["key", "value", "default", "variable", "changes by", "meaning"], rows),
-    "The node also accepts these deprecated names and their variables, and logs a warning:",
+    "The node also accepts these [deprecated names](compatibility.md#deprecated-names) and their variables, and logs a warning:",
     table(
       ["deprecated", "use"],
-      RENAMED_SETTINGS.map(({ deprecated, current }) => [code(deprecated), code(current)]),
+      DEPRECATIONS.filter(({ kind }) => kind === "setting").map(({ name, replacement }) => [
+        code(name),
+        code(replacement),
+      ]),
     ),
   ]);
 }

@@ -14,6 +14,8 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { ERRORS } from "../src/base/errors.ts";
 import { VERSION } from "../src/base/version.ts";
 import { NAME_PATTERN } from "../src/api/service/validate.ts";
+import { restDeprecationOf } from "../src/api/rest/deprecated-use.ts";
+import { deprecationOf, deprecationText } from "../src/base/deprecations.ts";
 import { BASE64, enumName, isBytes } from "../src/api/json/json-fields.ts";
 import { type HttpRule, readHttpRules } from "../src/api/rest/schema.ts";
 
@@ -94,15 +96,21 @@ function operation(rule: HttpRule, comments: Comments, schemas: Json): Json {
     ...(carriesMessage(method) ? [idempotencyKey()] : []),
   ];
   const body = bodyOf(rule);
+  const deprecation = deprecationOf("method", method.name);
+  const texts = [
+    comments.get(`${service}.${method.name}`),
+    deprecation && deprecationText(deprecation),
+  ];
   return {
     operationId: method.name,
+    ...(deprecation !== undefined && { deprecated: true }),
     tags: [
       service
         .split(".")
         .at(-1)!
         .replace(/Service$/, ""),
     ],
-    ...described(comments.get(`${service}.${method.name}`)),
+    ...described(...texts),
     ...(parameters.length > 0 && { parameters }),
     ...(body !== undefined && { requestBody: jsonContent(reference(body)) }),
     responses: {
@@ -198,7 +206,9 @@ function messageSchema(
 }
 
 function enumSchema({ values }: DescEnum): Json {
-  return { type: "string", enum: values.slice(1).map(enumName) };
+  // JSON Schema can't mark a single value as deprecated.
+  const texts = values.flatMap((value) => restDeprecationOf(value) ?? []).map(deprecationText);
+  return { type: "string", enum: values.slice(1).map(enumName), ...described(...texts) };
 }
 
 function fieldSchema(field: DescField, reference: (of: DescMessage | DescEnum) => Json): Json {
@@ -263,8 +273,9 @@ function problemSchema(): Json {
   };
 }
 
-function described(text: string | undefined): { description?: string } {
-  return text === undefined ? {} : { description: text };
+function described(...texts: (string | undefined)[]): { description?: string } {
+  const description = texts.filter((text) => text !== undefined).join(" ");
+  return description === "" ? {} : { description };
 }
 
 /** Field numbers in file descriptors. The paths of source locations consist of these numbers. */

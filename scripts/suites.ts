@@ -128,7 +128,7 @@ const breaking = (commit: string): string =>
 
 /** The suites that `.ci/run` runs after `npm test`. */
 const CI: readonly Suite[] = [
-  { name: "releases", budgetS: 90, cores: 1, command: vitest("releases"), inMemory: true },
+  { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
   // Installs earlier versions, and waits for servers much of the time.
   { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
   // Builds the interpreter, which takes nearly all of the budget, unless the machine has it from an earlier run.
@@ -145,7 +145,11 @@ const CI: readonly Suite[] = [
     name: "breaking",
     budgetS: 10,
     cores: 1,
-    command: ["sh", "-c", RELEASES.map(breaking).join(" && ")],
+    command: [
+      "sh",
+      "-c",
+      [...RELEASES.map(breaking), "node scripts/check-compatibility.ts"].join(" && "),
+    ],
     needsHistory: true,
   },
   // Builds its nats-server with Go, which takes a third of the budget on a new machine.

@@ -38,8 +38,11 @@ const LEFT_OUT: ReadonlyMap<string, string> = new Map([
 export function oldManifestIn(folder: string): OldManifest {
   for (const file of OLD_FILES.map((name) => join(folder, name))) {
     if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true) continue;
-    // JSON is YAML too.
-    const content = reading(file, () => parse(readText(file), { logLevel: "error" }) as unknown);
+    // JSON is YAML too. The schema reads each value as a text, so that 1.10 does not become 1.1.
+    const content = reading(
+      file,
+      () => parse(readText(file), { schema: "failsafe", logLevel: "error" }) as unknown,
+    );
     if (isObject(content) && typeof content["name"] === "string") return convert(file, content);
   }
   return { config: {}, changes: [] };
@@ -73,9 +76,8 @@ function convert(
 
 /** Converts a number of bytes, or a size such as `10MB` or `64Mi`. Returns undefined for anything else, and above the maximum. */
 function pagesOf(size: unknown): number | undefined {
-  if (typeof size !== "string" && typeof size !== "number") return undefined;
-  const [, amount, unit = ""] =
-    /^(\d+(?:\.\d+)?) ?(?:([KMG])i?)?B?$/i.exec(String(size).trim()) ?? [];
+  if (typeof size !== "string") return undefined;
+  const [, amount, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([KMG])i?)?B?$/i.exec(size.trim()) ?? [];
   const pages = Math.ceil(
     (Number(amount) * 1024 ** ["", "K", "M", "G"].indexOf(unit.toUpperCase())) / PAGE_BYTES,
   );

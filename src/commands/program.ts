@@ -1,5 +1,6 @@
 /** Options, help and errors that the programs of the server share: the node, the offline storage commands and the restore. */
 import { Command } from "commander";
+import { warnOfDeprecatedArguments } from "../base/deprecated-arguments.ts";
 import { ensureError } from "../base/errors.ts";
 import { EXIT, exitCodeOf } from "../base/exit-codes.ts";
 import { failureOf, failureText } from "../base/failure-text.ts";
@@ -14,6 +15,7 @@ export interface ConfigOptions {
 
 export function createProgram(name: string): Command {
   return new Command(name)
+    .hook("preAction", warnOfDeprecatedArguments)
     .configureHelp({ helpWidth: HELP_WIDTH })
     .configureOutput({ writeErr: (text) => process.stderr.write(printable(text)) })
     .exitOverride((error) => process.exit(error.exitCode === 0 ? EXIT.ok : EXIT.usage));

@@ -7,7 +7,9 @@ import {
   type ServerWritableStream,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { type Deprecation, deprecationOf } from "../../base/deprecations.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
+import { announceDeprecations } from "../http/deprecation-headers.ts";
 import type { OpenCall } from "../open-calls.ts";
 import { type ApiContext, type CallInfo, RequestRecord } from "../request.ts";
 import type { StreamMethod, UnaryMethod } from "../service/method.ts";
@@ -35,7 +37,9 @@ function unary<Q, A>(
   method: string,
   run: UnaryMethod<Q, A>,
 ): handleUnaryCall<Q | CaxtonError, A> {
+  const deprecation = deprecationOf("method", method);
   return (call, callback) => {
+    if (deprecation !== undefined) call.sendMetadata(firstMetadata(api, deprecation));
     const record = new RequestRecord(api, method, call.metadata.get("traceparent")[0]);
     const fail = (error: CaxtonError): void => {
       api.openCalls.remove(open);
@@ -67,6 +71,14 @@ function unary<Q, A>(
   };
 }
 
+/** Returns the metadata that precedes the answer. */
+function firstMetadata({ log }: ApiContext, deprecation: Deprecation | undefined): Metadata {
+  const metadata = new Metadata();
+  if (deprecation === undefined) return metadata;
+  for (const [key, value] of announceDeprecations([deprecation], log)) metadata.set(key, value);
+  return metadata;
+}
+
 /** Name of the metadata entry that contains the resume token of a subscription. */
 const RESUME_TOKEN = "caxton-resume-token";
 
@@ -85,6 +97,7 @@ function streaming<Q, A>(
   method: string,
   run: StreamMethod<Q, A>,
 ): handleServerStreamingCall<Q | CaxtonError, A> {
+  const deprecation = deprecationOf("method", method);
   return (stream) => {
     const record = new RequestRecord(api, method, stream.metadata.get("traceparent")[0]);
     const end = endOnce(stream, record);
@@ -96,7 +109,7 @@ function streaming<Q, A>(
       const sink = { write, ended: end };
       const { earlier, leave, resumeToken } = run(requestOf(stream.request), sink, info);
       // Sends the metadata at once. This tells the client that the subscription has started and gets all later events.
-      const metadata = new Metadata();
+      const metadata = firstMetadata(api, deprecation);
       if (resumeToken !== undefined) metadata.set(RESUME_TOKEN, resumeToken);
       stream.sendMetadata(metadata);
       for (const answer of earlier) stream.write(answer);

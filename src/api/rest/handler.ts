@@ -12,6 +12,7 @@ import {
   nodeIsStopping,
   RequestRecord,
 } from "../request.ts";
+import { announceDeprecations } from "../http/deprecation-headers.ts";
 import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import {
@@ -24,6 +25,7 @@ import type { ApiService } from "../service/services.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { allowOrigin } from "./cors.ts";
 import { decodeRequest } from "./decode-request.ts";
+import { deprecationsIn } from "./deprecated-use.ts";
 import { AgentRoutes, isAgentPath } from "./agent-routes.ts";
 import { isEventPath, settleEvent } from "./settle-event.ts";
 import { a2aEndpoint } from "../a2a/a2a.ts";
@@ -136,6 +138,7 @@ export class RestHandler {
     const record = new RequestRecord(this.#api, match.rule.method.name, traceparent);
     try {
       const caller = gate.admit(authorization);
+      response.setHeaders(announceDeprecations(deprecationsIn(match.rule, url), this.#api.log));
       const info = { caller, traceparent: record.traceparent, remainingMs: Infinity };
       if (this.#api.openCalls.isDraining) {
         // Reads the body first, because a client that is still sending might not see the answer.

@@ -509,7 +509,7 @@ describe("deprecated names of settings", () => {
     const { config, origins, renamed } = readConfig(sources);
     expect(config.limits).toMatchObject(limits);
     expect(origins.get("limits.liveActorsMax")).toBe(source);
-    expect(renamed.map(({ deprecated }) => deprecated)).toEqual([
+    expect(renamed.map(({ name }) => name)).toEqual([
       "limits.residentActorsMax",
       "limits.crashIntentsMax",
     ]);
