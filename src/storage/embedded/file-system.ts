@@ -180,15 +180,25 @@ export function directoryError(directory: string, cause: unknown): CaxtonError {
   const { message } = ensureError(cause);
   const text = `storage.directory ${directory} can't be used.`;
   const code = errorCodeOf(cause);
-  const user = String(process.geteuid?.());
   const hint =
     code === "EACCES" || code === "EPERM"
-      ? `The node runs as user ${user}. Give it the directory: chown -R ${user} ${directory}`
+      ? accessHint(directory)
       : "Name a directory on a working disk that the node can write to.";
   return new CaxtonError(code === "EIO" ? "STORAGE_FAILED" : "INVALID_CONFIG", text, {
     findings: [{ at: "storage.directory", message, hint }],
     cause,
   });
+}
+
+/** Does not advise chown for the directory of another ordinary user, whose node would then fail. */
+function accessHint(directory: string): string {
+  const user = process.geteuid?.();
+  const owner = fs.existsSync(directory) ? fs.statSync(directory).uid : 0;
+  const advice =
+    owner === 0 || owner === user
+      ? `Give it the directory: chown -R ${String(user)} ${directory}`
+      : `The directory belongs to user ${owner}. Run this as that user, or name another directory.`;
+  return `The node runs as user ${String(user)}. ${advice}`;
 }
 
 /**

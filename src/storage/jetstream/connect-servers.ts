@@ -13,6 +13,7 @@ import { connectNats, type NatsObserver, type NatsTarget } from "./client/connec
 import type { DiskSpace } from "./client/disk-space.ts";
 import { passwordLogin, readLogin } from "./client/nats-login.ts";
 import { openClusterCertificate } from "./nats-server/cluster-certificate.ts";
+import { refuseForeignFiles } from "./nats-server/foreign-files.ts";
 import { refuseClusterData } from "./nats-server/cluster-mark.ts";
 import { membershipOf } from "./nats-server/cluster-membership.ts";
 import { whenClusterRuns } from "./nats-server/cluster-wait.ts";
@@ -63,6 +64,7 @@ export async function connectServers(options: ServersOptions): Promise<Connected
   const { nats } = config.storage;
   if (nats.managed) {
     await makeDirectory(`${config.storage.directory}/nats`);
+    refuseForeignFiles(config.storage.directory);
     return config.cluster.peers === "" ? connectLoneServer(options) : connectCluster(options);
   }
   const servers = itemsOf(nats.servers);

@@ -18,6 +18,7 @@ import { forgetDiskId } from "../nats-server/data-id.ts";
 import { findNatsServer } from "../nats-server/find-nats-server.ts";
 import { freePort } from "../nats-server/free-port.ts";
 import type { ServerCluster } from "../nats-server/managed-config.ts";
+import { refuseForeignFiles } from "../nats-server/foreign-files.ts";
 import { ManagedNatsServer } from "../nats-server/managed-server.ts";
 import { systemRequests } from "./system-account.ts";
 
@@ -105,6 +106,7 @@ async function readStreams(
     serverPassword: password,
     nodePassword: password,
   };
+  refuseForeignFiles(config.storage.directory);
   const server = await ManagedNatsServer.start({
     directory: config.storage.directory,
     binary: await findNatsServer(env),
