@@ -8,3 +8,4 @@ tools=../../node_modules/.bin
 rm -rf dist
 # The suite `types` checks the types.
 $tools/node $tools/tsc -p tsconfig.json --noCheck
+cp ../../LICENSE dist/

@@ -101,6 +101,8 @@ async function* follow(
       last.isInterrupted = true;
       // A stream that was open for so long had recovered from the last interruption.
       if (Date.now() - openedMs >= channel.timeoutMs) [attempt, endMs] = [0, Infinity];
+      // Time in which the stream was open is not part of the interruption.
+      if (openedMs !== Infinity) endMs += Date.now() - openedMs;
       if (endMs === Infinity) endMs = Date.now() + channel.timeoutMs;
       if (resumeToken === "") ({ resumeToken } = events);
       // Fails if there is no token, because a new subscription would miss messages.

@@ -69,6 +69,14 @@ const MESSAGES: Behaviours = {
     await finish();
   },
 
+  async "gets the reply to a repeated ask for parts, which no stream brings"({ connect, to }) {
+    const client = await connect();
+    for (const duplicate of [false, true]) {
+      const reply = await client("ask", { to, text: "", messageId: "again", parts: true });
+      expect(reply).toMatchObject({ duplicate, content: "1" });
+    }
+  },
+
   async "reports errors with code, hint, findings and trace id"({ connect, name }) {
     const client = await connect();
     for (const parts of [false, true]) {
@@ -132,7 +140,7 @@ const REPEATS: Behaviours = {
   async "repeats a message whose answer was lost, but no call that would act twice"(scene) {
     const { admin, name, to } = scene;
     const { proxy, endpoint } = await proxyOf(scene);
-    const client = await scene.connect({ endpoints: [endpoint, scene.endpoints[1]!] });
+    const client = await scene.connect({ endpoints: [endpoint] });
     await client("ask", { to, text: "" });
     proxy.swallowAnswers();
     const [asked, created] = [client("ask", { to, text: "" }), client("createToken", { name })];
@@ -140,7 +148,7 @@ const REPEATS: Behaviours = {
       (await admin.tokens.listTokens({})).tokens.filter((token) => token.name === name);
     await expect.poll(tokens).toHaveLength(1);
     await expect.poll(() => countOf(scene, to)).toBe(2);
-    await proxy.close();
+    proxy.cut();
     expect(await asked).toMatchObject({ content: "2", duplicate: true });
     await expect(created).rejects.toMatchObject({ isAnswer: false, isSent: true });
     expect(await tokens()).toHaveLength(1);
@@ -156,11 +164,14 @@ const NODES: Behaviours = {
 
   async "leaves a node that answers that it can't work"({ connect, to }) {
     const notReady = { code: "NOT_READY", retryable: true, status: status.UNAVAILABLE };
-    const [first, second] = [await refusingNode([notReady]), await refusingNode([])];
-    const endpoints = [first.endpoint, second.endpoint];
+    // The node that is called first refuses. On a busy machine, this may be the second one of the list.
+    const refusals = [notReady];
+    const nodes = [await refusingNode(refusals), await refusingNode(refusals)];
+    const endpoints = nodes.map(({ endpoint }) => endpoint);
     const client = await connect({ endpoints, ca: undefined, attemptsMax: 1 });
     for (const text of ["1", "2"]) await client("send", { to, text });
-    expect([first.ids.length, second.ids.length]).toEqual([1, 2]);
+    const [refused, accepted] = nodes.map(({ ids }) => ids).sort((a, b) => a.length - b.length);
+    expect(accepted).toEqual([refused![0], expect.any(String)]);
   },
 
   async "names all nodes if none can be reached"(scene) {

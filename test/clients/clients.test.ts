@@ -42,22 +42,29 @@ function sceneOf(language: Language): Scene {
   return { ...cluster, name, to: `default/counter/${name}`, folder, connect };
 }
 
+/** Rejects with the program's standard error if it fails. */
+function runProgram({ library }: Language, [program, ...args]: readonly string[]) {
+  const env = {
+    ...process.env,
+    CAXTON_ENDPOINT: cluster.endpoints.join(","),
+    CAXTON_TOKEN: cluster.token,
+    CAXTON_CA_FILE: cluster.certificate.certFile,
+  };
+  return run(program!, args, { cwd: join(folder, library), env, timeout: BEHAVIOUR_MS_MAX });
+}
+
 describe.each(LANGUAGES)("$name", { timeout: BEHAVIOUR_MS_MAX }, (language) => {
   for (const [title, behaviour] of Object.entries(BEHAVIOURS)) {
     test(title, () => behaviour(sceneOf(language)));
   }
 
   test("runs the example of its README", async () => {
-    const [program, ...args] = language.example[1];
-    const env = {
-      ...process.env,
-      CAXTON_ENDPOINT: cluster.endpoints.join(","),
-      CAXTON_TOKEN: cluster.token,
-      CAXTON_CA_FILE: cluster.certificate.certFile,
-    };
-    const printed = await run(program!, args, { cwd: join(folder, language.library), env });
+    const printed = await runProgram(language, language.example[1]);
     expect(printed).toEqual({ stdout: outputOfExample(language), stderr: "" });
   });
+
+  const { ownTests } = language;
+  if (ownTests) test("passes its own tests", () => runProgram(language, ownTests));
 });
 
 describe("across the kill of its node", { timeout: BEHAVIOUR_MS_MAX }, () => {

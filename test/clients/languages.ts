@@ -22,14 +22,32 @@ export interface Language {
    * with the agent default/counter, whose actors reply with the number of their messages. It must print the next `text` block.
    */
   readonly example: readonly [file: string, command: readonly string[]];
+  /** Command that tests what only this library has. It gets the variables of the example. */
+  readonly ownTests?: readonly string[];
 }
+
+/** Without the variable, gRPC logs each lost connection. */
+const PYTHON = ["env", "GRPC_VERBOSITY=ERROR", "venv/bin/python", "-W", "error"];
 
 const ALL: readonly Language[] = [
   {
     name: "typescript",
     library: "ts",
-    driver: ["node", "main.ts"],
-    example: ["example.mjs", ["node", "example.mjs"]],
+    driver: ["node_modules/.bin/node", "main.js"],
+    example: ["example.mjs", ["node_modules/.bin/node", "example.mjs"]],
+  },
+  {
+    name: "python",
+    library: "python",
+    driver: [...PYTHON, "threads.py"],
+    example: ["example.py", ["venv/bin/python", "example.py"]],
+    ownTests: ["venv/bin/python", "habits.py"],
+  },
+  {
+    name: "python-asyncio",
+    library: "python",
+    driver: [...PYTHON, "tasks.py"],
+    example: ["example_asyncio.py", ["venv/bin/python", "example_asyncio.py"]],
   },
 ];
 

@@ -10,12 +10,13 @@ import type { Certificate } from "../support/certificates.ts";
 
 export type Refusal = Partial<ErrorDetail> & { readonly status?: status };
 
-/** Answers the first attempts with `refusals`, and accepts later ones. `ids` has the message id of each attempt. */
-export async function refusingNode(refusals: readonly Refusal[], certificate?: Certificate) {
+/** Takes an answer out of `refusals` for each attempt, and accepts when none is left. `ids` has the message id of each attempt. */
+export async function refusingNode(refusals: Refusal[], certificate?: Certificate) {
   const ids: string[] = [];
   const sendMessage: handleUnaryCall<SendMessageRequest, SendMessageResponse> = (call, answer) => {
     const { id } = call.request.message!;
-    const refusal = refusals[ids.push(id) - 1];
+    ids.push(id);
+    const refusal = refusals.shift();
     if (refusal === undefined) {
       answer(null, SendMessageResponse.create({ id }));
       return;

@@ -10,6 +10,10 @@ function isTidy(path: string): boolean {
   const name = parts.pop()!;
   // protoc wants snake_case, and what is generated from it follows.
   if (path.startsWith("proto/") || path.startsWith("src/gen/")) return /^[a-z0-9_.]+$/.test(name);
+  // Modules of Python, files of Go and classes of Java are named as their tools want.
+  if (/^(sdk\/client-|test\/clients\/drivers\/)(python|go|java)\//.test(path)) {
+    return /^[\w./-]+$/.test(path);
+  }
   return (
     (CUSTOMARY.has(name) || name.startsWith(".") || KEBAB.test(name)) &&
     parts.every((folder) => folder.startsWith(".") || KEBAB.test(folder))

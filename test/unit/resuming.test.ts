@@ -1,5 +1,5 @@
 /** When a subscription gives up: the streams are made by hand, so that interruptions come at exact moments. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { resuming } from "../../sdk/client-ts/resuming.ts";
 import type { Channel, EventStream } from "../../sdk/client-ts/channel.ts";
 import type { SubscribeMessagesResponse } from "../../src/gen/caxton/v1/message.ts";
@@ -36,4 +36,22 @@ test("an interruption after a long quiet time is a first one", async () => {
 
 test("a stream that breaks again and again is given up", async () => {
   expect(await attemptsOf(30_000)).toEqual([1, 2, 3, 4]);
+});
+
+test("time in which a quiet stream was open does not count as interruption", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const leftMs: number[] = [];
+  const channel = {
+    timeoutMs: 30_000,
+    mayRepeat: (_: unknown, __: number, endMs: number) =>
+      Promise.resolve(leftMs.push(endMs - Date.now()) < 3),
+  } as unknown as Channel;
+  const quiet = (): EventStream<SubscribeMessagesResponse> => {
+    setImmediate(() => vi.advanceTimersByTime(20_000));
+    return interrupted();
+  };
+  const events = resuming(channel, quiet, {});
+  await expect(events[Symbol.asyncIterator]().next()).rejects.toThrow("interrupted");
+  expect(leftMs).toEqual([30_000, 30_000, 30_000]);
 });

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Checks format, lint and types, and that the stubs are those of proto/.
+set -eu
+cd "$(dirname "$0")"
+tools=$(sh tools.sh checks ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 types-protobuf==7.37.0.20261223)
+driver=../../test/clients/drivers/python
+"$tools/ruff" format --check --no-cache --config pyproject.toml . $driver
+"$tools/ruff" check --no-cache --config pyproject.toml . $driver
+"$tools/mypy" --cache-dir "$tools/../cache" --python-version 3.10 src generate.py
+
+fresh=$(mktemp -d)
+trap 'rm -rf "$fresh"' EXIT
+sh generate.sh "$fresh"
+diff -rq -x __pycache__ "$fresh/caxton_client/v1" src/caxton_client/v1 || {
+  echo "The stubs are not those of proto/. Run: sh sdk/client-python/generate.sh" >&2
+  exit 1
+}

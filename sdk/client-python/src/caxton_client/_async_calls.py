@@ -1,0 +1,69 @@
+"""Streams and methods of the API, for asyncio."""
+
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, ParamSpec, TypeVar
+
+from google.protobuf.message import Message
+
+from ._connection import Connection
+from ._streams import Answers
+from ._transport import Source
+
+P = ParamSpec("P")
+A = TypeVar("A", bound=Message)
+T_co = TypeVar("T_co", covariant=True)
+S = TypeVar("S", bound="Stream[object]")
+
+
+class Stream(Generic[T_co]):
+    """An iterator for one task. Any task may close it, which ends the loop."""
+
+    def __init__(self, source: Source[T_co]) -> None:
+        self._source = source
+
+    def __aiter__(self: S) -> S:
+        return self
+
+    async def __anext__(self) -> T_co:
+        item = await self._source.read()
+        if item is None:
+            raise StopAsyncIteration
+        return item
+
+    async def __aenter__(self: S) -> S:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._source.close()
+
+
+class Method(Generic[P, A]):
+    """A method of the API. Its keyword arguments are the fields of its request."""
+
+    def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:
+        self._connection, self._path, self._request, self._answer = connection, path, request, answer
+
+    async def __call__(self, *args: P.args, **fields: P.kwargs) -> A:
+        return await self.with_timeout(None)(*args, **fields)
+
+    def with_timeout(self, seconds: float | None) -> Callable[P, Coroutine[Any, Any, A]]:
+        async def call(*args: P.args, **fields: P.kwargs) -> A:
+            request = self._request(*args, **fields)
+            return self._answer.FromString(await self._connection.manage(self._path, request, seconds))
+
+        return call
+
+
+class StreamMethod(Generic[P, A]):
+    """A method of the API that streams its answers. The stream does not resume."""
+
+    def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:
+        self._connection, self._path, self._request, self._answer = connection, path, request, answer
+
+    async def __call__(self, *args: P.args, **fields: P.kwargs) -> Stream[A]:
+        answers = Answers(self._connection, self._answer, self._connection.attempts(), self._connection.scope)
+        await answers.open(self._path, self._request(*args, **fields))
+        return Stream(answers)

@@ -1,0 +1,98 @@
+"""The client for asyncio."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from ._async_calls import Stream
+from ._async_transport import AsyncTransport
+from ._connection import Connection
+from ._endpoints import nodes_of
+from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
+from ._streams import Events, Parts
+from .v1._async_services import Services
+from .v1.message_pb2 import SendMessageResponse
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class AsyncSubscription(Stream[Event]):
+    _source: Events
+
+    @property
+    def resume_token(self) -> str:
+        """Continues after the last event that was read, or from the start if there was none."""
+        return self._source.request.resume_token
+
+
+class AsyncReplyStream(Stream[Content]):
+    _source: Parts
+
+    @property
+    def reply(self) -> Reply:
+        """The reply itself, after the loop over the parts has ended."""
+        return self._source.reply
+
+
+class AsyncClient(Services):
+    """A client for the tasks of one event loop. It takes the arguments of `Client`, and connects at its first call."""
+
+    def __init__(
+        self,
+        endpoint: str | Iterable[str],
+        *,
+        token: str | None = None,
+        ca: str | bytes | None = None,
+        tls_name: str | None = None,
+        client: str = "",
+        timeout: float = 30,
+        attempts_max: int | None = None,
+        in_order: bool = False,
+    ) -> None:
+        self._transport = AsyncTransport()
+        nodes = nodes_of(endpoint, ca, tls_name)
+        self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
+        self._client = client
+        super().__init__(self._connection)
+
+    async def send(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> SendMessageResponse:
+        """Returns when the message is durable. A str is sent as text, bytes as they are, anything else as JSON."""
+        return await send(self._connection, outgoing(to, content, self._client, options), timeout)
+
+    async def ask(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> Reply:
+        """Sends a message, and returns the reply of the actor."""
+        message, connection = outgoing(to, content, self._client, options), self._connection
+        return await ask(connection, message, connection.attempts(timeout), connection.scope)
+
+    async def ask_streaming(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> AsyncReplyStream:
+        """Sends a message, and returns the parts that the actor writes before its reply."""
+        parts = Parts(self._connection, outgoing(to, content, self._client, options))
+        await parts.open(timeout)
+        return AsyncReplyStream(parts)
+
+    async def subscribe(
+        self, address: str = "", *, performatives: Iterable[str] = (), conversation_id: str = "", resume_token: str = ""
+    ) -> AsyncSubscription:
+        """Returns the messages from and to an actor, agent or namespace, from now on or after a resume token."""
+        events = Events(self._connection, filter_of(address, performatives, conversation_id, resume_token))
+        await events.open(self._connection.attempts())
+        return AsyncSubscription(events)
+
+    async def close(self) -> None:
+        """Closes the connections. Calls and streams in flight raise ClosedError."""
+        self._connection.scope.cancel()
+        await self._transport.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

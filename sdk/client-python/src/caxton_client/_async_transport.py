@@ -1,0 +1,91 @@
+"""The transport for asyncio. Channels are made at their first use, because they belong to the running event loop."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, TypeVar
+
+import grpc.aio
+
+from ._endpoints import Node
+from ._transport import Metadata, RawStream, Scope
+
+T = TypeVar("T")
+
+
+class AsyncTransport:
+    def __init__(self) -> None:
+        self._channels: dict[Node, grpc.aio.Channel] = {}
+        self._tasks: set[asyncio.Future[Any]] = set()
+
+    async def call(
+        self, node: Node, path: str, request: bytes, metadata: Metadata, timeout: float, scope: Scope
+    ) -> bytes:
+        method: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = self._channel(node, scope).unary_unary(path)
+        call = method(request, timeout=timeout, metadata=metadata)
+        try:
+            return await _wait(call, scope)
+        finally:
+            call.cancel()
+
+    def stream(self, node: Node, path: str, request: bytes, metadata: Metadata, scope: Scope) -> RawStream:
+        method: grpc.aio.UnaryStreamMultiCallable[bytes, bytes] = self._channel(node, scope).unary_stream(path)
+        return _Stream(method(request, metadata=metadata), scope)
+
+    async def sleep(self, seconds: float, scope: Scope) -> None:
+        await _wait(asyncio.sleep(seconds), scope)
+
+    def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
+        task = _start(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return lambda: asyncio.shield(task)
+
+    async def close(self) -> None:
+        while self._channels:
+            await self._channels.popitem()[1].close(None)
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _channel(self, node: Node, scope: Scope) -> grpc.aio.Channel:
+        scope.check()
+        if node not in self._channels:
+            self._channels[node] = (
+                grpc.aio.secure_channel(node.target, node.credentials, node.options)
+                if node.credentials
+                else grpc.aio.insecure_channel(node.target, node.options)
+            )
+        return self._channels[node]
+
+
+class _Stream:
+    def __init__(self, call: "grpc.aio.UnaryStreamCall[bytes, bytes]", scope: Scope) -> None:
+        self._call = call
+        self._scope = scope
+
+    async def headers(self) -> dict[str, Any]:
+        return dict(tuple(await _wait(self._call.initial_metadata(), self._scope)))
+
+    async def read(self) -> bytes | None:
+        item = await _wait(self._call.read(), self._scope)
+        return item if isinstance(item, bytes) else None
+
+    def close(self) -> None:
+        self._call.cancel()
+
+
+def _start(work: Awaitable[T]) -> "asyncio.Future[T]":
+    task = asyncio.ensure_future(work)
+    # Keeps asyncio from logging an error that the caller no longer waits for.
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())
+    return task
+
+
+async def _wait(work: Awaitable[T], scope: Scope) -> T:
+    """Waits in a task of its own, so that the end of the scope can't be taken for a cancellation of the caller."""
+    task = _start(work)
+    try:
+        with scope.waiting(task.cancel):
+            await asyncio.wait([task])
+        scope.check()
+        return task.result()
+    finally:
+        task.cancel()

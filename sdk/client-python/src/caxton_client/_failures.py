@@ -1,0 +1,86 @@
+"""Turns the errors of gRPC into ours. gRPC tells the reasons for a failed connection only in an English sentence."""
+
+import re
+from collections.abc import Collection
+from typing import Any
+
+import grpc
+
+from ._errors import BY_STATUS, CaxtonError, UnavailableError
+from .v1.error_pb2 import ErrorDetail
+
+NO_CONNECTION = re.compile(r"failed to connect to all addresses|DNS resolution failed|errors resolving")
+
+# The pattern in gRPC's sentence, the end of our message, the hint, and whether a later attempt may succeed.
+REASONS = [
+    (
+        "WRONG_VERSION_NUMBER",
+        "does not use TLS.",
+        "Write the endpoint without https://, or turn on TLS in the server with api.tls.",
+        False,
+    ),
+    (
+        "Hostname Verification|is not in peer certificate",
+        "has a certificate for another name.",
+        "Use a name that the certificate contains, add this name to the certificate, or pass 'tls_name'.",
+        False,
+    ),
+    (
+        "CERTIFICATE_VERIFY_FAILED",
+        "has a certificate that this client does not trust.",
+        "Pass the certificate of its authority as 'ca', and check that the server's certificate has not expired.",
+        False,
+    ),
+    (
+        "ALPN|NO_APPLICATION_PROTOCOL|Trying to connect an http1",
+        "does not offer gRPC on this port.",
+        "Use the port of api.grpc.port. Behind a proxy, let the proxy accept HTTP/2.",
+        False,
+    ),
+    (
+        "",
+        "can't be reached.",
+        "Check that it runs and that this is its port for gRPC. If it uses TLS, begin the endpoint with https://.",
+        True,
+    ),
+]
+
+
+def failure(error: grpc.RpcError, endpoint: str, tried: Collection[str]) -> CaxtonError:
+    """Explains the failure of a call to `endpoint`. `tried` has all endpoints that the call has tried."""
+    status, text = error.code().name, error.details() or ""
+    trailers: Any = error.trailing_metadata() or ()
+    trailer = next((value for key, value in trailers if key == "caxton-error-bin"), None)
+    is_answer = trailer is not None
+    if trailer is not None:
+        detail = ErrorDetail.FromString(trailer)
+    elif status == "UNAVAILABLE":
+        detail = _connection_failure(text, endpoint)
+    elif status == "DEADLINE_EXCEEDED":
+        hint = "Look at 'caxton node status' and the server's log."
+        detail = ErrorDetail(code=status, message=f"The server at {endpoint} did not answer in time.", hint=hint)
+    else:
+        # A proxy resets a call when it has lost its connection to the server.
+        detail = ErrorDetail(code=status, message=text, retryable="RST_STREAM" in text)
+    if status == "UNAVAILABLE" or not is_answer:
+        detail.message += _list_of(tried)
+    is_sent = is_answer or status != "UNAVAILABLE" or not NO_CONNECTION.match(text)
+    return BY_STATUS.get(status, CaxtonError)(status, detail, is_answer, is_sent)
+
+
+def unreachable(error: grpc.RpcError, endpoint: str, tried: Collection[str]) -> CaxtonError:
+    """Explains that a call was never sent, because no node has answered a probe. `error` is that of one probe."""
+    detail = _connection_failure(error.details() or "", endpoint)
+    detail.message += _list_of(tried)
+    return UnavailableError("UNAVAILABLE", detail, is_answer=False, is_sent=False)
+
+
+def _connection_failure(text: str, endpoint: str) -> ErrorDetail:
+    _, message, hint, retryable = next(reason for reason in REASONS if re.search(reason[0], text))
+    return ErrorDetail(
+        code="UNAVAILABLE", message=f"The server at {endpoint} {message}", hint=hint, retryable=retryable
+    )
+
+
+def _list_of(tried: Collection[str]) -> str:
+    return f" Tried: {', '.join(sorted(tried))}." if len(tried) > 1 else ""

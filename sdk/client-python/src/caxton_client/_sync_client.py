@@ -1,0 +1,109 @@
+"""The client for threads."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from ._connection import Connection
+from ._endpoints import nodes_of
+from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
+from ._streams import Events, Parts
+from ._sync_calls import Stream
+from ._sync_transport import SyncTransport, run
+from .v1._sync_services import Services
+from .v1.message_pb2 import SendMessageResponse
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class Subscription(Stream[Event]):
+    _source: Events
+
+    @property
+    def resume_token(self) -> str:
+        """Continues after the last event that was read, or from the start if there was none."""
+        return self._source.request.resume_token
+
+
+class ReplyStream(Stream[Content]):
+    _source: Parts
+
+    @property
+    def reply(self) -> Reply:
+        """The reply itself, after the loop over the parts has ended."""
+        return self._source.reply
+
+
+class Client(Services):
+    """A client of a server or a cluster, which threads can share. It connects at its first call.
+
+    Args:
+        endpoint: host:port, or https://host:port for TLS. Several nodes as a list, or with commas between them.
+        token: Needed if the server has any tokens.
+        ca: Certificates to trust, in PEM. Needed if the server's certificate is not from a public authority.
+        tls_name: Name for which the certificate must be valid, if not the host: for a forwarded port, for example.
+        client: Name of this program, shown as the sender. With a token it can only add a suffix: shop:worker-1.
+        timeout: Default for the seconds that a call may take, with its repeats.
+        attempts_max: Limits the attempts of a call. Trying the other nodes is part of the same attempt.
+        in_order: Starts with the first node instead of a random one.
+    """
+
+    def __init__(
+        self,
+        endpoint: str | Iterable[str],
+        *,
+        token: str | None = None,
+        ca: str | bytes | None = None,
+        tls_name: str | None = None,
+        client: str = "",
+        timeout: float = 30,
+        attempts_max: int | None = None,
+        in_order: bool = False,
+    ) -> None:
+        self._transport = SyncTransport()
+        nodes = nodes_of(endpoint, ca, tls_name)
+        self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
+        self._client = client
+        super().__init__(self._connection)
+
+    def send(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> SendMessageResponse:
+        """Returns when the message is durable. A str is sent as text, bytes as they are, anything else as JSON."""
+        return run(send(self._connection, outgoing(to, content, self._client, options), timeout))
+
+    def ask(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> Reply:
+        """Sends a message, and returns the reply of the actor."""
+        message, connection = outgoing(to, content, self._client, options), self._connection
+        return run(ask(connection, message, connection.attempts(timeout), connection.scope))
+
+    def ask_streaming(
+        self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
+    ) -> ReplyStream:
+        """Sends a message, and returns the parts that the actor writes before its reply."""
+        parts = Parts(self._connection, outgoing(to, content, self._client, options))
+        run(parts.open(timeout))
+        return ReplyStream(parts)
+
+    def subscribe(
+        self, address: str = "", *, performatives: Iterable[str] = (), conversation_id: str = "", resume_token: str = ""
+    ) -> Subscription:
+        """Returns the messages from and to an actor, agent or namespace, from now on or after a resume token."""
+        events = Events(self._connection, filter_of(address, performatives, conversation_id, resume_token))
+        run(events.open(self._connection.attempts()))
+        return Subscription(events)
+
+    def close(self) -> None:
+        """Closes the connections. Calls and streams in flight raise ClosedError."""
+        self._connection.scope.cancel()
+        self._transport.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

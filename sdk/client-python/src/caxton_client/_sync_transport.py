@@ -1,0 +1,100 @@
+"""The transport for threads. Its coroutines block, and never suspend."""
+
+import threading
+from collections.abc import Awaitable, Callable, Coroutine
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+import grpc
+
+from ._endpoints import Node
+from ._transport import Metadata, RawStream, Scope
+
+T = TypeVar("T")
+
+
+def run(work: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine that waits only through this transport."""
+    try:
+        work.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    raise AssertionError("a coroutine of the blocking client was suspended")
+
+
+class SyncTransport:
+    def __init__(self) -> None:
+        # Held while a call starts, because gRPC must not start one on a channel that is closing.
+        self._lock = threading.RLock()
+        self._channels: dict[Node, grpc.Channel] = {}
+
+    async def call(
+        self, node: Node, path: str, request: bytes, metadata: Metadata, timeout: float, scope: Scope
+    ) -> bytes:
+        with self._lock:
+            method: grpc.UnaryUnaryMultiCallable[bytes, bytes] = self._channel(node, scope).unary_unary(path)
+            call = method.future(request, timeout, metadata)
+        try:
+            with scope.waiting(call.cancel):
+                return call.result()
+        finally:
+            call.cancel()
+
+    def stream(self, node: Node, path: str, request: bytes, metadata: Metadata, scope: Scope) -> RawStream:
+        with self._lock:
+            method: grpc.UnaryStreamMultiCallable[bytes, bytes] = self._channel(node, scope).unary_stream(path)
+            return _Stream(method(request, metadata=metadata), scope)
+
+    async def sleep(self, seconds: float, scope: Scope) -> None:
+        interrupted = threading.Event()
+        with scope.waiting(interrupted.set):
+            interrupted.wait(seconds)
+        scope.check()
+
+    def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
+        outcome: Future[T] = Future()
+
+        def settle() -> None:
+            try:
+                outcome.set_result(run(work))
+            except Exception as error:
+                outcome.set_exception(error)
+
+        async def result() -> T:
+            return outcome.result()
+
+        threading.Thread(target=settle, name="caxton-client", daemon=True).start()
+        return result
+
+    def close(self) -> None:
+        with self._lock:
+            while self._channels:
+                self._channels.popitem()[1].close()
+
+    def _channel(self, node: Node, scope: Scope) -> grpc.Channel:
+        scope.check()
+        if node not in self._channels:
+            self._channels[node] = (
+                grpc.secure_channel(node.target, node.credentials, node.options)
+                if node.credentials
+                else grpc.insecure_channel(node.target, node.options)
+            )
+        return self._channels[node]
+
+
+class _Stream:
+    def __init__(self, call: "grpc._CallIterator[bytes]", scope: Scope) -> None:
+        self._call = call
+        self._scope = scope
+
+    async def headers(self) -> dict[str, Any]:
+        with self._scope.waiting(self.close):
+            return dict(self._call.initial_metadata() or ())
+
+    async def read(self) -> bytes | None:
+        with self._scope.waiting(self.close):
+            return next(self._call, None)
+
+    def close(self) -> None:
+        self._call.cancel()

@@ -1,0 +1,67 @@
+"""Translates between the commands of test/clients/driver.ts and the library, for the drivers of both flavours."""
+
+import json
+import sys
+import threading
+from base64 import b64decode, b64encode
+
+from caxton_client import CaxtonError
+
+NAMES = {
+    "messageId": "id",
+    "contentType": "content_type",
+    "conversationId": "conversation_id",
+    "replyWith": "reply_with",
+    "attemptsMax": "attempts_max",
+    "inOrder": "in_order",
+    "resumeToken": "resume_token",
+    "endpoints": "endpoint",
+    "text": "content",
+    "json": "content",
+    **{
+        name: name for name in ["to", "performative", "headers", "token", "ca", "client", "address", "name", "manifest"]
+    },
+}
+
+output = threading.Lock()
+
+
+def arguments(command):
+    given = {name: command[field] for field, name in NAMES.items() if field in command}
+    for field, name in [("bytes", "content"), ("module", "module")]:
+        if field in command:
+            given[name] = b64decode(command[field])
+    if "timeoutMs" in command:
+        given["timeout"] = command["timeoutMs"] / 1000
+    return given
+
+
+def write(command, **fields):
+    with output:
+        sys.stdout.write(json.dumps({"id": command["id"], **fields}) + "\n")
+        sys.stdout.flush()
+
+
+def of_reply(command, reply):
+    read = {"text": lambda: reply.text, "bytes": lambda: b64encode(reply.content).decode(), "json": reply.json}
+    content = read[command.get("as", "text")]()
+    return {"id": reply.id, "duplicate": reply.duplicate, "sender": reply.message.sender, "content": content}
+
+
+def of_event(event):
+    return {"id": event.message.id, "text": event.text, "resumeToken": event.resume_token}
+
+
+def of_error(error):
+    if not isinstance(error, CaxtonError):
+        return {"thrown": repr(error)}
+    return {
+        "error": {
+            **{name: getattr(error, name) for name in ["code", "status", "message", "hint", "retryable"]},
+            "findings": [finding.at for finding in error.findings],
+            "traceId": error.trace_id,
+            "retryAfterMs": error.retry_after * 1000,
+            "isAnswer": error.is_answer,
+            "isSent": error.is_sent,
+        }
+    }

@@ -1,0 +1,115 @@
+"""Tests what only the library for Python has. It gets the variables of the examples."""
+
+import asyncio
+import os
+import pickle
+import time
+import unittest
+import uuid
+from pathlib import Path
+
+from caxton_client import AsyncClient, Client, DeadlineExceededError, NotFoundError
+
+OPTIONS = {
+    "endpoint": os.environ["CAXTON_ENDPOINT"],
+    "token": os.environ["CAXTON_TOKEN"],
+    "ca": Path(os.environ["CAXTON_CA_FILE"]).read_bytes(),
+}
+
+
+def new_actor():
+    return f"default/counter/{uuid.uuid4()}"
+
+
+class Threads(unittest.TestCase):
+    def setUp(self):
+        self.caxton = self.enterContext(Client(**OPTIONS))
+
+    def test_an_error_has_a_class_and_can_be_pickled(self):
+        with self.assertRaises(NotFoundError) as caught:
+            self.caxton.agents.get_agent(namespace="default", name="absent")
+        copy = pickle.loads(pickle.dumps(caught.exception))
+        self.assertIsInstance(copy, NotFoundError)
+        self.assertRegex(str(copy), r"(?s)^AGENT_NOT_FOUND: .*caxton agent list")
+
+    def test_arguments_that_cannot_be_sent_are_refused(self):
+        to = new_actor()
+        for content, options in [
+            (object(), {}),
+            (float("nan"), {}),
+            ("\ud800", {}),
+            ("", {"timeout": -1}),
+            ("", {"timeout": float("nan")}),
+            ("", {"conversationId": "misspelt"}),
+        ]:
+            with self.subTest(content=content, **options), self.assertRaises((TypeError, ValueError)):
+                self.caxton.send(to, content, **options)
+        self.assertEqual(self.caxton.ask(to, "").text, "1")
+        with self.assertRaisesRegex(ValueError, "not its name"):
+            Client("https://localhost:1", ca="ca.pem")
+
+    def test_a_slow_reader_loses_no_part(self):
+        gate = new_actor()
+        self.caxton.send(gate, "open")
+        texts = []
+        with self.caxton.ask_streaming(new_actor(), gate, performative="stream") as parts:
+            for part in parts:
+                if not texts:
+                    # Longer than the library waits for last parts.
+                    time.sleep(2.5)
+                texts.append(part.text)
+        self.assertEqual((texts, parts.reply.text), (["é0", "é1"], "2"))
+
+    def test_a_method_streams(self):
+        to = new_actor()
+        with self.caxton.messages.subscribe_messages(address=to) as answers:
+            self.caxton.send(to, "hello")
+            self.assertEqual(next(answers).message.content, b"hello")
+        self.assertEqual(list(answers), [])
+
+    def test_a_method_takes_a_timeout(self):
+        with Client(**{**OPTIONS, "endpoint": OPTIONS["endpoint"].split(",")[0]}) as caxton:
+            ask = caxton.messages.ask.with_timeout(0.2)
+            with self.assertRaises(DeadlineExceededError):
+                ask(message={"receiver": new_actor(), "performative": "sleep"})
+
+    def test_the_certificate_is_checked_for_another_name(self):
+        with Client(**OPTIONS, tls_name="localhost") as caxton:
+            caxton.node.get_version()
+        with Client(**OPTIONS, tls_name="example.org") as caxton, self.assertRaisesRegex(Exception, "another name"):
+            caxton.node.get_version()
+
+
+class Tasks(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        self.caxton = await self.enterAsyncContext(AsyncClient(**OPTIONS))
+
+    async def test_a_cancelled_read_loses_nothing(self):
+        to = new_actor()
+        async with await self.caxton.subscribe(to) as events:
+            for text in ["one", "two"]:
+                with self.assertRaises(TimeoutError):
+                    await asyncio.wait_for(anext(events), 0.05)
+                await self.caxton.send(to, text)
+                self.assertEqual((await anext(events)).text, text)
+
+    async def test_a_task_that_is_cancelled_while_its_client_closes_stays_cancelled(self):
+        to = new_actor()
+        async with await self.caxton.subscribe(to) as events:
+            task = asyncio.create_task(self.caxton.ask(to, "", performative="sleep"))
+            await anext(events)
+        task.cancel()
+        await self.caxton.close()
+        with self.assertRaises(asyncio.CancelledError):
+            await task
+
+    async def test_a_streamed_reply_can_be_left(self):
+        gate = new_actor()
+        async with await self.caxton.ask_streaming(new_actor(), gate, performative="stream") as parts:
+            self.assertEqual((await anext(parts)).text, "é0")
+        self.assertEqual([part async for part in parts], [])
+        await self.caxton.send(gate, "open")
+        self.assertRaises(RuntimeError, lambda: parts.reply)
+
+
+unittest.main()

@@ -1,0 +1,57 @@
+"""The driver of `Client`."""
+
+import json
+import sys
+import threading
+
+from commands import arguments, of_error, of_event, of_reply, write
+
+from caxton_client import Client
+
+clients = {}
+subscriptions = {}
+
+
+def run(command):
+    client, given = clients.get(command.get("on")), arguments(command)
+    match command["op"]:
+        case "connect":
+            clients[command["id"]] = Client(**given)
+        case "close":
+            client.close()
+        case "send":
+            sent = client.send(**given)
+            return {"id": sent.id, "duplicate": sent.duplicate}
+        case "ask" if command.get("parts"):
+            with client.ask_streaming(**given) as parts:
+                for part in parts:
+                    write(command, event={"text": part.text})
+            return of_reply(command, parts.reply)
+        case "ask":
+            return of_reply(command, client.ask(**given))
+        case "subscribe":
+            with client.subscribe(**given) as events:
+                subscriptions[command["id"]] = events
+                write(command, event={"resumeToken": events.resume_token})
+                for event in events:
+                    write(command, event=of_event(event))
+        case "cancel":
+            subscriptions[command["target"]].close()
+        case "deploy":
+            return {"name": client.agents.deploy_agent(**given).agent.name}
+        case "createToken":
+            return {"secret": client.tokens.create_token(**given).secret}
+    return {}
+
+
+def answer(command):
+    try:
+        write(command, result=run(command))
+    except Exception as error:
+        write(command, **of_error(error))
+
+
+for line in sys.stdin.buffer:
+    threading.Thread(target=answer, args=[json.loads(line)]).start()
+for client in clients.values():
+    client.close()
