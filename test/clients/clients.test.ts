@@ -22,7 +22,8 @@ beforeAll(async () => {
   await Promise.all([...libraries].map((library) => install(library, join(folder, library))));
   cluster = await startSecureCluster(folder);
   for (const language of LANGUAGES) {
-    drivers.set(language, new Driver(language.driver, join(folder, language.library)));
+    const { driver, library } = language;
+    drivers.set(language, new Driver(driver, join(folder, library)));
   }
   return async () => {
     for (const driver of drivers.values()) driver.kill();

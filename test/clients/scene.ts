@@ -27,7 +27,8 @@ export async function countOf({ admin }: Scene, actor: string): Promise<number> 
 export async function proxyOf({ nodes }: Scene): Promise<{ proxy: TcpProxy; endpoint: string }> {
   const proxy = await TcpProxy.start(nodes.node("a").server.grpcPort);
   onTestFinished(() => proxy.close());
-  return { proxy, endpoint: `https://${proxy.url}` };
+  const { url } = proxy;
+  return { proxy, endpoint: `https://${url}` };
 }
 
 /** Returns the endpoint of a node that has stopped. */
