@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import yargs from "yargs";
 import { VERSION } from "../src/base/version.ts";
 import { listFiles, makeArchives } from "./release/archive.ts";
+import { makeClients } from "./release/clients.ts";
 import { makeDebs } from "./release/deb.ts";
 import { packChart } from "./release/chart.ts";
 import { makeFolders } from "./release/folder.ts";
@@ -20,6 +21,7 @@ const STEPS: Readonly<Record<string, (release: Release) => void | Promise<void>>
   folder: makeFolders,
   archive: makeArchives,
   npm: makeNpmPackages,
+  clients: makeClients,
   deb: makeDebs,
   rpm: makeRpms,
   repositories: makeRepositories,

@@ -140,6 +140,14 @@ const CI: readonly Suite[] = [
     command: vitest("python"),
   },
   { name: "python-lint", budgetS: 60, cores: 1, command: ["sh", "scripts/check-python.sh"] },
+  // On a new machine, both download the tools of each language first.
+  { name: "clients", budgetS: 240, cores: 1, command: vitest("clients") },
+  {
+    name: "clients-lint",
+    budgetS: 150,
+    cores: 1,
+    command: ["sh", "-c", 'for check in sdk/client-*/check.sh; do sh "$check" || exit; done'],
+  },
   { name: "types", budgetS: 90, cores: 1, command: ["tsc", "--noEmit"] },
   {
     name: "breaking",
