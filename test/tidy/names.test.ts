@@ -3,7 +3,18 @@ import { listFiles } from "./files.ts";
 
 const KEBAB = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
 /** Names that tools and people look for as they are. */
-const CUSTOMARY = new Set(["README.md", "Cargo.toml", "LICENSE", "SHA256SUMS", "__init__.py"]);
+const CUSTOMARY = new Set([
+  "README.md",
+  "Cargo.toml",
+  "LICENSE",
+  "SHA256SUMS",
+  "__init__.py",
+  "CHANGELOG.md",
+  "Dockerfile",
+  "Chart.yaml",
+  "NOTES.txt",
+  "_helpers.tpl",
+]);
 
 function isTidy(path: string): boolean {
   const parts = path.split("/");
