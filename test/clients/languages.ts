@@ -29,6 +29,9 @@ export interface Language {
 /** Without the variable, gRPC logs each lost connection. */
 const PYTHON = ["env", "GRPC_VERBOSITY=ERROR", "venv/bin/python", "-W", "error"];
 
+/** The optimizing compiler takes more time than it saves in so short a run. */
+const JAVA = ["java", "-XX:TieredStopAtLevel=1", "-cp", ".:target/dependency/*"];
+
 const ALL: readonly Language[] = [
   {
     name: "typescript",
@@ -48,6 +51,18 @@ const ALL: readonly Language[] = [
     library: "python",
     driver: [...PYTHON, "tasks.py"],
     example: ["example_asyncio.py", ["venv/bin/python", "example_asyncio.py"]],
+  },
+  {
+    name: "go",
+    library: "go",
+    driver: ["bin/shop"],
+    example: ["example/main.go", ["bin/example"]],
+  },
+  {
+    name: "java",
+    library: "java",
+    driver: [...JAVA, "Driver"],
+    example: ["Example.java", [...JAVA, "Example"]],
   },
 ];
 

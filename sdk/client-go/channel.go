@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"io"
+	"regexp"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"caxton/client/caxtonv1"
+)
+
+// deployTimeout is the least default timeout of a deployment, in which the server compiles and runs the program.
+const deployTimeout = 2 * time.Minute
+
+// repeatableMethods matches the methods that have the same effect when they are called twice.
+var repeatableMethods = regexp.MustCompile(`/(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$`)
+
+// channel is the connection under the generated stubs. It adds the choice of a node, retries, the token and [Error].
+type channel struct {
+	settings
+	nodes     *nodes
+	closed    chan struct{}
+	closeOnce sync.Once
+}
+
+// Invoke implements [grpc.ClientConnInterface].
+func (ch *channel) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+	timeout := ch.timeout
+	if method == caxtonv1.AgentService_DeployAgent_FullMethodName {
+		timeout = max(timeout, deployTimeout)
+	}
+	c := &call{channel: ch, end: endOf(ctx, timeout), repeatable: repeatableMethods.MatchString(method)}
+	return c.run(ctx, func(target *node) error {
+		return c.unary(ctx, target, c.end, method, request, response, options...)
+	})
+}
+
+// NewStream implements [grpc.ClientConnInterface]. The stream is not repeated once it has a connection.
+func (ch *channel) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	c := &call{channel: ch, end: endOf(ctx, ch.timeout)}
+	var started grpc.ClientStream
+	err := c.run(ctx, func(target *node) (err error) {
+		started, err = c.stream(ctx, target, desc, method, options...)
+		return err
+	})
+	return started, err
+}
+
+func (ch *channel) authorized(ctx context.Context) context.Context {
+	if ch.token == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+ch.token)
+}
+
+func (ch *channel) close() {
+	ch.closeOnce.Do(func() {
+		close(ch.closed)
+		ch.nodes.close()
+	})
+}
+
+func (ch *channel) isClosed() bool {
+	select {
+	case <-ch.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+// endOf returns the deadline of the context, or the end of timeout if it has none.
+func endOf(ctx context.Context, timeout time.Duration) time.Time {
+	if deadline, ok := ctx.Deadline(); ok {
+		return deadline
+	}
+	return time.Now().Add(timeout)
+}
+
+// stream makes one attempt to start a stream.
+func (c *call) stream(ctx context.Context, target *node, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	started, err := target.conn.NewStream(c.authorized(ctx), desc, method, options...)
+	if err != nil {
+		return nil, c.failure(ctx, target, err, nil)
+	}
+	c.sent = true
+	return &typedStream{started, func(err error) error { return c.failure(ctx, target, err, started.Trailer()) }}, nil
+}
+
+// typedStream fails with an [Error].
+type typedStream struct {
+	grpc.ClientStream
+	convert func(error) error
+}
+
+func (s *typedStream) RecvMsg(message any) error {
+	err := s.ClientStream.RecvMsg(message)
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return s.convert(err)
+}

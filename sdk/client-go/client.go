@@ -1,0 +1,131 @@
+// Package client calls a Caxton server, or the nodes of a cluster.
+//
+// Calls that are safe to repeat are repeated when a node is lost or refuses for now. A call may take until the deadline
+// of its context, or for the time of [WithTimeout] if the context has none. Failed calls return an [*Error].
+package client
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"caxton/client/caxtonv1"
+)
+
+// byteOrderMark is put at the start of a file by some editors.
+const byteOrderMark = "\ufeff"
+
+// Client is safe for use by several goroutines. Its fields offer all methods of the API.
+type Client struct {
+	Actors      caxtonv1.ActorServiceClient
+	Agents      caxtonv1.AgentServiceClient
+	Cluster     caxtonv1.ClusterServiceClient
+	DeadLetters caxtonv1.DeadLetterServiceClient
+	Flags       caxtonv1.FlagServiceClient
+	Messages    caxtonv1.MessageServiceClient
+	Node        caxtonv1.NodeServiceClient
+	Releases    caxtonv1.ReleaseServiceClient
+	Schedules   caxtonv1.ScheduleServiceClient
+	Secrets     caxtonv1.SecretServiceClient
+	State       caxtonv1.StateServiceClient
+	Supervisor  caxtonv1.SupervisorServiceClient
+	Tokens      caxtonv1.TokenServiceClient
+
+	channel *channel
+}
+
+type settings struct {
+	token       string
+	ca          []byte
+	name        string
+	inOrder     bool
+	timeout     time.Duration
+	attemptsMax int
+}
+
+// Option is an option of [New].
+type Option func(*settings)
+
+// WithToken sets the token that the server has created for this program. It is needed if the server has any tokens.
+func WithToken(token string) Option {
+	return func(s *settings) { s.token = strings.TrimSpace(strings.TrimPrefix(token, byteOrderMark)) }
+}
+
+// WithCA sets the certificates to trust, in PEM. They are needed if the server's is not from a public authority.
+func WithCA(pem []byte) Option {
+	return func(s *settings) { s.ca = bytes.TrimPrefix(pem, []byte(byteOrderMark)) }
+}
+
+// WithName sets the name that is shown as the sender of messages. With a token, the sender is the name of the token,
+// and this name can only add a suffix: shop:worker-1.
+func WithName(name string) Option { return func(s *settings) { s.name = name } }
+
+// WithTimeout sets the time of a call whose context has no deadline, including its retries. It is also the time for
+// which a subscription may be interrupted. The default is 30 seconds.
+func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
+
+// WithAttemptsMax limits the attempts of a call, including the first. By default, only the time ends the retries. If a
+// node fails, trying the other nodes is part of the same attempt.
+func WithAttemptsMax(attempts int) Option { return func(s *settings) { s.attemptsMax = attempts } }
+
+// InOrder starts with the first endpoint. By default, a client starts with a random one, so that many clients spread
+// over the nodes.
+func InOrder() Option { return func(s *settings) { s.inOrder = true } }
+
+// New returns a client, which connects at its first call. endpoints is host:port, or https://host:port for TLS. For a
+// cluster, it has the addresses of several nodes with commas between them.
+func New(endpoints string, options ...Option) (*Client, error) {
+	s := settings{timeout: 30 * time.Second, attemptsMax: math.MaxInt}
+	for _, option := range options {
+		option(&s)
+	}
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	parsed, err := parseEndpoints(endpoints)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := newNodes(parsed, s)
+	if err != nil {
+		return nil, err
+	}
+	ch := &channel{settings: s, nodes: nodes, closed: make(chan struct{})}
+	return &Client{
+		Actors:      caxtonv1.NewActorServiceClient(ch),
+		Agents:      caxtonv1.NewAgentServiceClient(ch),
+		Cluster:     caxtonv1.NewClusterServiceClient(ch),
+		DeadLetters: caxtonv1.NewDeadLetterServiceClient(ch),
+		Flags:       caxtonv1.NewFlagServiceClient(ch),
+		Messages:    caxtonv1.NewMessageServiceClient(ch),
+		Node:        caxtonv1.NewNodeServiceClient(ch),
+		Releases:    caxtonv1.NewReleaseServiceClient(ch),
+		Schedules:   caxtonv1.NewScheduleServiceClient(ch),
+		Secrets:     caxtonv1.NewSecretServiceClient(ch),
+		State:       caxtonv1.NewStateServiceClient(ch),
+		Supervisor:  caxtonv1.NewSupervisorServiceClient(ch),
+		Tokens:      caxtonv1.NewTokenServiceClient(ch),
+		channel:     ch,
+	}, nil
+}
+
+// Close closes the connections and always returns nil. Calls in flight and subscriptions fail with [ErrClosed].
+func (c *Client) Close() error {
+	c.channel.close()
+	return nil
+}
+
+func (s settings) check() error {
+	switch {
+	case s.timeout <= 0:
+		return fmt.Errorf("WithTimeout needs more than 0, found %s", s.timeout)
+	case s.attemptsMax < 1:
+		return fmt.Errorf("WithAttemptsMax needs 1 or more, found %d", s.attemptsMax)
+	case strings.ContainsFunc(s.token, func(r rune) bool { return r < ' ' || r > '~' }):
+		return errors.New("the token has a character that no token has: pass it as the server printed it")
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+
+	"caxton/client/caxtonv1"
+)
+
+// answerGrace is the time after the timeout of an ask in which the server can answer that the timeout has passed.
+const answerGrace = 5 * time.Second
+
+// Reply is the reply of an actor.
+type Reply struct {
+	Content
+	// ID is the id of the message that was sent.
+	ID string
+	// Duplicate is true if a message with this id was accepted before. This is then the reply to that message.
+	Duplicate bool
+	Message   *caxtonv1.Message
+}
+
+type outgoing struct {
+	message *caxtonv1.OutgoingMessage
+	end     time.Time
+	onPart  func(Content)
+}
+
+// MessageOption is an option of [Client.Send] and [Client.Ask].
+type MessageOption func(*outgoing)
+
+// WithID sets the id of the message, so that it can be sent again later. By default, the client generates one.
+func WithID(id string) MessageOption { return func(o *outgoing) { o.message.Id = id } }
+
+// WithFields copies the fields that are not empty, such as Performative, ConversationId or Headers, into the message.
+func WithFields(fields *caxtonv1.OutgoingMessage) MessageOption {
+	return func(o *outgoing) { proto.Merge(o.message, fields) }
+}
+
+// Within sets the time of this call, including its retries. Unlike a deadline of the context, it leaves the server time
+// to answer ASK_TIMEOUT.
+func Within(timeout time.Duration) MessageOption {
+	return func(o *outgoing) { o.end = time.Now().Add(timeout) }
+}
+
+// OnPart lets [Client.Ask] call handle with each part that the actor writes before its reply. The calls are made in
+// order, on the goroutine of Ask. Send ignores this option.
+func OnPart(handle func(part Content)) MessageOption { return func(o *outgoing) { o.onPart = handle } }
+
+// Send sends a message to the actor namespace/agent/key, and returns when the message is durable. A string is sent as
+// text, a []byte as it is, and any other value as JSON.
+func (c *Client) Send(ctx context.Context, to string, content any, options ...MessageOption) (*caxtonv1.SendMessageResponse, error) {
+	out, err := c.prepare(ctx, to, content, options)
+	if err != nil {
+		return nil, err
+	}
+	request, response := &caxtonv1.SendMessageRequest{Message: out.message}, &caxtonv1.SendMessageResponse{}
+	sending := &call{channel: c.channel, end: out.end, repeatable: true}
+	err = sending.run(ctx, func(target *node) error {
+		return sending.unary(ctx, target, out.end, caxtonv1.MessageService_SendMessage_FullMethodName, request, response)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// Ask sends a message as [Client.Send] does, and returns the reply of the actor.
+func (c *Client) Ask(ctx context.Context, to string, content any, options ...MessageOption) (*Reply, error) {
+	out, err := c.prepare(ctx, to, content, options)
+	if err != nil {
+		return nil, err
+	}
+	if out.onPart != nil {
+		return c.askWithParts(ctx, out)
+	}
+	return c.ask(ctx, out)
+}
+
+func (c *Client) ask(ctx context.Context, out *outgoing) (*Reply, error) {
+	response := &caxtonv1.AskResponse{}
+	asking := &call{channel: c.channel, end: out.end, repeatable: true}
+	err := asking.run(ctx, func(target *node) error {
+		remainingMs := min(max(time.Until(out.end), 0), timeoutMax).Milliseconds() + 1
+		request := &caxtonv1.AskRequest{Message: out.message, TimeoutMs: uint32(remainingMs)}
+		return asking.unary(ctx, target, out.end.Add(answerGrace), caxtonv1.MessageService_Ask_FullMethodName, request, response)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Reply{response.Reply.GetContent(), response.Id, response.Duplicate, response.Reply}, nil
+}
+
+func (c *Client) prepare(ctx context.Context, to string, content any, options []MessageOption) (*outgoing, error) {
+	if !utf8.ValidString(to) {
+		return nil, fmt.Errorf("the receiver %q is not valid UTF-8", to)
+	}
+	encoded, contentType, err := encode(content)
+	if err != nil {
+		return nil, err
+	}
+	out := &outgoing{
+		message: &caxtonv1.OutgoingMessage{Client: c.channel.name, ContentType: contentType},
+		end:     endOf(ctx, c.channel.timeout),
+	}
+	for _, option := range options {
+		option(out)
+	}
+	out.message.Receiver, out.message.Content = to, encoded
+	// A message without an id can't be sent again safely.
+	out.message.Id = cmp.Or(out.message.Id, uuid.NewString())
+	return out, nil
+}

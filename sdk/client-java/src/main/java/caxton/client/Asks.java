@@ -1,0 +1,99 @@
+package caxton.client;
+
+import caxton.v1.AskRequest;
+import caxton.v1.AskResponse;
+import caxton.v1.Message;
+import caxton.v1.MessageServiceGrpc;
+import caxton.v1.OutgoingMessage;
+import caxton.v1.SubscribeMessagesRequest;
+import caxton.v1.SubscribeMessagesResponse;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/** Asks, with and without the parts of the reply. */
+final class Asks {
+  /** Time after the timeout in which the server can answer that the timeout has passed. */
+  private static final Duration ANSWER_GRACE = Duration.ofSeconds(5);
+
+  /** Time to wait for a further part after the reply itself. */
+  private static final Duration LAST_PARTS_WAIT = Duration.ofSeconds(1);
+
+  /** Time after which the reader of the parts checks whether the reply has come. */
+  private static final Duration REPLY_CHECK = Duration.ofMillis(100);
+
+  private static final String PART = "part";
+
+  private Asks() {}
+
+  static CompletableFuture<Reply> ask(Call call, OutgoingMessage message) {
+    AskRequest.Builder request = AskRequest.newBuilder().setMessage(message);
+    CompletableFuture<AskResponse> answer =
+        call.unary(
+            MessageServiceGrpc.getAskMethod(),
+            remainingMs -> request.setTimeoutMs(remainingMs.intValue()).build(),
+            ANSWER_GRACE);
+    CompletableFuture<Reply> reply =
+        answer.thenApply(got -> new Reply(got.getId(), got.getDuplicate(), got.getReply()));
+    reply.whenComplete((value, failure) -> answer.cancel(true));
+    return reply;
+  }
+
+  /** Subscribes to the parts, asks, and passes the parts on until the reply is complete. */
+  static Reply askWithParts(
+      Connection connection, OutgoingMessage question, Duration timeout, Consumer<Content> onPart) {
+    String id = question.getId();
+    String conversation =
+        question.getConversationId().isEmpty() ? id : question.getConversationId();
+    SubscribeMessagesRequest filter =
+        SubscribeMessagesRequest.newBuilder()
+            .setConversationId(conversation)
+            .setRepliesFrom(question.getReceiver())
+            .setClient(question.getClient())
+            // Nodes of earlier releases ignore repliesFrom.
+            .setAddress(question.getReceiver())
+            .build();
+    Call call = new Call(connection, timeout, true);
+    try (Subscription events = new Subscription(connection, filter, timeout)) {
+      CompletableFuture<Reply> reply =
+          ask(call, question.toBuilder().setConversationId(conversation).build());
+      try {
+        String answered = question.getReplyWith().isEmpty() ? id : question.getReplyWith();
+        passParts(events, answered, reply, onPart);
+        return Futures.await(reply);
+      } finally {
+        reply.cancel(true);
+      }
+    }
+  }
+
+  /** Passes on the parts whose inReplyTo is {@code answered}. */
+  private static void passParts(
+      Subscription events, String answered, CompletableFuture<?> reply, Consumer<Content> onPart) {
+    reply.whenComplete(
+        (value, failure) -> {
+          if (failure != null) {
+            events.close();
+          }
+        });
+    // The reply may overtake the last parts. It comes with the events too, unless the agent is
+    // ephemeral.
+    while (!events.hasEnded()) {
+      boolean hasReply = reply.isDone();
+      Optional<Message> next =
+          events
+              .poll(hasReply ? LAST_PARTS_WAIT : REPLY_CHECK)
+              .map(SubscribeMessagesResponse::getMessage);
+      if (next.isEmpty() && hasReply) {
+        return;
+      }
+      if (next.isPresent() && next.get().getInReplyTo().equals(answered)) {
+        if (!next.get().getPerformative().equals(PART)) {
+          return;
+        }
+        onPart.accept(Content.of(next.get()));
+      }
+    }
+  }
+}

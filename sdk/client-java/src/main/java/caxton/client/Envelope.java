@@ -1,0 +1,66 @@
+package caxton.client;
+
+import caxton.v1.OutgoingMessage;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.function.Consumer;
+
+/** A message to send or ask, with the options of its call. Immutable: methods return a copy. */
+public final class Envelope {
+  private final OutgoingMessage message;
+
+  /** Null for the timeout of the client. */
+  private final Duration timeout;
+
+  private Envelope(OutgoingMessage message, Duration timeout) {
+    this.message = message;
+    this.timeout = timeout;
+  }
+
+  /** Returns a message to the actor namespace/agent/key. */
+  public static Envelope to(String receiver, Content content) {
+    // In UTF-8, all such keys would be the same.
+    if (!StandardCharsets.UTF_8.newEncoder().canEncode(receiver)) {
+      throw new IllegalArgumentException("The receiver has half of a surrogate pair.");
+    }
+    OutgoingMessage.Builder message = OutgoingMessage.newBuilder().setReceiver(receiver);
+    return new Envelope(
+        message.setContent(content.data()).setContentType(content.type()).build(), null);
+  }
+
+  /** Returns a message with text to the actor namespace/agent/key. */
+  public static Envelope to(String receiver, String text) {
+    return to(receiver, Content.ofText(text));
+  }
+
+  /** Sets the id, so that the message can be sent again later. By default, each call makes one. */
+  public Envelope withId(String id) {
+    return with(fields -> fields.setId(id));
+  }
+
+  /** Sets the time of the call, including its retries. */
+  public Envelope withTimeout(Duration timeout) {
+    return new Envelope(message, Objects.requireNonNull(timeout, "timeout"));
+  }
+
+  /** Sets other fields, such as the performative, the conversation or headers. */
+  public Envelope with(Consumer<OutgoingMessage.Builder> fields) {
+    OutgoingMessage.Builder copy = message.toBuilder();
+    fields.accept(copy);
+    return new Envelope(copy.build(), timeout);
+  }
+
+  Duration timeoutOr(Duration usual) {
+    return Objects.requireNonNullElse(timeout, usual);
+  }
+
+  /** Returns the message with an id, without which it could not be sent again safely. */
+  OutgoingMessage completed(String client) {
+    return message.toBuilder()
+        .setId(message.getId().isEmpty() ? UUID.randomUUID().toString() : message.getId())
+        .setClient(message.getClient().isEmpty() ? client : message.getClient())
+        .build();
+  }
+}

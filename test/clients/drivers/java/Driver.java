@@ -1,0 +1,197 @@
+import caxton.client.CaxtonClient;
+import caxton.client.CaxtonException;
+import caxton.client.ClientBuilder;
+import caxton.client.Content;
+import caxton.client.Envelope;
+import caxton.client.Reply;
+import caxton.client.Subscription;
+import caxton.v1.AgentServiceGrpc;
+import caxton.v1.CreateTokenRequest;
+import caxton.v1.DeployAgentRequest;
+import caxton.v1.Finding;
+import caxton.v1.SendMessageResponse;
+import caxton.v1.SubscribeMessagesRequest;
+import caxton.v1.SubscribeMessagesResponse;
+import caxton.v1.TokenServiceGrpc;
+import com.google.gson.Gson;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParser;
+import com.google.protobuf.ByteString;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+
+/** The driver of the library for Java. test/clients/driver.ts describes the commands. */
+public final class Driver {
+  private static final Gson GSON = new Gson();
+  private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
+  private static final Map<Integer, CaxtonClient> CLIENTS = new ConcurrentHashMap<>();
+  private static final Map<Integer, Subscription> SUBSCRIPTIONS = new ConcurrentHashMap<>();
+
+  private int id;
+  private int on;
+  private int target;
+  private String op;
+  private String[] endpoints;
+  private boolean inOrder;
+  private String token;
+  private String ca;
+  private String client = "";
+  private Long timeoutMs;
+  private Integer attemptsMax;
+  private String to;
+  private String text;
+  private String bytes;
+  private JsonObject json;
+  private String messageId = "";
+  private String performative = "";
+  private String contentType;
+  private String conversationId = "";
+  private String replyWith = "";
+  private Map<String, String> headers = Map.of();
+  private boolean parts;
+  private String as = "text";
+  private String address;
+  private String resumeToken = "";
+  private String manifest;
+  private String module;
+  private String name;
+
+  /** Gson fills the fields with those of one command. */
+  private Driver() {}
+
+  /** Runs each command on a thread of its own. */
+  public static void main(String[] args) {
+    new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
+        .lines()
+        .forEach(line -> new Thread(GSON.fromJson(line, Driver.class)::answer).start());
+    CLIENTS.values().forEach(CaxtonClient::close);
+  }
+
+  private void answer() {
+    try {
+      write("result", run(CLIENTS.get(on)));
+    } catch (CaxtonException failure) {
+      write(
+          "error",
+          Map.of(
+              "code", failure.code(),
+              "status", failure.status(),
+              "message", failure.getMessage(),
+              "hint", failure.hint(),
+              "findings", failure.findings().stream().map(Finding::getAt).toList(),
+              "traceId", failure.traceId(),
+              "retryable", failure.isRetryable(),
+              "retryAfterMs", failure.retryAfter().toMillis(),
+              "isAnswer", failure.isAnswer(),
+              "isSent", failure.isSent()));
+    } catch (RuntimeException other) {
+      write("thrown", other.toString());
+    }
+  }
+
+  private void write(String key, Object value) {
+    OUT.println(GSON.toJson(Map.of("id", id, key, value)));
+  }
+
+  private Map<String, Object> run(CaxtonClient caxton) {
+    switch (op) {
+      case "connect" -> CLIENTS.put(id, connect());
+      case "close" -> caxton.close();
+      case "subscribe" -> subscribe(caxton);
+      case "cancel" -> SUBSCRIPTIONS.get(target).close();
+      case "send" -> {
+        SendMessageResponse sent = caxton.send(envelope());
+        return Map.of("id", sent.getId(), "duplicate", sent.getDuplicate());
+      }
+      case "ask" -> {
+        return ask(caxton);
+      }
+      case "deploy" -> {
+        DeployAgentRequest.Builder request = DeployAgentRequest.newBuilder().setManifest(manifest);
+        if (module != null) {
+          request.setModule(ByteString.copyFrom(Base64.getDecoder().decode(module)));
+        }
+        var deployed = caxton.call(AgentServiceGrpc.getDeployAgentMethod(), request.build());
+        return Map.of("name", deployed.getAgent().getName());
+      }
+      case "createToken" -> {
+        CreateTokenRequest request = CreateTokenRequest.newBuilder().setName(name).build();
+        var created = caxton.call(TokenServiceGrpc.getCreateTokenMethod(), request);
+        return Map.of("secret", created.getSecret());
+      }
+      default -> throw new IllegalArgumentException("unknown op " + op);
+    }
+    return Map.of();
+  }
+
+  private CaxtonClient connect() {
+    ClientBuilder builder = CaxtonClient.builder(endpoints);
+    Optional.ofNullable(timeoutMs).map(Duration::ofMillis).ifPresent(builder::timeout);
+    Optional.ofNullable(attemptsMax).ifPresent(builder::attemptsMax);
+    return builder.inOrder(inOrder).token(token).ca(ca).name(client).build();
+  }
+
+  private Content content() {
+    if (text != null) {
+      return Content.ofText(text);
+    }
+    return json != null
+        ? Content.ofJson(json.toString())
+        : Content.ofBytes(Base64.getDecoder().decode(bytes));
+  }
+
+  private Envelope envelope() {
+    Envelope envelope =
+        Envelope.to(to, content())
+            .withId(messageId)
+            .with(
+                fields -> {
+                  fields.setPerformative(performative).setConversationId(conversationId);
+                  fields.setReplyWith(replyWith).putAllHeaders(headers);
+                  Optional.ofNullable(contentType).ifPresent(fields::setContentType);
+                });
+    return timeoutMs == null ? envelope : envelope.withTimeout(Duration.ofMillis(timeoutMs));
+  }
+
+  private Map<String, Object> ask(CaxtonClient caxton) {
+    Consumer<Content> onPart = part -> write("event", Map.of("text", part.text()));
+    Reply reply = parts ? caxton.ask(envelope(), onPart) : caxton.ask(envelope());
+    return Map.of(
+        "id", reply.id(),
+        "duplicate", reply.isDuplicate(),
+        "sender", reply.message().getSender(),
+        "content", read(reply));
+  }
+
+  private Object read(Reply reply) {
+    return switch (as) {
+      case "bytes" -> Base64.getEncoder().encodeToString(reply.bytes());
+      case "json" -> JsonParser.parseString(reply.text());
+      default -> reply.text();
+    };
+  }
+
+  private void subscribe(CaxtonClient caxton) {
+    var filter = SubscribeMessagesRequest.newBuilder().setAddress(address);
+    try (Subscription events = caxton.subscribe(filter.setResumeToken(resumeToken).build())) {
+      SUBSCRIPTIONS.put(id, events);
+      write("event", Map.of("resumeToken", events.resumeToken()));
+      for (SubscribeMessagesResponse event : events) {
+        write(
+            "event",
+            Map.of(
+                "id", event.getMessage().getId(),
+                "text", Content.of(event.getMessage()).text(),
+                "resumeToken", events.resumeToken()));
+      }
+    }
+  }
+}
