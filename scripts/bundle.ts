@@ -1,5 +1,5 @@
 /**
- * Bundles the server, the command line interface and their threads into a few files. The npm package and the releases have only
+ * Bundles the server, the command line interface and their threads into a few files. Releases have only
  * these. In a clone they start in half the time, and bin/caxton uses them unless a source is newer.
  * Usage: node scripts/bundle.ts [FOLDER [VERSION]]
  */
@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { ENTRIES, ROOT } from "../src/base/assets.ts";
 import { VERSION } from "../src/base/version.ts";
-import { UNBUNDLED } from "./release/npm-packages.ts";
+import { UNBUNDLED } from "./release/unbundled.ts";
 
 const [path = "lib", version = VERSION] = process.argv.slice(2);
 const folder = resolve(ROOT, path);

@@ -80,6 +80,7 @@ const STATIC: readonly Suite[] = [
       "cli",
       "sdk/agent/testing",
       "sdk/client-ts",
+      "sdk/embedded",
       "bench",
       "examples",
     ],
@@ -126,6 +127,8 @@ const ALL: readonly Suite[] = [
 const breaking = (commit: string): string =>
   `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
 
+const RELEASE = ["node", "scripts/release.ts", "--out", ".cache/dist"];
+
 /** The suites that `.ci/run` runs after `npm test`. */
 const CI: readonly Suite[] = [
   { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
@@ -139,6 +142,29 @@ const CI: readonly Suite[] = [
     prepare: ["nice", "sh", "scripts/cached-python.sh"],
     command: vitest("python"),
   },
+  // Builds nats-server, and compresses the release.
+  {
+    name: "install",
+    budgetS: 600,
+    cores: 1,
+    prepare: [
+      ...RELEASE,
+      "--platform",
+      `${process.platform}-${process.arch}`,
+      "--only",
+      "folder",
+      "archive",
+      "npm",
+      "checksums",
+    ],
+    command: [
+      ...vitest("install"),
+      "install/archive.test",
+      "install/npm.test",
+      "install/embedded.test",
+    ],
+  },
+  { name: "shell-lint", budgetS: 30, cores: 1, command: ["sh", "scripts/check-shell.sh"] },
   { name: "python-lint", budgetS: 60, cores: 1, command: ["sh", "scripts/check-python.sh"] },
   // On a new machine, both download the tools of each language first.
   { name: "clients", budgetS: 240, cores: 1, command: vitest("clients") },
@@ -173,6 +199,13 @@ const CI: readonly Suite[] = [
 
 /** Run by name only. */
 const SPECIAL: readonly Suite[] = [
+  {
+    name: "install-all",
+    budgetS: 1500,
+    cores: 2,
+    prepare: [...RELEASE, "--platform", "linux-x64", "linux-arm64"],
+    command: vitest("install"),
+  },
   // Tests the benchmarks, not the product.
   { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
   // Downloads HAProxy and nginx if the machine has none.

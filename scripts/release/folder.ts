@@ -4,15 +4,33 @@ import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { describeComponents, npmComponent } from "./components.ts";
 import { copyFile, copyFiles, filesIn, writeChecksums } from "./files.ts";
-import { folderOfPackage, UNBUNDLED, withDependencies } from "./npm-packages.ts";
+import { folderOfPackage, withDependencies } from "./npm-packages.ts";
 import { programsFor } from "./programs.ts";
 import { folderOf, type Platform, type Release, REPOSITORY } from "./release.ts";
 import { run } from "./run.ts";
+import { UNBUNDLED } from "./unbundled.ts";
 
-/** The files of the npm package that are the same in a release folder. */
+/** Files of a release that are the same for all platforms. */
 export const OWN_FILES = [
-  ...["bin/caxton", "LICENSE", "README.md"],
-  ...manifest.files.filter((pattern) => !pattern.startsWith(".cache/")),
+  "lib/*.js",
+  "{CHANGELOG.md,LICENSE,README.md}",
+  "bin/caxton",
+  "cli/shells/*",
+  "{deploy,docs,proto}/**",
+  "examples/wordcount/*/**",
+  "scripts/{nats-server,debian-packages}.sh",
+  "sdk/agent/*.d.ts",
+  "sdk/agent/{node,runtime,templates}/**",
+  "sdk/{assemblyscript,c,go,wit}/**",
+  "sdk/client-*/README.md",
+  "sdk/python/caxton.pyi",
+  "sdk/python/runtime/**/*.py",
+  "sdk/rust/*.*",
+  // The runtime of agents imports these.
+  "src/actors/message/{envelope-codes,http-parts}.ts",
+  "src/base/bundling/other-ways.ts",
+  "src/api/rest/docs-page.html",
+  "src/gen/{descriptors.binpb,openapi.json}",
 ];
 
 /** Files of a package that UNBUNDLED has no list for. */

@@ -5,9 +5,9 @@ import { buildSync } from "esbuild";
 import manifest from "../../package.json" with { type: "json" };
 import { copyFile, copyFiles, filesIn } from "./files.ts";
 import { OWN_FILES } from "./folder.ts";
-import { UNBUNDLED } from "./npm-packages.ts";
 import { folderOf, type Release, REPOSITORY } from "./release.ts";
 import { run } from "./run.ts";
+import { UNBUNDLED } from "./unbundled.ts";
 
 const OF_THE_CLIENT = ["@bufbuild/protobuf", "@grpc/grpc-js"];
 

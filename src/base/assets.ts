@@ -2,8 +2,7 @@
  * Finds the files that Caxton reads and starts besides its own modules. No other file of src/ or cli/ may compute a path from
  * its own location, because the bundle moves it.
  *
- * A clone, the npm package and a release have these files at the same paths below their root. The list `files` in package.json
- * says what the last two contain.
+ * A clone and a release have these files at the same paths below their root. scripts/release/folder.ts lists those of a release.
  */
 import { createRequire } from "node:module";
 import { join } from "node:path";

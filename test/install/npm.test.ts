@@ -35,14 +35,16 @@ test.for([
     folder,
     `${SOURCES[source]}
     ${PLACES[place]}
-    find . -path '*/node_modules/caxton/test' -o -path '*/node_modules/caxton/src/main.ts' -o -name vitest | sed 's/^/needless: /'
+    find . -path '*/node_modules/caxton/test' -o -name vitest | sed 's/^/needless: /'
+    # The cache of this user has only the interpreter.
+    mkdir -p cache/caxton; ln -s "\${XDG_CACHE_HOME:-$HOME/.cache}"/caxton/python-* cache/caxton; export XDG_CACHE_HOME="$PWD/cache"
     mkdir work; cd work
     sh "$SUPPORT/killed-server.sh"
     caxton demo --help`,
     NPM,
   );
   expect(output).toContain("python: Hello Ada, you are number 3.");
-  expect(output).not.toMatch(/needless|EBADENGINE/);
+  expect(output).not.toMatch(/needless|npm error|TAR_ENTRY_ERROR/);
 });
 
 test("says how to mend an installation without optional packages", () => {

@@ -1,6 +1,6 @@
 /** Collects the files of an agent in Python into one program for the CPython module. */
 import { existsSync, globSync, readFileSync } from "node:fs";
-import { asset } from "../../../base/assets.ts";
+import { asset, ROOT } from "../../../base/assets.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
@@ -50,8 +50,7 @@ export function collectPython(
   const module = readInterpreter();
   if (module === undefined) {
     const message = "This server has no Python yet.";
-    const hint =
-      "In a clone, run 'npm run python' once; it takes some minutes. Otherwise copy libexec/python.wasm from the archive of this release to the same path below the server's installation.";
+    const hint = `Run 'npm run --prefix ${ROOT} python' on the server, once. It takes some minutes. Releases contain Python.`;
     findings.push({ at: "source", message, hint });
   }
   if (findings.length > 0 || entry === undefined || module === undefined) {
