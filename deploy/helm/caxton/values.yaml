@@ -23,7 +23,7 @@ tls:
   # Further host names and addresses for the certificate that is made at the first installation.
   extraNames: []
 auth:
-  # Without tokens, every program that reaches the Service may do everything.
+  # Without tokens, every program that reaches a pod may do everything, also over NATS.
   enabled: true
   # With the key operator-token.
   existingSecret: ""

@@ -6,7 +6,7 @@ set -eu
 chart=$CAXTON_DIST/caxton-chart-$version.tgz
 trap '[ $? = 0 ] || { kubectl get pods; kubectl logs --prefix --tail 30 --selector app.kubernetes.io/name=caxton; }' EXIT
 
-# Five pods must fit on a small machine.
+# Four pods must fit on a small machine.
 echo '{ resources: { requests: { cpu: 50m, memory: 256Mi } }, config: { partitions: { count: 4 }, workers: { count: 1 } } }' >small.yaml
 upgrade() { helm upgrade --install caxton "$chart" --values small.yaml "$@"; }
 rolled_out() { kubectl rollout status statefulset/caxton --timeout 10m >/dev/null; }
@@ -24,7 +24,7 @@ refuses NotFound kubectl get secret caxton-credentials
 step "installs three pods with TLS and tokens"
 upgrade --set networkPolicy.enabled=true >/dev/null
 rolled_out
-prints 'work on 3 nodes' helm test caxton --logs
+prints 'caxton-2 +running' helm test caxton --logs
 secret tls.crt >ca.pem
 secret operator-token >token
 address=$(kubectl get service caxton --output 'jsonpath={.spec.clusterIP}')
@@ -67,4 +67,29 @@ kubectl wait --for delete pod/caxton-3 --timeout 5m >/dev/null
 eventually kubectl exec caxton-0 -- caxton cluster remove caxton-3
 upgrade >/dev/null
 rolled_out
-prints 'work on 3 nodes' helm test caxton --logs
+prints 'caxton-2 +running' helm test caxton --logs
+helm uninstall caxton >/dev/null
+
+step "runs one node with the operator's Secrets"
+kubectl delete secret mine >/dev/null
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -noenc -subj /CN=own \
+  -addext subjectAltName=DNS:caxton.example.org -keyout own.key -out own.pem 2>/dev/null
+kubectl create secret generic mine --from-file tls.crt=own.pem --from-file tls.key=own.key \
+  --from-literal "operator-token=$(openssl rand -hex 32)" >/dev/null
+helm install one "$chart" --values small.yaml --wait --set replicas=1,tls.existingSecret=mine,auth.existingSecret=mine >/dev/null
+prints 'Phase: +Succeeded' helm test one
+prints '^ready$' kubectl exec one-caxton-0 -- caxton health
+refuses NotFound kubectl get secret one-caxton-credentials
+helm uninstall one >/dev/null
+
+step "runs two nodes on an existing NATS server"
+password=$(openssl rand -hex 16)
+"$CAXTON_DIST/folders/$release/libexec/nats-server" --jetstream --store_dir nats --addr 10.88.0.1 \
+  --user node --pass "$password" >nats.log 2>&1 &
+kubectl create secret generic login --from-literal "password=$password" >/dev/null
+helm install two "$chart" --values small.yaml --wait --values - >/dev/null <<EOF
+replicas: 2
+nats: { servers: ["nats://10.88.0.1:4222"], replicas: 1, existingSecret: login }
+config: { storage: { sizeBytesMax: 268435456, nats: { user: node, passwordFile: /secrets/nats/password } } }
+EOF
+prints 'two-caxton-1 +running' helm test two --logs

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts a Kubernetes cluster of one machine with DNS, Services and five volumes, imports the image, and runs a command.
+# Starts a Kubernetes cluster of one machine with DNS, Services and seven volumes, imports the image, and runs a command.
 # Usage: kubernetes.sh COMMAND...
 set -eu
 # shellcheck source=test/install/containers/support.sh
@@ -91,7 +91,7 @@ kube-proxy --kubeconfig kubeconfig --conntrack-max-per-core 0 --oom-score-adj 0 
 printf '.:53 {\n bind %s\n kubernetes cluster.local {\n  kubeconfig %s test\n }\n}\n' $ip "$KUBECONFIG" >Corefile
 coredns >coredns.log 2>&1 &
 
-for n in 0 1 2 3 4; do
+for n in 0 1 2 3 4 5 6; do
   mkdir -p volumes/$n
   cat <<EOF
 ---

@@ -66,6 +66,7 @@ spec:
               {{- .Files.Get "files/prepare.ts" | nindent 14 }}
           env:
             - { name: PLAN, value: {{ toJson $plan | quote }} }
+            - { name: LD_LIBRARY_PATH, value: /opt/caxton/libexec/lib }
             - { name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt }
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
