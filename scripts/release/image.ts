@@ -60,5 +60,6 @@ function buildImage(
   // The compose files name this tag.
   const latest = "--additional-tag=localhost/caxton:latest";
   run(["skopeo", "copy", "--quiet", latest, from, `docker-archive:${file}:${name}`]);
-  run(["xz", "--force", "--threads=0", file]);
+  // Podman needs minutes to load an image that is packed with xz.
+  run(["gzip", "--force", "--no-name", file]);
 }

@@ -13,7 +13,8 @@ for pair in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do
   echo "${pair#*=}" >"$file"
   mount --bind "$file" "/proc/sys/${pair%=*}"
 done
-ip link add cni0 type bridge
+# Without an address of its own, the bridge takes that of a pod, and loses it with the pod.
+ip link add cni0 address 02:00:00:00:00:01 type bridge
 ip address add $ip/24 dev cni0
 ip link set cni0 up
 ip route add 10.89.0.0/24 dev cni0
@@ -62,7 +63,7 @@ EOF
 echo '[{ "Config": "config.json", "RepoTags": ["localhost/pause:test"], "Layers": ["layer.tar"] }]' >pause/manifest.json
 eventually ctr version
 tar -c -C pause layer.tar config.json manifest.json | ctr -n k8s.io images import - >/dev/null
-xz -dc "$image_file" | ctr -n k8s.io images import - >/dev/null
+gzip -dc "$image_file" | ctr -n k8s.io images import - >/dev/null
 eventually kubectl get --raw /readyz
 
 kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file cert.pem \

@@ -4,14 +4,17 @@
  * A nats-server that is cut off begins a new election every few seconds. When it returns with these higher terms, all leaders
  * step down, and nothing can be stored until they are elected again. A server that was stopped meanwhile returns unnoticed.
  */
-import { connect } from "node:net";
+import { connect, isIP } from "node:net";
 import { hostOf, portOf } from "../client/server-address.ts";
 
 /** Shorter than the time after which a server begins an election, which is at least three seconds. */
 const CONNECT_MS_MAX = 1000;
 const NO_ROUTE: ReadonlySet<string | undefined> = new Set(["EHOSTUNREACH", "ENETUNREACH"]);
 
-/** `peers` has the addresses of all servers. A machine that refuses the connection is reachable. */
+/**
+ * `peers` has the addresses of all servers. A machine that refuses the connection is reachable. So is one whose name is not
+ * resolved in time: a slow DNS server would otherwise stop the nats-servers of all nodes at once.
+ */
 export async function isIsolated(peers: readonly string[]): Promise<boolean> {
   const unreachable = (await Promise.all(peers.map(isUnreachable))).filter(Boolean);
   return unreachable.length * 2 >= peers.length;
@@ -23,6 +26,13 @@ function isUnreachable(peer: string): Promise<boolean> {
     socket.once("connect", () => resolve(false));
     socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(NO_ROUTE.has(code)));
     // Lets the events of the socket come first, in case this process has stood still.
-    setTimeout(() => setImmediate(resolve, true), CONNECT_MS_MAX).unref();
+    const answerLater = (answer: boolean): NodeJS.Timeout =>
+      setTimeout(() => setImmediate(resolve, answer), CONNECT_MS_MAX).unref();
+    const isName = isIP(hostOf(peer)) === 0;
+    const timer = answerLater(!isName);
+    socket.once("lookup", () => {
+      clearTimeout(timer);
+      answerLater(true);
+    });
   }).finally(() => socket.destroy());
 }
