@@ -30,7 +30,6 @@ async function run(options: ServerOptions): Promise<void> {
     const config = live.current;
     const recentLog = new RecentLog();
     const log = createLogger(config.log, recentLog);
-    for (const names of live.renamed) log.warn(names, "accepted a deprecated name of a setting");
     if (options.inContainer === true) prepareContainer(config, process.env, log);
     const starting = startServer(live, log, recentLog);
     const stop = stopOnce(starting, log, options.portsFile);

@@ -17,6 +17,7 @@ import {
   startRest,
 } from "./api/index.ts";
 import type { LiveConfig } from "./base/config/live-config.ts";
+import { warnOnce } from "./base/deprecations.ts";
 import type { Config } from "./base/config/config-schema.ts";
 import { systemClock } from "./base/clock.ts";
 import { Lifecycle } from "./base/lifecycle.ts";
@@ -47,7 +48,7 @@ export async function startServer(
   recentLog = new RecentLog(),
 ): Promise<RunningServer> {
   const config = live.current;
-  live.onChange(({ log: { level } }) => (log.level = level));
+  followConfig(live, log);
   const lifecycle = new Lifecycle(log);
   const readiness = new ReadinessProbe();
   const metrics = new ApiMetrics();
@@ -240,4 +241,14 @@ function startGate(
     () => Gate.open({ records, openCalls, config, env: process.env, log }),
     (gate) => gate.stop(),
   );
+}
+
+/** Keeps the level of the log as configured, and logs deprecated settings at the start and at each reload. */
+function followConfig(live: LiveConfig, log: Logger): void {
+  live.onChange(({ log: { level } }) => (log.level = level));
+  const warn = (): void => {
+    for (const setting of live.renamed) warnOnce(setting, log);
+  };
+  warn();
+  live.onReload(warn);
 }

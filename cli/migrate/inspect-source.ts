@@ -58,7 +58,7 @@ const RUST: Language = {
   ),
   imports: (code) =>
     [...code.matchAll(RUST_BLOCK)].flatMap(({ groups, indices }) =>
-      matching(/\blink_name\s*=\s*"(?<name>\w+)"[^;]*|\bfn\s+(?<name>\w+)/)(groups!["body"]!).map(
+      matching(/\b(?:link_name\s*=\s*"|fn\s+)(?<name>\w+)[^;]*/)(groups!["body"]!).map(
         ({ at, name }) => ({
           at: indices!.groups!["body"]![0] + at,
           name,
@@ -90,7 +90,7 @@ const LANGUAGES: Readonly<Record<string, Language>> = {
     tokens: SLASHES,
     exports: matching(/\bexport function (?<name>\w+)/),
     imports: matching(
-      /@external\("(?<module>[^"\n]*)",\s*"(?<name>[^"\n]*)"\)[^(]{0,200}|\bdeclare function (?<name>\w+)/,
+      /(?:@external\("(?<module>[^"\n]*)",\s*"|\bdeclare function )(?<name>\w+)[^(]{0,200}/,
     ),
   },
   ".wat": {

@@ -118,7 +118,9 @@ const oldModule = assemble(OLD);
 
 test("a module that is changed as advised deploys with the written manifest, and answers", async () => {
   const server = await startServerProcess({});
-  onTestFinished(async () => void (await server.kill("SIGTERM")));
+  onTestFinished(async () => {
+    await server.kill("SIGTERM");
+  });
   const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
   const old = {
     name: "Echo_Agent",

@@ -14,7 +14,8 @@ import { tlsConflicts } from "./config-tls.ts";
 import { CaxtonError, type Finding, invalidConfig, unreadableFile } from "../errors.ts";
 import { memoryLimits } from "./memory-shares.ts";
 import { didYouMean, nearest } from "./nearest.ts";
-import { type RenamedSetting, withCurrentNames } from "./renamed-settings.ts";
+import { type Deprecation, warnOnce } from "../deprecations.ts";
+import { withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
 import { usableCores } from "./usable-cores.ts";
@@ -39,15 +40,17 @@ export interface LoadedConfig {
   /** Source of each setting, by path. A setting that is missing here has its default value. */
   readonly origins: ReadonlyMap<string, ConfigSource>;
   /** Settings that a source has under a deprecated name. */
-  readonly renamed: readonly RenamedSetting[];
+  readonly renamed: readonly Deprecation[];
 }
 
-/** Loads the configuration. Throws INVALID_CONFIG with all findings, or INSECURE_BIND. */
+/** Loads the configuration for a command, and warns of deprecated names. Throws INVALID_CONFIG with all findings, or INSECURE_BIND. */
 export function loadConfig(sources: ConfigSources): Config {
-  return readConfig(sources).config;
+  const { config, renamed } = readConfig(sources);
+  for (const setting of renamed) warnOnce(setting);
+  return config;
 }
 
-/** Loads the configuration like `loadConfig`, but also returns the source of each value. */
+/** Loads the configuration like `loadConfig`, but does not warn, and returns the source of each value. */
 export function readConfig(given: ConfigSources): LoadedConfig {
   const raw = given.file === undefined ? {} : readConfigFile(given.file);
   const settings = settingsOf(configSchema);

@@ -3,8 +3,6 @@ import { type Deprecation, DEPRECATIONS } from "../deprecations.ts";
 import { isObject } from "../json-object.ts";
 import type { ConfigSources } from "./config.ts";
 
-export type RenamedSetting = Deprecation;
-
 /**
  * Replaces deprecated names in all sources, also in `file`, the content of the configuration file. If the file or the
  * environment has both names of a setting, today's name counts. Returns the deprecated names that were used, too.
