@@ -40,6 +40,7 @@ type Client struct {
 type settings struct {
 	token       string
 	ca          []byte
+	tlsName     string
 	name        string
 	inOrder     bool
 	timeout     time.Duration
@@ -58,6 +59,10 @@ func WithToken(token string) Option {
 func WithCA(pem []byte) Option {
 	return func(s *settings) { s.ca = bytes.TrimPrefix(pem, []byte(byteOrderMark)) }
 }
+
+// WithTLSName sets the name for which the certificate must be valid, if it is not the host of the endpoint: for a
+// forwarded port, for example.
+func WithTLSName(name string) Option { return func(s *settings) { s.tlsName = name } }
 
 // WithName sets the name that is shown as the sender of messages. With a token, the sender is the name of the token,
 // and this name can only add a suffix: shop:worker-1.

@@ -143,7 +143,7 @@ var connectionFailures = []struct {
 	{
 		pattern: regexp.MustCompile(`certificate is valid for|not valid for any names|contain any IP SANs|legacy Common Name`),
 		message: "has a certificate for another name.",
-		hint:    "Use a name that the certificate contains, or add this name to the certificate.",
+		hint:    "Use a name that the certificate contains, add this name to the certificate, or use WithTLSName.",
 	},
 	{
 		pattern: regexp.MustCompile(`failed to verify certificate`),

@@ -16,6 +16,9 @@ import (
 // answerGrace is the time after the timeout of an ask in which the server can answer that the timeout has passed.
 const answerGrace = 5 * time.Second
 
+// askTimeoutMax is the longest wait that the server accepts. An ask with a later deadline is repeated after it.
+const askTimeoutMax = 24 * time.Hour
+
 // Reply is the reply of an actor.
 type Reply struct {
 	Content
@@ -87,7 +90,7 @@ func (c *Client) ask(ctx context.Context, out *outgoing) (*Reply, error) {
 	response := &caxtonv1.AskResponse{}
 	asking := &call{channel: c.channel, end: out.end, repeatable: true}
 	err := asking.run(ctx, func(target *node) error {
-		remainingMs := min(max(time.Until(out.end), 0), timeoutMax).Milliseconds() + 1
+		remainingMs := min(max(time.Until(out.end), 0).Milliseconds()+1, askTimeoutMax.Milliseconds())
 		request := &caxtonv1.AskRequest{Message: out.message, TimeoutMs: uint32(remainingMs)}
 		return asking.unary(ctx, target, out.end.Add(answerGrace), caxtonv1.MessageService_Ask_FullMethodName, request, response)
 	})

@@ -45,7 +45,7 @@ type nodes struct {
 }
 
 func newNodes(endpoints []endpoint, s settings) (*nodes, error) {
-	transport, err := transportOf(endpoints[0], s.ca)
+	transport, err := transportOf(endpoints[0], s)
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +74,14 @@ func newNodes(endpoints []endpoint, s settings) (*nodes, error) {
 	return n, nil
 }
 
-func transportOf(target endpoint, ca []byte) (credentials.TransportCredentials, error) {
+func transportOf(target endpoint, s settings) (credentials.TransportCredentials, error) {
 	if !target.usesTLS {
 		return insecure.NewCredentials(), nil
 	}
-	config := &tls.Config{}
-	if ca != nil {
+	config := &tls.Config{ServerName: s.tlsName}
+	if s.ca != nil {
 		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(ca) {
+		if !config.RootCAs.AppendCertsFromPEM(s.ca) {
 			return nil, errors.New("WithCA got no certificate: pass the content of a PEM file")
 		}
 	}

@@ -81,6 +81,8 @@ interface StartedStream<E> {
 
 /** Longest timeout that a request can contain: 49 days. */
 const TIMEOUT_MS_MAX = 0xffffffff;
+/** Longest time of an attempt: 24 days. The server reads the milliseconds of a deadline as a signed 32-bit number. */
+const ATTEMPT_MS_MAX = 24 * 86_400_000;
 
 export class Channel {
   readonly timeoutMs: number;
@@ -193,7 +195,7 @@ export class Channel {
         ...([path, requestSerialize, responseDeserialize] as const),
         request,
         this.#headers.clone(),
-        { deadline },
+        { deadline: Math.min(deadline, Date.now() + ATTEMPT_MS_MAX) },
         (error, answer) => {
           this.#inFlight.delete(call);
           if (error === null) resolve(answer!);

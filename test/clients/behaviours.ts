@@ -128,6 +128,13 @@ const REPEATS: Behaviours = {
     await expect(asked).rejects.toMatchObject({ retryable: true, isAnswer: true });
   },
 
+  async "waits for an answer if the timeout is beyond 2^31 ms"({ connect, to }) {
+    const client = await connect();
+    for (const timeoutMs of [2 ** 31 + 60_000, 2 ** 32 - 60_000]) {
+      expect(await client("send", { to, text: "", timeoutMs })).toMatchObject({ duplicate: false });
+    }
+  },
+
   async "ends a call at its deadline if the node is silent"(scene) {
     const { proxy, endpoint } = await proxyOf(scene);
     const client = await scene.connect({ endpoints: [endpoint] });
@@ -257,7 +264,12 @@ const SECURITY: Behaviours = {
     }
   },
 
-  async "refuses a certificate for another name"({ connect, to, folder, name }) {
+  async "refuses a certificate for another name, unless it is given that name"({
+    connect,
+    to,
+    folder,
+    name,
+  }) {
     const certificate = makeCertificate(folder, name, { names: "DNS:example.org" });
     const { endpoint, ids } = await refusingNode([], certificate);
     const client = await connect({ endpoints: [endpoint], ca: certificate.cert });
@@ -265,6 +277,12 @@ const SECURITY: Behaviours = {
     await expect(sent).rejects.toMatchObject({ ...UNSENT, retryable: false });
     await expect(sent).rejects.toThrow("another name");
     expect(ids).toEqual([]);
+    const named = await connect({
+      endpoints: [endpoint],
+      ca: certificate.cert,
+      tlsName: "example.org",
+    });
+    expect([(await named("send", { to, text: "" })).id]).toEqual(ids);
   },
 
   async "reports a missing or wrong token"({ connect, to }) {

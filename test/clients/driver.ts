@@ -22,6 +22,7 @@ export interface Connection {
   readonly token?: string | undefined;
   /** Certificates in PEM. */
   readonly ca?: string | undefined;
+  readonly tlsName?: string;
   readonly client?: string;
   readonly timeoutMs?: number;
   readonly attemptsMax?: number;

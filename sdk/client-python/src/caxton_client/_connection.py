@@ -28,8 +28,8 @@ JITTER = 0.5
 # Seconds that each node has to answer a probe, in each round. A slow connection goes on from round to round.
 PROBE_ROUNDS = (0.25, 0.5, 1.0, 2.0, 4.0)
 PROBE = "/grpc.health.v1.Health/Check"
-# Longest timeout that a request can contain: 49 days.
-TIMEOUT_MAX = 0xFFFFFFFF // 1000
+# Longest timeout: 24 days. The server reads the milliseconds of a deadline as a signed 32-bit number.
+TIMEOUT_MAX = 24 * 86_400
 # Default for deployments, in which the server compiles the sources and runs the module once.
 DEPLOY_TIMEOUT = 120.0
 REPEATABLE = re.compile(r"/(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$")

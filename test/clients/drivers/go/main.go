@@ -22,15 +22,15 @@ import (
 type object = map[string]any
 
 type command struct {
-	ID, On, Target, TimeoutMs, AttemptsMax                              int
-	Op, Token, CA, Client, To, As, Address, ResumeToken, Manifest, Name string
-	MessageID, Performative, ContentType, ConversationID, ReplyWith     string
-	Endpoints                                                           []string
-	InOrder, Parts                                                      bool
-	Bytes, Module                                                       []byte
-	Text                                                                *string
-	JSON                                                                object
-	Headers                                                             map[string]string
+	ID, On, Target, TimeoutMs, AttemptsMax                                       int
+	Op, Token, CA, TLSName, Client, To, As, Address, ResumeToken, Manifest, Name string
+	MessageID, Performative, ContentType, ConversationID, ReplyWith              string
+	Endpoints                                                                    []string
+	InOrder, Parts                                                               bool
+	Bytes, Module                                                                []byte
+	Text                                                                         *string
+	JSON                                                                         object
+	Headers                                                                      map[string]string
 }
 
 // opened has the clients and the subscriptions, by the id of their command.
@@ -42,7 +42,7 @@ func lookUp[T any](id int) T {
 }
 
 func connect(c command) error {
-	options := []client.Option{client.WithToken(c.Token), client.WithName(c.Client)}
+	options := []client.Option{client.WithToken(c.Token), client.WithName(c.Client), client.WithTLSName(c.TLSName)}
 	if c.CA != "" {
 		options = append(options, client.WithCA([]byte(c.CA)))
 	}

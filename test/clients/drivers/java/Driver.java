@@ -43,6 +43,7 @@ public final class Driver {
   private boolean inOrder;
   private String token;
   private String ca;
+  private String tlsName;
   private String client = "";
   private Long timeoutMs;
   private Integer attemptsMax;
@@ -136,7 +137,7 @@ public final class Driver {
     ClientBuilder builder = CaxtonClient.builder(endpoints);
     Optional.ofNullable(timeoutMs).map(Duration::ofMillis).ifPresent(builder::timeout);
     Optional.ofNullable(attemptsMax).ifPresent(builder::attemptsMax);
-    return builder.inOrder(inOrder).token(token).ca(ca).name(client).build();
+    return builder.inOrder(inOrder).token(token).ca(ca).tlsName(tlsName).name(client).build();
   }
 
   private Content content() {

@@ -14,6 +14,7 @@ NAMES = {
     "replyWith": "reply_with",
     "attemptsMax": "attempts_max",
     "inOrder": "in_order",
+    "tlsName": "tls_name",
     "resumeToken": "resume_token",
     "endpoints": "endpoint",
     "text": "content",

@@ -17,6 +17,7 @@ public final class ClientBuilder {
   private final List<Endpoint> endpoints;
   private String token = "";
   private String ca;
+  private String tlsName;
   private String name = "";
   private boolean inOrder;
   private Duration timeout = Duration.ofSeconds(30);
@@ -40,6 +41,15 @@ public final class ClientBuilder {
   /** Sets the certificates to trust, in PEM. Null means those that the JVM trusts. */
   public ClientBuilder ca(String pem) {
     this.ca = pem == null ? null : withoutMark(pem);
+    return this;
+  }
+
+  /**
+   * Sets the name for which the certificate must be valid: for a forwarded port, for example. Null
+   * means the host of the endpoint.
+   */
+  public ClientBuilder tlsName(String name) {
+    this.tlsName = name;
     return this;
   }
 
@@ -87,7 +97,7 @@ public final class ClientBuilder {
 
   /** Returns a client, which connects at its first call. */
   public CaxtonClient build() {
-    Nodes nodes = new Nodes(endpoints, credentials(), inOrder);
+    Nodes nodes = new Nodes(endpoints, credentials(), tlsName, inOrder);
     return new CaxtonClient(new Connection(nodes, timeout, attemptsMax, token), name);
   }
 

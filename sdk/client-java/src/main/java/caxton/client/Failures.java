@@ -33,7 +33,8 @@ final class Failures {
           new Reason(
               "No subject alternative|No name matching",
               "has a certificate for another name.",
-              "Use a name that the certificate contains, or add this name to the certificate.",
+              "Use a name that the certificate contains, add this name to the certificate, or set"
+                  + " tlsName() of the builder.",
               false),
           new Reason(
               "PKIX path",

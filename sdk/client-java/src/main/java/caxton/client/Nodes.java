@@ -5,6 +5,7 @@ import io.grpc.ConnectivityState;
 import io.grpc.Deadline;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
+import io.grpc.ManagedChannelBuilder;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -46,8 +47,8 @@ final class Nodes {
   private final List<Node> all;
   private final AtomicInteger current;
 
-  Nodes(List<Endpoint> endpoints, ChannelCredentials credentials, boolean inOrder) {
-    all = endpoints.stream().map(each -> new Node(each.text(), open(each, credentials))).toList();
+  Nodes(List<Endpoint> endpoints, ChannelCredentials credentials, String tlsName, boolean inOrder) {
+    all = endpoints.stream().map(each -> nodeOf(each, credentials, tlsName)).toList();
     current = new AtomicInteger(inOrder ? 0 : ThreadLocalRandom.current().nextInt(all.size()));
   }
 
@@ -85,15 +86,19 @@ final class Nodes {
     all.forEach(node -> node.channel.shutdownNow());
   }
 
-  private static ManagedChannel open(Endpoint endpoint, ChannelCredentials credentials) {
-    return Grpc.newChannelBuilderForAddress(endpoint.host(), endpoint.port(), credentials)
-        .executor(Futures.THREADS)
-        .maxInboundMessageSize(Integer.MAX_VALUE)
-        .maxInboundMetadataSize(1 << 16)
-        // Notices a lost machine while a call waits. gRPC allows no shorter time between pings.
-        .keepAliveTime(10, TimeUnit.SECONDS)
-        .keepAliveTimeout(5, TimeUnit.SECONDS)
-        .build();
+  private static Node nodeOf(Endpoint endpoint, ChannelCredentials credentials, String tlsName) {
+    ManagedChannelBuilder<?> channel =
+        Grpc.newChannelBuilderForAddress(endpoint.host(), endpoint.port(), credentials)
+            .executor(Futures.THREADS)
+            .maxInboundMessageSize(Integer.MAX_VALUE)
+            .maxInboundMetadataSize(1 << 16)
+            // Notices a lost machine while a call waits. gRPC allows no shorter time between pings.
+            .keepAliveTime(10, TimeUnit.SECONDS)
+            .keepAliveTimeout(5, TimeUnit.SECONDS);
+    if (tlsName != null && endpoint.usesTls()) {
+      channel.overrideAuthority(tlsName);
+    }
+    return new Node(endpoint.text(), channel.build());
   }
 
   /** Connects to one node after the other, until one has a connection. */
