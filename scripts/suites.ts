@@ -58,6 +58,9 @@ const MEMORY_BYTES_MIN = 8 * 1024 ** 3;
 
 const ROOT = join(import.meta.dirname, "..");
 
+/** Folders into which scripts/prepare-installations.sh installs programs. */
+const TOOLS = ["kubelet", "coredns"].map((name) => join(ROOT, ".cache/tools", name, "bin"));
+
 const MAY_BE_SKIPPED = readFileSync(join(ROOT, "test/skipped-tests.txt"), "utf8").split("\n");
 
 const vitest = (project: string) => ["vitest", "run", "--project", project];
@@ -127,8 +130,6 @@ const ALL: readonly Suite[] = [
 const breaking = (commit: string): string =>
   `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
 
-const RELEASE = ["node", "scripts/release.ts", "--out", ".cache/dist"];
-
 /** The suites that `.ci/run` runs after `npm test`. */
 const CI: readonly Suite[] = [
   { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
@@ -148,14 +149,9 @@ const CI: readonly Suite[] = [
     budgetS: 600,
     cores: 1,
     prepare: [
-      ...RELEASE,
-      "--platform",
-      `${process.platform}-${process.arch}`,
-      "--only",
-      "folder",
-      "archive",
-      "npm",
-      "checksums",
+      "sh",
+      "-c",
+      `node scripts/release.ts --out .cache/dist --platform ${process.platform}-${process.arch} --only folder archive npm checksums`,
     ],
     command: [
       ...vitest("install"),
@@ -203,7 +199,7 @@ const SPECIAL: readonly Suite[] = [
     name: "install-all",
     budgetS: 1500,
     cores: 2,
-    prepare: [...RELEASE, "--platform", "linux-x64", "linux-arm64"],
+    prepare: ["sh", "scripts/prepare-installations.sh"],
     command: vitest("install"),
   },
   // Tests the benchmarks, not the product.
@@ -296,7 +292,7 @@ async function run(
     stdio: ["ignore", options.output, options.output],
     env: {
       ...process.env,
-      PATH: `${join(ROOT, "node_modules/.bin")}:${process.env["PATH"] ?? ""}`,
+      PATH: [join(ROOT, "node_modules/.bin"), process.env["PATH"] ?? "", ...TOOLS].join(":"),
       ...(options.natsServer !== undefined && { CAXTON_NATS_SERVER: options.natsServer }),
       ...(suite.inMemory === true && memory !== undefined && { TMPDIR: memory }),
     },
