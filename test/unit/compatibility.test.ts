@@ -49,7 +49,7 @@ test.for([
   "removes a deprecated name only in a major version after its end: %#",
   ([day, edit, faults]) => {
     expect(brokenPromises([release], version(day, edit, NO_SETTING))).toEqual(
-      faults.map((fault): unknown => expect.stringMatching(fault)),
+      faults.map((fault) => expect.stringMatching(fault) as unknown),
     );
   },
 );
