@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
+import os
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from ._connection import Connection
 from ._endpoints import nodes_of
@@ -16,6 +19,18 @@ from .v1.message_pb2 import SendMessageResponse
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
+
+# The transport of each connection, and the process that owns it.
+_OPEN: WeakKeyDictionary[Connection, tuple[SyncTransport, int]] = WeakKeyDictionary()
+
+
+@atexit.register
+def _close_all() -> None:
+    """Keeps a program that has not closed a client from hanging: Python would stop threads that hold gRPC's locks."""
+    for connection, (transport, pid) in list(_OPEN.items()):
+        if pid == os.getpid():
+            connection.scope.cancel()
+            transport.close()
 
 
 class Subscription(Stream[Event]):
@@ -66,6 +81,7 @@ class Client(Services):
         nodes = nodes_of(endpoint, ca, tls_name)
         self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
         self._client = client
+        _OPEN[self._connection] = self._transport, os.getpid()
         super().__init__(self._connection)
 
     def send(

@@ -4,6 +4,7 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, TypeVar
+from weakref import WeakSet
 
 import grpc
 
@@ -11,6 +12,9 @@ from ._endpoints import Node
 from ._transport import Metadata, RawStream, Scope
 
 T = TypeVar("T")
+
+# Seconds that `close` waits for a thread whose work is cancelled.
+THREAD_END_MAX = 1.0
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
@@ -28,6 +32,7 @@ class SyncTransport:
         # Held while a call starts, because gRPC must not start one on a channel that is closing.
         self._lock = threading.RLock()
         self._channels: dict[Node, grpc.Channel] = {}
+        self._threads: WeakSet[threading.Thread] = WeakSet()
 
     async def call(
         self, node: Node, path: str, request: bytes, metadata: Metadata, timeout: float, scope: Scope
@@ -64,13 +69,20 @@ class SyncTransport:
         async def result() -> T:
             return outcome.result()
 
-        threading.Thread(target=settle, name="caxton-client", daemon=True).start()
+        thread = threading.Thread(target=settle, name="caxton-client", daemon=True)
+        with self._lock:
+            thread.start()
+            self._threads.add(thread)
         return result
 
     def close(self) -> None:
         with self._lock:
             while self._channels:
                 self._channels.popitem()[1].close()
+            threads = list(self._threads)
+        for thread in threads:
+            # A signal handler may close the client while its thread holds a lock that the other thread needs.
+            thread.join(THREAD_END_MAX)
 
     def _channel(self, node: Node, scope: Scope) -> grpc.Channel:
         scope.check()

@@ -3,6 +3,8 @@
 import asyncio
 import os
 import pickle
+import subprocess
+import sys
 import time
 import unittest
 import uuid
@@ -59,6 +61,18 @@ class Threads(unittest.TestCase):
                     time.sleep(2.5)
                 texts.append(part.text)
         self.assertEqual((texts, parts.reply.text), (["é0", "é1"], "2"))
+
+    def test_a_program_ends_although_it_has_not_closed_its_client(self):
+        program = f"""
+import atexit, threading
+atexit.register(lambda: print([each.name for each in threading.enumerate() if each.name == "caxton-client"]))
+from caxton_client import Client
+caxton = Client(**{OPTIONS!r})
+events = caxton.subscribe({new_actor()!r})
+caxton.ask_streaming({new_actor()!r}, "", performative="sleep")
+"""
+        ended = subprocess.run([sys.executable], input=program, text=True, capture_output=True, timeout=60)
+        self.assertEqual((ended.returncode, ended.stdout), (0, "[]\n"))
 
     def test_a_method_streams(self):
         to = new_actor()
