@@ -1,6 +1,6 @@
 /** Makes today's manifest, with the name, the memory and the environment of the earlier library's manifest if there is one. */
 import { statSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { parse, stringify } from "yaml";
 import { isObject } from "../../src/base/json-object.ts";
 import { readText } from "../../src/base/read-text.ts";
@@ -41,9 +41,17 @@ export function oldManifestIn(folder: string): OldManifest {
     // JSON is YAML too. The schema reads each value as a text, so that 1.10 does not become 1.1.
     const content = reading(
       file,
-      () => parse(readText(file), { schema: "failsafe", logLevel: "error" }) as unknown,
+      () =>
+        parse(readText(file), {
+          schema: "failsafe",
+          customTags: ["null"],
+          logLevel: "error",
+        }) as unknown,
     );
     if (isObject(content) && typeof content["name"] === "string") return convert(file, content);
+    if (MANIFEST_FILES.includes(basename(file))) continue;
+    const replacement = "Nothing was taken over, because the file is no JSON object with a name.";
+    return { config: {}, changes: [{ kind: "manifest", name: "name", replacement, file }] };
   }
   return { config: {}, changes: [] };
 }
