@@ -54,12 +54,11 @@ function buildImage(
     `--tag=${name}`,
     folder,
   ]);
+  // Not compressed: Podman 4.3 fails on gzip, and needs minutes for xz.
   const file = join(release.out, `${nameOf(release, platform)}.image.tar`);
   rmSync(file, { force: true });
   const from = `containers-storage:[vfs@${work}/storage+${work}/run]${name}`;
   // The compose files name this tag.
   const latest = "--additional-tag=localhost/caxton:latest";
   run(["skopeo", "copy", "--quiet", latest, from, `docker-archive:${file}:${name}`]);
-  // Podman needs minutes to load an image that is packed with xz.
-  run(["gzip", "--force", "--no-name", file]);
 }

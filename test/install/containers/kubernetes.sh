@@ -63,7 +63,7 @@ EOF
 echo '[{ "Config": "config.json", "RepoTags": ["localhost/pause:test"], "Layers": ["layer.tar"] }]' >pause/manifest.json
 eventually ctr version
 tar -c -C pause layer.tar config.json manifest.json | ctr -n k8s.io images import - >/dev/null
-gzip -dc "$image_file" | ctr -n k8s.io images import - >/dev/null
+ctr -n k8s.io images import "$image_file" >/dev/null
 eventually kubectl get --raw /readyz
 
 kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file cert.pem \

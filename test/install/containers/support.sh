@@ -5,7 +5,7 @@
 here=$(cd "$(dirname "$0")" && pwd)
 version=$(cat "$CAXTON_DIST/VERSION")
 release=caxton-$version-linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
-image_file=$CAXTON_DIST/$release.image.tar.gz
+image_file=$CAXTON_DIST/$release.image.tar
 export HOME="$PWD" PATH="$CAXTON_DIST/folders/$release/bin:$PATH"
 
 step() { echo "$(date +%T) $*"; }
