@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// lastPartsWait is the time to wait for a further part after the reply itself.
-	lastPartsWait    = time.Second
+	// firstPartWait is the time to wait for a first part after the reply itself.
+	firstPartWait = time.Second
+	// lastPartsWait is the time to wait for a further part. The events then bring the reply too, but lag after a failover.
+	lastPartsWait    = 30 * time.Second
 	partPerformative = "part"
 )
 
@@ -48,16 +50,17 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	})
 
 	// The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral.
-	for unanswered := answered; ; {
+	for unanswered, wait := answered, firstPartWait; ; {
 		var quiet <-chan time.Time
 		if unanswered == nil {
-			quiet = time.After(lastPartsWait)
+			quiet = time.After(wait)
 		}
 		stream := events.live.Load()
 		select {
 		case part, more := <-parts:
 			if more {
 				out.onPart(part)
+				wait = lastPartsWait
 				continue
 			}
 			<-answered

@@ -32,8 +32,10 @@ import { type CallOptions, callsOf } from "./services.ts";
 
 const TIMEOUT_MS = 30_000;
 const ANSWER_GRACE_MS = 5000;
-/** Time to wait for the last parts of a reply after the reply itself. */
-const LAST_PARTS_MS = 1000;
+/** Time to wait for a first part after the reply itself. */
+const FIRST_PART_MS = 1000;
+/** Time to wait for the rest once there was a part. The events then bring the reply too, but lag after a failover. */
+const LAST_PARTS_MS = 30_000;
 /** Performative of the parts of a reply. */
 const PART = "part";
 /** Default timeout of a deployment, during which the server compiles the sources and runs the module once. */
@@ -167,15 +169,21 @@ export class CaxtonClient {
     // Nodes of earlier releases ignore `repliesFrom`, and know only `address`.
     const events = this.subscribe({ conversationId, repliesFrom: to, client, address: to });
     await events.opened;
-    const passed = passParts(events, others.replyWith || id, onPart);
+    let hasParts = false;
+    const passed = passParts(events, others.replyWith || id, (part) => {
+      hasParts = true;
+      onPart(part);
+    });
+    const ending = new AbortController();
     // Prevents an unhandled rejection if `onPart` throws before there is a reply.
     passed.catch(() => undefined);
     try {
       const reply = await this.#ask(to, content, { ...others, id, conversationId });
       // The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral.
-      await Promise.race([passed, timeForLastParts(events)]);
+      await Promise.race([passed, timeForLastParts(events, () => hasParts, ending.signal)]);
       return reply;
     } finally {
+      ending.abort();
       events.close();
     }
   }
@@ -245,10 +253,14 @@ async function passParts(
 }
 
 /** Resolves when the stream had enough time, without an interruption, to deliver the parts before a reply. */
-async function timeForLastParts(events: ResumingStream): Promise<void> {
-  let wasInterrupted: boolean;
-  do {
-    wasInterrupted = events.isInterrupted;
-    await pause(LAST_PARTS_MS);
-  } while (wasInterrupted || events.isInterrupted);
+async function timeForLastParts(
+  events: ResumingStream,
+  hasParts: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    const [wasInterrupted, hadParts] = [events.isInterrupted, hasParts()];
+    await pause(hadParts ? LAST_PARTS_MS : FIRST_PART_MS, undefined, { signal });
+    if (!wasInterrupted && !events.isInterrupted && hadParts === hasParts()) return;
+  }
 }

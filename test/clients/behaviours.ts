@@ -5,7 +5,7 @@ import { expect, vi } from "vitest";
 import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
-import { refusingNode } from "./refusing-node.ts";
+import { laggingNode, refusingNode } from "./refusing-node.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { streaming, subscribed } from "./scene.ts";
 
@@ -75,6 +75,13 @@ const MESSAGES: Behaviours = {
       const reply = await client("ask", { to, text: "", messageId: "again", parts: true });
       expect(reply).toMatchObject({ duplicate, content: "1" });
     }
+  },
+
+  async "passes on the last parts if they lag far behind the reply"({ connect, to }) {
+    const client = await connect({ endpoints: [await laggingNode("late", 2500)], ca: undefined });
+    const asked = client("ask", { to, text: "", messageId: "late", parts: true });
+    await asked;
+    expect(asked.events).toEqual([{ text: "first" }, { text: "last" }]);
   },
 
   async "reports errors with code, hint, findings and trace id"({ connect, name }) {

@@ -1,10 +1,19 @@
-/** A stand-in for a node that refuses messages as a test tells it to, and records each attempt. */
+/** Stand-ins for nodes that refuse messages, or whose events lag. */
 import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
-import type { handleUnaryCall } from "@grpc/grpc-js";
+import type {
+  handleUnaryCall,
+  ServerWritableStream,
+  UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
 import { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
-import { MessageServiceService, SendMessageResponse } from "../../src/gen/caxton/v1/message.ts";
+import {
+  AskResponse,
+  MessageServiceService,
+  SendMessageResponse,
+  SubscribeMessagesResponse,
+} from "../../src/gen/caxton/v1/message.ts";
 import type { SendMessageRequest } from "../../src/gen/caxton/v1/message.ts";
 import type { Certificate } from "../support/certificates.ts";
 
@@ -26,8 +35,35 @@ export async function refusingNode(refusals: Refusal[], certificate?: Certificat
     metadata.set("caxton-error-bin", Buffer.from(detail));
     answer({ code: refusal.status ?? status.RESOURCE_EXHAUSTED, details: "refused", metadata });
   };
+  return { endpoint: await serve({ sendMessage }, certificate), ids };
+}
+
+/** Answers the ask with this id at once. Its events have the first part before that, and the rest after `lagMs`. */
+export function laggingNode(id: string, lagMs: number): Promise<string> {
+  let events: ServerWritableStream<unknown, SubscribeMessagesResponse>;
+  const write = (performative: string, text: string): void => {
+    const message = { performative, inReplyTo: id, content: Buffer.from(text) };
+    events.write(SubscribeMessagesResponse.create({ message }));
+  };
+  const subscribeMessages = (stream: typeof events): void => {
+    events = stream;
+    events.sendMetadata(Metadata.fromHttp2Headers({ "caxton-resume-token": "start" }));
+    write("part", "first");
+  };
+  const ask: handleUnaryCall<unknown, AskResponse> = (_, answer) => {
+    answer(null, AskResponse.create({ id, reply: {} }));
+    setTimeout(() => {
+      write("part", "last");
+      write("inform", "");
+    }, lagMs);
+  };
+  return serve({ subscribeMessages, ask });
+}
+
+/** Serves some methods of the message service until the test ends, and returns the endpoint. */
+async function serve(methods: UntypedServiceImplementation, certificate?: Certificate) {
   const server = new Server();
-  server.addService({ sendMessage: MessageServiceService.sendMessage }, { sendMessage });
+  server.addService(MessageServiceService, methods);
   const credentials = certificate
     ? ServerCredentials.createSsl(null, [
         { private_key: Buffer.from(certificate.key), cert_chain: Buffer.from(certificate.cert) },
@@ -35,5 +71,5 @@ export async function refusingNode(refusals: Refusal[], certificate?: Certificat
     : ServerCredentials.createInsecure();
   const port = await promisify(server.bindAsync.bind(server))("127.0.0.1:0", credentials);
   onTestFinished(() => server.forceShutdown());
-  return { endpoint: `${certificate ? "https://" : ""}127.0.0.1:${port}`, ids };
+  return `${certificate ? "https://" : ""}127.0.0.1:${port}`;
 }

@@ -16,8 +16,10 @@ from .v1.message_pb2 import OutgoingMessage, SubscribeMessagesRequest, Subscribe
 A = TypeVar("A", bound=Message)
 
 RESUME_TOKEN = "caxton-resume-token"
-# Seconds of silence after a reply at which its parts are taken to be complete.
-LAST_PARTS = 1.0
+# Seconds of silence after a reply at which it is taken to have no parts.
+FIRST_PART = 1.0
+# The same for the rest, once there was a part. The events then bring the reply too, but lag after a failover.
+LAST_PARTS = 30.0
 
 
 class Answers(Generic[A]):
@@ -151,6 +153,7 @@ class Parts:
         self._events = Events(connection, request)
         self._scope = Scope(connection.scope)
         self._reply: Reply | None = None
+        self._has_parts = False
 
     @property
     def reply(self) -> Reply:
@@ -168,6 +171,7 @@ class Parts:
             if event.message.in_reply_to != (self._message.reply_with or self._message.id):
                 continue
             if event.message.performative == "part":
+                self._has_parts = True
                 return Content(event.message)
             break
         self._events.close()
@@ -191,7 +195,7 @@ class Parts:
             with suppress(ClosedError):
                 while True:
                     since = events.silent_since
-                    await self._connection.transport.sleep(LAST_PARTS, events.scope)
+                    await self._connection.transport.sleep(LAST_PARTS if self._has_parts else FIRST_PART, events.scope)
                     if since is not None and since == events.silent_since:
                         break
             return reply

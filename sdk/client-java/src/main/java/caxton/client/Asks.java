@@ -17,8 +17,11 @@ final class Asks {
   /** Time after the timeout in which the server can answer that the timeout has passed. */
   private static final Duration ANSWER_GRACE = Duration.ofSeconds(5);
 
-  /** Time to wait for a further part after the reply itself. */
-  private static final Duration LAST_PARTS_WAIT = Duration.ofSeconds(1);
+  /** Time to wait for a first part after the reply itself. */
+  private static final Duration FIRST_PART_WAIT = Duration.ofSeconds(1);
+
+  /** Time to wait for a further part. The events then bring the reply too, but may lag. */
+  private static final Duration LAST_PARTS_WAIT = Duration.ofSeconds(30);
 
   /** Time after which the reader of the parts checks whether the reply has come. */
   private static final Duration REPLY_CHECK = Duration.ofMillis(100);
@@ -79,12 +82,11 @@ final class Asks {
         });
     // The reply may overtake the last parts. It comes with the events too, unless the agent is
     // ephemeral.
+    Duration wait = FIRST_PART_WAIT;
     while (!events.hasEnded()) {
       boolean hasReply = reply.isDone();
       Optional<Message> next =
-          events
-              .poll(hasReply ? LAST_PARTS_WAIT : REPLY_CHECK)
-              .map(SubscribeMessagesResponse::getMessage);
+          events.poll(hasReply ? wait : REPLY_CHECK).map(SubscribeMessagesResponse::getMessage);
       if (next.isEmpty() && hasReply) {
         return;
       }
@@ -93,6 +95,7 @@ final class Asks {
           return;
         }
         onPart.accept(Content.of(next.get()));
+        wait = LAST_PARTS_WAIT;
       }
     }
   }
