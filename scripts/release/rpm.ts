@@ -36,7 +36,7 @@ export async function makeRpms(release: Release): Promise<void> {
     put(work, "caxton.spec", spec(release));
     const target = `--target=${architecture.rpm}-linux`;
     // rpmbuild creates a database in HOME.
-    run(["rpmbuild", "--quiet", "-bb", target, "--buildroot", root, "caxton.spec"], {
+    run(["rpmbuild", "--quiet", "-bb", target, "caxton.spec"], {
       cwd: work,
       env: { HOME: work },
     });
@@ -45,12 +45,14 @@ export async function makeRpms(release: Release): Promise<void> {
   });
 }
 
+/** Turns off the steps after %install, which would strip the programs of the release's folder through their hard links. */
 function spec(release: Release): string {
   const functions = packageSource("scripts.sh").replaceAll("%", "%%");
   const scripts = Object.entries(SCRIPTS).map(
     ([name, calls]) => `%${name}\n${functions}\n${calls}\n`,
   );
   return `%global _build_id_links none
+%global __spec_install_post %{nil}
 %global _binary_payload w${XZ_LEVEL}T0.xzdio
 Name: caxton
 Version: ${packageVersion(release)}
@@ -60,10 +62,14 @@ License: Apache-2.0
 AutoReqProv: no
 Requires: libc.so.6(GLIBC_2.28)(64bit), libgcc_s.so.1()(64bit), libstdc++.so.6()(64bit)
 Requires: coreutils, grep
+Provides: user(caxton), group(caxton)
 Requires(pre): /usr/sbin/useradd, /usr/sbin/groupadd
 
 %description
 ${DESCRIPTION}
+
+%install
+cp -al "$HOME/root/." %{buildroot}
 
 ${scripts.join("\n")}
 %files

@@ -13,10 +13,11 @@ const asRoot = test.runIf(process.geteuid!() === 0);
 async function failureOfOpening(directory: string, engine: string) {
   const sets = [`storage.directory=${directory}`, `storage.engine=${engine}`];
   const config = loadConfig({ file: undefined, env: {}, sets });
-  const log = createLogger({ ...config.log, level: "fatal" });
+  const log = createLogger({ ...config.log, level: "silent" });
   process.seteuid!(NODE_USER);
   try {
-    return await (await openStorage({ config, log, env: {}, onFailed: () => undefined })).close();
+    await (await openStorage({ config, log, env: {}, onFailed: () => undefined })).close();
+    return undefined;
   } catch (error) {
     return error;
   } finally {
