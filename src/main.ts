@@ -14,7 +14,7 @@ import { containerDefaults, prepareContainer } from "./commands/container-start.
 import { endWithFailure } from "./commands/program.ts";
 import { serverCommand, type ServerOptions } from "./commands/server-command.ts";
 import { type RunningServer, startServer } from "./server.ts";
-import { feedWatchdog, notifyServiceManager } from "./service-manager.ts";
+import { feedWatchdog, notifyServiceManager, withoutStartTimeout } from "./service-manager.ts";
 
 // Ignores write errors, because a full disk or a closed pipe must not end the node. Only output is lost.
 for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);
@@ -37,7 +37,7 @@ async function run(options: ServerOptions): Promise<void> {
     process.on("SIGTERM", stop).on("SIGINT", stop);
     if (options.stopOnEof === true) process.stdin.once("end", () => stop("EOF")).resume();
     const server = await starting;
-    if (!(await server.caughtUp)) return;
+    if (!(await withoutStartTimeout(server.caughtUp, log))) return;
     if (options.portsFile !== undefined) writePortsFile(options.portsFile, server);
     announce(server, config);
     await notifyServiceManager("READY=1", log);

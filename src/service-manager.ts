@@ -5,7 +5,12 @@
 import { execFile } from "node:child_process";
 import type { Logger } from "./base/log/log.ts";
 
-export type ServiceState = "READY=1" | "STOPPING=1" | "RELOADING=1" | "WATCHDOG=1";
+export type ServiceState =
+  | "READY=1"
+  | "STOPPING=1"
+  | "RELOADING=1"
+  | "WATCHDOG=1"
+  | `EXTEND_TIMEOUT_USEC=${number}`;
 
 export async function notifyServiceManager(state: ServiceState, log: Logger): Promise<void> {
   if (process.env["NOTIFY_SOCKET"] === undefined) return;
@@ -28,6 +33,13 @@ export function feedWatchdog(log: Logger): void {
   const feed = (): void => void notifyServiceManager("WATCHDOG=1", log);
   // Sends three signals within the time limit, so that one late or lost signal does no harm.
   setInterval(feed, Number(limitUs) / 3000).unref();
+}
+
+/** Keeps systemd from ending the start until `work` is done. Copying a cluster's data may take longer than TimeoutStartSec. */
+export function withoutStartTimeout<T>(work: Promise<T>, log: Logger): Promise<T> {
+  const extend = (): void => void notifyServiceManager("EXTEND_TIMEOUT_USEC=60000000", log);
+  const timer = setInterval(extend, 10_000).unref();
+  return work.finally(() => clearInterval(timer));
 }
 
 /** Returns the current time in the form that systemd requires with a reload. */
