@@ -110,10 +110,20 @@ module.exports = {
     {
       name: "cli-speaks-only-the-wire",
       severity: "error",
-      from: { path: "^cli/" },
+      from: { path: "^cli/", pathNot: "^cli/migrate/inspect-" },
       to: {
         path: "^(src|sdk|bench|test|scripts|examples)/",
         pathNot: "^src/(base|gen)/|^sdk/client-ts/index\\.ts$",
+      },
+    },
+    {
+      name: "migrate-shares-only-the-static-checks-of-modules",
+      severity: "error",
+      from: { path: "^cli/migrate/inspect-" },
+      to: {
+        path: "^(src|sdk|bench|test|scripts|examples)/",
+        pathNot:
+          "^src/base/|^src/actors/(deploy/pipeline/static-stage|wasm/host/abi-imports|wasm/rewrite/)",
       },
     },
     {
