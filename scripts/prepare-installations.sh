@@ -34,4 +34,6 @@ from_conda kubelet kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-cl
   docker-compose=5.5.1
 from_conda coredns coredns=1.8.4
 
-node scripts/release.ts --out .cache/dist --platform linux-x64 linux-arm64
+# The signing key is not the user's own. test/install/support/machine.ts signs later versions with it.
+rm -rf .cache/dist
+XDG_CONFIG_HOME=$PWD/.cache/config node scripts/release.ts --out .cache/dist --platform linux-x64 linux-arm64

@@ -39,7 +39,7 @@ export async function publishLater(folder: string, steps: string[]): Promise<voi
   ];
   const script = join(REPOSITORY, "scripts/release.ts");
   await execute(process.execPath, [script, ...options, "--only", "folder", ...steps, "checksums"], {
-    env: { ...process.env, XZ_OPT: "-0" },
+    env: { ...process.env, XZ_OPT: "-0", XDG_CONFIG_HOME: join(REPOSITORY, ".cache/config") },
   });
 }
 
