@@ -39,6 +39,8 @@ import type {
 /** Time for which a call waits for an owner. An ask has a timeout of its own. */
 const CALL_MS_MAX = 15_000;
 const RETRY_AFTER_MS = 100;
+/** Time for the owner's own ASK_TIMEOUT to arrive. Without it, a slow actor would look like a node that does not answer. */
+const ASK_GRACE_MS = 1000;
 /** Errors of a node that does not own the partition, or owns it no longer. */
 const MOVED: ReadonlySet<string> = new Set([
   "PARTITION_UNAVAILABLE",
@@ -184,7 +186,7 @@ export class Router implements PartitionCalls {
     if (owner === undefined) throw withoutOwner(partition);
     if (owner === self) return answer(kind, request);
     this.ports.forwarded();
-    return transport.request(owner, kind, request, leftMs);
+    return transport.request(owner, kind, request, leftMs + (kind === "ask" ? ASK_GRACE_MS : 0));
   }
 
   /** Returns the owner of a partition. Undefined if there is none, or if the leader has not replaced a dead one yet. */

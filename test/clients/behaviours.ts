@@ -128,11 +128,21 @@ const REPEATS: Behaviours = {
     }
   },
 
-  async "ends an ask at its deadline, with the server's answer"({ connect, to }) {
-    const client = await connect();
-    await client("ask", { to, text: "" });
-    const asked = client("ask", { to, text: "", performative: "sleep", timeoutMs: 500 });
-    await expect(asked).rejects.toMatchObject({ retryable: true, isAnswer: true });
+  async "ends an ask at its deadline with the server's answer, through every node"({
+    connect,
+    endpoints,
+    to,
+  }) {
+    for (const endpoint of endpoints) {
+      const client = await connect({ endpoints: [endpoint] });
+      await client("ask", { to, text: "" });
+      const asked = client("ask", { to, text: "", performative: "sleep", timeoutMs: 500 });
+      await expect(asked).rejects.toMatchObject({
+        code: "ASK_TIMEOUT",
+        retryable: true,
+        isAnswer: true,
+      });
+    }
   },
 
   async "waits for an answer if the timeout is beyond 2^31 ms"({ connect, to }) {
