@@ -39,7 +39,7 @@ const ANSWER_MS_MAX = 30_000;
 const plan = JSON.parse(process.env["PLAN"]!) as Plan;
 
 function refuse(message: string, fix: string): never {
-  console.error(`error: ${message}\n  fix: ${fix}\n  code: INVALID_CONFIG`);
+  process.stderr.write(`error: ${message}\n  fix: ${fix}\n  code: INVALID_CONFIG\n`);
   process.exit(1);
 }
 
@@ -93,7 +93,7 @@ async function makeSecretOnce(name: string, installed: Installation | undefined)
       "cluster-secret": read("cluster-secret"),
     },
   });
-  console.log(`created the Secret ${name}`);
+  process.stdout.write(`created the Secret ${name}\n`);
 }
 
 async function clusterStatus(): Promise<ClusterStatus> {
