@@ -54,9 +54,13 @@ export function createProgram(showGlobalOptions = true): Command {
     .option("--no-color", "print no colours; same as NO_COLOR")
     // These run in their own processes, because the command line imports no code of the server.
     .command("server", "start a node", { executableFile: entryFile("server") })
-    .command("demo", "count words on a node of its own, which it kills half-way", {
-      executableFile: entryFile("demo"),
-    })
+    .command(
+      "demo",
+      "count words on a node that it kills half-way; 'caxton demo --help' lists the options",
+      {
+        executableFile: entryFile("demo"),
+      },
+    )
     .command("storage", "copy stored data while no node uses it", {
       executableFile: entryFile("storage"),
     })

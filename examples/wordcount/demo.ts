@@ -21,7 +21,7 @@ it, and compares the counts with the text. Then it serves until Ctrl-C. The data
 a temporary folder and is deleted at the end.
 
 Options:
-  --input FILE  text to count (default: Caxton's README and docs)
+  --input FILE  text to count; words are the letters a to z (default: Caxton's docs)
   --port N      port of the API (default: a free one)
   --storage S   embedded (default), or jetstream: the nats-server is killed as well
   --once        exit after the comparison: 0 if all counts are right, else 1

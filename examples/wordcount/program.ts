@@ -95,7 +95,8 @@ export function caxtonPath(): string {
   const found = files.find((file) => existsSync(file));
   if (found !== undefined && realpathSync(found) === own) return "caxton";
   const near = relative(process.env["INIT_CWD"] ?? process.cwd(), own);
-  return near.startsWith("..") ? own : near;
+  const path = near.startsWith("..") ? own : near;
+  return /^[\w@./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }
 
 /** Prints a text to standard error, because standard output has only results. */

@@ -19,8 +19,8 @@ export function makeNpmPackages(release: Release): void {
     description: "A Caxton node that belongs to a Node.js program",
     engines: { node: ">=20.11" },
     exports: { types: "./types/sdk/embedded/index.d.ts", default: "./lib/embedded.js" },
-    // sdk/embedded/node.sh says why.
-    bin: { node: "bin/node" },
+    // sdk/embedded/node.sh says why. Yarn needs no such file, and would run one in `bin` as JavaScript.
+    directories: { bin: "shims" },
   };
   pack(release, embedded, addLibrary);
 }
@@ -41,7 +41,7 @@ function addLibrary(folder: string): void {
     "--outDir",
     join(folder, "types"),
   ]);
-  copyFile(join(REPOSITORY, "sdk/embedded/node.sh"), join(folder, "bin/node"));
+  copyFile(join(REPOSITORY, "sdk/embedded/node.sh"), join(folder, "shims/node"));
 }
 
 /** Packs the files of a release folder that are the same for all platforms. `add` may put more into the package's folder. */

@@ -25,6 +25,8 @@ const CHANNEL_OPTIONS = {
   "grpc.max_receive_message_length": -1,
   "grpc.initial_reconnect_backoff_ms": BACKOFF_FIRST_MS,
   "grpc.max_reconnect_backoff_ms": BACKOFF_MAX_MS,
+  // A restarted container may have another address. By default gRPC would look for it after 30 s.
+  "grpc.dns_min_time_between_resolutions_ms": 1000,
   // While a call waits for its answer, the client checks whether the node is still there.
   "grpc.keepalive_time_ms": 5000,
   "grpc.keepalive_timeout_ms": 10_000,

@@ -30,7 +30,7 @@ const REASONS: readonly (ConnectionFailure & { readonly pattern: RegExp })[] = [
   {
     pattern: /self-signed certificate|unable to (get|verify)/,
     message: "has a certificate that this client does not trust.",
-    hint: "Name the file with the certificate of its authority in CAXTON_CA_FILE or --ca-file; in a program, pass it as 'ca'.",
+    hint: "In a program, pass the certificate of its authority as 'ca'. For the command line, name that file in CAXTON_CA_FILE or --ca-file.",
     retryable: false,
   },
   {

@@ -25,6 +25,8 @@ const DEFAULT_PORTS: Readonly<Record<string, string>> = { "http:": "80", "https:
 const URL_START = /^https?:\/\//i;
 /** A host name, an IPv4 address or an IPv6 address in brackets, and a port. */
 const HOST_PORT = /^(\[[^\s[\]]+\]|[^\s:/[\]]+):\d{1,5}$/;
+/** Endpoints on this machine, which a proxy of `https_proxy` could not reach. */
+const LOOPBACK = /^(https?:\/\/)?(localhost|127(\.\d+){3}|\[::1\])([:/]|$)/i;
 
 /** Returns the endpoints of a list, or of a text with commas between them. Throws an error if the list has a mistake. */
 export function endpointsOf(endpoint: string | readonly string[]): readonly string[] {
@@ -51,7 +53,8 @@ export function endpointsOf(endpoint: string | readonly string[]): readonly stri
 
 /** `endpoint` is host:port, or a URL that begins with https:// for TLS. */
 export function targetOf(endpoint: string, { ca, tlsName }: Trust): Target {
-  const plain = { credentials: credentials.createInsecure(), options: {} };
+  const direct = LOOPBACK.test(endpoint) ? { "grpc.enable_http_proxy": 0 } : {};
+  const plain = { credentials: credentials.createInsecure(), options: direct };
   if (!URL_START.test(endpoint)) return { address: endpoint, ...plain };
   const url = new URL(endpoint);
   const address = `${url.hostname}:${url.port || DEFAULT_PORTS[url.protocol]!}`;
@@ -71,7 +74,7 @@ export function targetOf(endpoint: string, { ca, tlsName }: Trust): Target {
   // grpc-js sends the host as the name of the TLS server, and Node.js refuses an IP address there. The name is not used for
   // anything else.
   const options = isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": "ip-address.invalid" };
-  return { address, credentials: secured, options };
+  return { address, credentials: secured, options: { ...direct, ...options } };
 }
 
 function usesTls(endpoint: string): boolean {

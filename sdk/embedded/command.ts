@@ -2,6 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { Metadata, status } from "@grpc/grpc-js";
 import { asset } from "../../src/base/assets.ts";
+import { ERRORS } from "../../src/base/errors.ts";
 import { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
 import { CaxtonError } from "../client-ts/index.ts";
 
@@ -19,19 +20,32 @@ export function spawnCaxton(
 }
 
 /** `printed` is the standard error of a command that has failed. */
-export function errorOf(printed: string): CaxtonError {
+export function errorOf(printed: string, endpoint = ""): CaxtonError {
   const text = printed.slice(Math.max(0, printed.search(/^error: /m))).replace(/^error: /, "");
   const field = (name: string): string => new RegExp(`^  ${name}: (.*)`, "m").exec(text)?.[1] ?? "";
   const message =
     text.split(/^ {2}(?:fix|code): /m)[0]!.trim() || "The command caxton ended without a reason.";
-  const detail = ErrorDetail.create({
-    message,
-    code: field("code") || "INVALID_ARGUMENT",
-    hint: field("fix"),
-    traceId: field("trace"),
-  });
+  const code = field("code") || "INVALID_ARGUMENT";
   const metadata = new Metadata();
-  metadata.set("caxton-error-bin", Buffer.from(ErrorDetail.encode(detail).finish()));
-  const failure = { code: status.FAILED_PRECONDITION, details: message, metadata };
-  return new CaxtonError(Object.assign(new Error(printed), failure), "", []);
+  // Any other code is the gRPC status of a call without an answer.
+  const known = (ERRORS as Partial<typeof ERRORS>)[code as keyof typeof ERRORS];
+  if (known !== undefined) {
+    const detail = {
+      message,
+      code,
+      hint: field("fix"),
+      traceId: field("trace"),
+      retryable: known.retryable,
+    };
+    metadata.set(
+      "caxton-error-bin",
+      Buffer.from(ErrorDetail.encode(ErrorDetail.create(detail)).finish()),
+    );
+  }
+  const failure = {
+    code: status[(known?.grpc ?? code) as keyof typeof status],
+    details: message,
+    metadata,
+  };
+  return new CaxtonError(Object.assign(new Error(printed), failure), endpoint, []);
 }

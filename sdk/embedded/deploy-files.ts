@@ -29,7 +29,7 @@ export interface SpawnedAgent {
 export async function deployFiles(
   path: string | URL,
   options: SpawnOptions,
-  { endpoint, token, ca }: ConnectOptions & { readonly endpoint: string },
+  { endpoint, token, ca, tlsName }: ConnectOptions & { readonly endpoint: string },
 ): Promise<SpawnedAgent> {
   const args = ["agent", "deploy", "--output=json", `--endpoint=${endpoint}`];
   for (const name of ["name", "namespace", "manifest"] as const) {
@@ -41,14 +41,19 @@ export async function deployFiles(
   try {
     const caFile = join(folder, "ca.pem");
     if (ca !== undefined) await writeFile(caFile, ca);
-    const env = { CAXTON_TOKEN: token, CAXTON_TOKEN_FILE: undefined, CAXTON_CA_FILE: ca && caFile };
+    const env = {
+      CAXTON_TOKEN: token,
+      CAXTON_TOKEN_FILE: undefined,
+      CAXTON_TLS_NAME: tlsName,
+      CAXTON_CA_FILE: ca && caFile,
+    };
     const child = spawnCaxton(args, env);
     const [output, errors] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
       once(child, "close"),
     ]);
-    if (child.exitCode !== 0) throw errorOf(errors);
+    if (child.exitCode !== 0) throw errorOf(errors, endpoint);
     const { agent, changed = false } = JSON.parse(output) as {
       agent: { namespace: string; name: string; version: string };
       changed?: boolean;

@@ -42,7 +42,9 @@ class Caxton extends CaxtonClient {
   }
 
   /** Deploys a folder with agent.yaml, a source file or a module, as `caxton agent deploy` does. */
-  spawnAgent(path: string | URL, options: SpawnOptions = {}): Promise<SpawnedAgent> {
+  async spawnAgent(path: string | URL, options: SpawnOptions = {}): Promise<SpawnedAgent> {
+    // Waits for a server that restarts, which the command line does not.
+    await this.node.getVersion({});
     return deployFiles(path, options, { ...this.#options, endpoint: this.endpoint });
   }
 

@@ -115,7 +115,9 @@ export class Driver {
   #stderr = "";
 
   constructor([program, ...args]: readonly string[], cwd: string) {
-    this.#child = spawn(program!, args, { cwd });
+    // Names a proxy that does not exist, because calls to loopback must not use one.
+    const env = { ...process.env, https_proxy: "http://127.0.0.1:1", no_proxy: "", NO_PROXY: "" };
+    this.#child = spawn(program!, args, { cwd, env });
     this.#child.stderr.on("data", (bytes) => (this.#stderr += String(bytes)));
     this.#child.stdin.on("error", () => undefined);
     // JSON may contain the line separators of Unicode, at which readline splits UTF-8.

@@ -82,3 +82,13 @@ test.each([
 ])("refuses %s", (values, message) => {
   expect(template(values, 1)).toContain(message);
 });
+
+test("keeps long names apart, and refuses a name that no Service can have", () => {
+  const nameOf = (end: string) =>
+    /^  name: (a+-\w+)$/m.exec(sh(folder, `helm template ${"a".repeat(45)}-${end} ${CHART}`))![1]!;
+  expect(nameOf("blue")).toHaveLength(45);
+  expect(nameOf("blue")).not.toBe(nameOf("green"));
+  for (const name of ["app.v2", "1234-review"]) {
+    expect(sh(folder, `helm template ${name} ${CHART}`, {}, 1)).toContain("set fullnameOverride");
+  }
+});

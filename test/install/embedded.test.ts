@@ -65,21 +65,25 @@ test("rejects with the codes of the server", () => {
   writeFileSync(join(project, "broken.ts"), "export const onMessage = (;");
   const output = runProgram(
     "errors",
-    `const show = (error) => console.log(error instanceof CaxtonError, error.code, error.message);
+    `const show = (error) => console.log(error instanceof CaxtonError, error.status, error.code, error.message);
     await start({ directory: "errors", settings: { "workers.cont": 1 } }).catch(show);
     const caxton = await start({ directory: "errors" });
     await caxton.spawnAgent("broken.ts").catch(show);
     await caxton.spawnAgent("--help").catch(show);
-    await caxton.stop();`,
+    await caxton.stop();
+    const other = await start({ endpoint: caxton.endpoint, timeoutMs: 100 });
+    await other.spawnAgent("greeter.ts").catch((error) => console.log(error.isAnswer, error.code));`,
   );
   expect(output).toMatch(
-    /true INVALID_CONFIG [^]*workers\.cont[^]*true COMPILE_FAILED [^]*broken\.ts:1[^]*true INVALID_ARGUMENT .*--help/,
+    /true \w+ INVALID_CONFIG [^]*workers\.cont[^]*true INVALID_ARGUMENT COMPILE_FAILED [^]*broken\.ts:1[^]*true INVALID_ARGUMENT INVALID_ARGUMENT .*--help[^]*false UNAVAILABLE/,
   );
 });
 
 test("leaves the scripts of the project on their own Node.js", () => {
-  const [own, ofScripts] = sh(project, "node -v; npm exec -c 'node -v'").split("\n");
-  expect(ofScripts).toBe(own);
+  const script =
+    "node -v; npm exec -c 'node -v'; npm ci --prefer-offline --silent; npm exec -c 'node -v'";
+  const [own, ...ofScripts] = sh(project, script).split("\n");
+  expect(ofScripts).toEqual([own, own, ""]);
 });
 
 test("has types", () => {

@@ -1,5 +1,5 @@
 /** Deployments over actors that a release of cluster version 2 has stored, and in a cluster that still has one of its nodes. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
@@ -7,7 +7,7 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { manifest } from "../support/wire.ts";
 import { command, type Node, startNode, temporaryDirectory } from "./nodes.ts";
-import { CLUSTER_VERSION_2, launcherOf } from "./versions.ts";
+import { CLUSTER_VERSION_2, launcherOf, MISREAD_COMMENTS } from "./versions.ts";
 
 /** Writes an agent without hooks into a folder. Returns the folder. */
 function greeter(word: string, spec = "{}", { name = "greeter", statement = "" } = {}): string {
@@ -71,6 +71,32 @@ test.for([
     expect(await ask("idle")).toMatch(/^Hello!? 2$/);
   },
 );
+
+test("an agent that parses with zod keeps its variables, also if an earlier release has built it", async () => {
+  const agent = (word: string): string => {
+    const folder = temporaryDirectory();
+    symlinkSync(join(import.meta.dirname, "../../node_modules"), join(folder, "node_modules"));
+    const source = `import { z } from "zod";
+      const Order = z.object({ item: z.string() });
+      /* @__NO_SIDE_EFFECTS__ */ function pure(text) { return text; }
+      let count = 0;
+      export const onMessage = (message) => \`${word} \${pure(Order.parse(message.json()).item)} \${++count}\`;`;
+    writeFileSync(join(folder, "orders.ts"), source);
+    return join(folder, "orders.ts");
+  };
+  const launcher = launcherOf(MISREAD_COMMENTS);
+  const options = { directory: temporaryDirectory() };
+  let node = await startNode({ ...options, launcher });
+  const ask = (): Promise<string> => node.wire.askText("default/orders/a", '{"item":"tea"}');
+  await command(launcher, ["agent", "deploy", agent("Hello")], node);
+  expect(await ask()).toBe("Hello tea 1");
+  await node.server.kill("SIGTERM");
+  node = await startNode(options);
+  for (const [i, word] of ["Hi", "Hey"].entries()) {
+    await succeed(node, "agent", "deploy", agent(word));
+    expect(await ask()).toBe(`${word} tea ${i + 2}`);
+  }
+});
 
 test("a cluster refuses the new features until its last node is upgraded", async () => {
   const previous = launcherOf(CLUSTER_VERSION_2);

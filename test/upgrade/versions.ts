@@ -10,6 +10,8 @@ export const CHECKPOINT_4 = "b2f221de";
 const CLUSTER_VERSION_1 = "c83afb19";
 /** The last release whose code carries no variables, and which has no rollouts. */
 export const CLUSTER_VERSION_2 = "acbafe35";
+/** The release that took variables of zod and similar packages for those of the agent. */
+export const MISREAD_COMMENTS = "e302d90c";
 /** The last release: frames of version 5, checkpoints of version 9, cluster version 3. Its nodes work in one cluster with nodes of this version. */
 export const PREVIOUS = "e302d90c";
 export const PREVIOUS_CLUSTER_VERSION = 3;

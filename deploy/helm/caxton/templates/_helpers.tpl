@@ -1,7 +1,11 @@
-{{/* Leaves space for the suffixes of pods, Services and revisions within 63 characters. */}}
+{{/* Leaves space for the suffixes of pods, Services and revisions within 63 characters. A hash keeps long names apart. */}}
 {{- define "caxton.name" -}}
 {{- $own := ternary .Release.Name (printf "%s-caxton" .Release.Name) (contains "caxton" .Release.Name) -}}
-{{- .Values.fullnameOverride | default $own | trunc 45 | trimSuffix "-" -}}
+{{- $name := .Values.fullnameOverride | default $own -}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]*[a-z0-9])?$" $name) -}}
+{{- fail (printf "%q can't be the name of a Service, which begins with a letter and has only a-z, 0-9 and '-'. Choose another name for the release, or set fullnameOverride. (INVALID_CONFIG)" $name) -}}
+{{- end -}}
+{{- if gt (len $name) 45 }}{{ trunc 36 $name }}-{{ sha256sum $name | trunc 8 }}{{ else }}{{ $name }}{{ end -}}
 {{- end }}
 
 {{- define "caxton.instance" -}}

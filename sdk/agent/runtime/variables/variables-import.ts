@@ -39,6 +39,9 @@ export function importVariables(migrations: readonly Migration[], report: Report
   return new Import(reader, migrations, report).run();
 }
 
+/** An earlier release took this comment for a path, and the variables of packages behind it for the author's. */
+const NO_FILE = "@__NO_SIDE_EFFECTS__";
+
 const isCode = (value: unknown): boolean => typeof value === "function";
 
 class Import {
@@ -243,6 +246,7 @@ class Import {
           : undefined;
         if (fresh?.kind === contents.CODE && isCode(now))
           moves.push(() => fill(fresh.value as object, fresh.kind, fresh));
+        if (old?.file === NO_FILE) continue;
         const hasData = !report.isDropped(key) && merger.hasData(now, base);
         if (!hasData && isTold) report.gone.push(key);
         if (hasData && !report.isRollback && old?.isParked !== true)

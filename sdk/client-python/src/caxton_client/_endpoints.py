@@ -11,6 +11,8 @@ ENDPOINT = re.compile(
     re.IGNORECASE,
 )
 DEFAULT_PORTS = {"http": "80", "https": "443"}
+# Hosts on this machine, which a proxy of `https_proxy` could not reach.
+LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|\[::1\]", re.IGNORECASE)
 
 CHANNEL_OPTIONS = (
     ("grpc.max_receive_message_length", -1),
@@ -20,6 +22,8 @@ CHANNEL_OPTIONS = (
     ("grpc.min_reconnect_backoff_ms", 5000),
     # A new client must not inherit the back-off of another one.
     ("grpc.use_local_subchannel_pool", 1),
+    # A restarted container may have another address. By default gRPC would look for it after 30 s.
+    ("grpc.dns_min_time_between_resolutions_ms", 1000),
     # While a call waits for its answer, the client checks whether the node is still there.
     ("grpc.keepalive_time_ms", 5000),
     ("grpc.keepalive_timeout_ms", 10_000),
@@ -60,7 +64,8 @@ def _node_of(endpoint: str, trusted: bytes | None, tls_name: str | None) -> Node
     scheme = (match["scheme"] or "http").lower()
     # Without "dns:", gRPC would take a host such as "unix" for a kind of address.
     target = f"dns:///{match['host']}:{match['port'] or DEFAULT_PORTS[scheme]}"
+    options = (*CHANNEL_OPTIONS, ("grpc.enable_http_proxy", 0 if LOOPBACK.fullmatch(match["host"]) else 1))
     if scheme == "http":
-        return Node(endpoint, target, None, CHANNEL_OPTIONS)
+        return Node(endpoint, target, None, options)
     name = [("grpc.ssl_target_name_override", tls_name)] if tls_name else []
-    return Node(endpoint, target, grpc.ssl_channel_credentials(trusted), (*CHANNEL_OPTIONS, *name))
+    return Node(endpoint, target, grpc.ssl_channel_credentials(trusted), (*options, *name))

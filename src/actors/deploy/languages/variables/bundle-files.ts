@@ -30,7 +30,8 @@ export interface BundleFile {
   };
 }
 
-const PATH_COMMENT = /^ {2}\/\/ (.+)$/m;
+/** The bundler writes one other comment between statements, before functions that are marked as pure. */
+const PATH_COMMENT = /^ {2}\/\/ (?!@__NO_SIDE_EFFECTS__$)(.+)$/m;
 const NOT_OWN = /(^|\/)node_modules\/|^(\(disabled\)|[a-z-]{2,}):|^</;
 
 /** Returns the function that contains the whole bundle. */
