@@ -8,5 +8,6 @@ command -v shellcheck >/dev/null ||
   sh scripts/release/debian-files.sh "$(dpkg --print-architecture)" .cache/shellcheck shellcheck
 # The scripts in these places are older than this check.
 older='^(sdk/(c|go|rust|wit|agent)/|bench/|examples/|test/agents/|scripts/(python/|proxies|nats-server|earlier-version|debian-packages))'
-git grep --files-with-matches --untracked -E '^#!(/usr)?/bin/(env )?(ba)?sh$' -- ':!*.ts' ':!*.md' ':!*.yaml' | grep -Ev "$older" |
+git grep --no-index --exclude-standard --files-with-matches -E '^#!(/usr)?/bin/(env )?(ba)?sh$' -- ':!*.ts' ':!*.md' ':!*.yaml' |
+  grep -Ev "$older" |
   xargs shellcheck --external-sources --source-path=SCRIPTDIR

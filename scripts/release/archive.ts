@@ -1,14 +1,16 @@
 /** The step `archive` compresses the release folders. The step `checksums` lists what install.sh may download. */
-import { renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { writeChecksums } from "./files.ts";
-import { folderOf, nameOf, type Release } from "./release.ts";
+import { folderOf, nameOf, type Release, REPOSITORY } from "./release.ts";
 import { run } from "./run.ts";
 
 export function makeArchives(release: Release): void {
   // The time of the commit stands for all files, so that the same files give the same archive.
+  const isClone = existsSync(join(REPOSITORY, ".git"));
   const seconds =
-    process.env["SOURCE_DATE_EPOCH"] ?? run(["git", "log", "-1", "--format=%ct"]).trim();
+    process.env["SOURCE_DATE_EPOCH"] ??
+    run(isClone ? ["git", "log", "-1", "--format=%ct"] : ["date", "+%s"]).trim();
   const sameEverywhere = [
     "--sort=name",
     "--owner=0",

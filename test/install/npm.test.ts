@@ -1,7 +1,7 @@
-/** The npm package, installed with the machine's own Node.js and npm. The git URL has the last commit, not the working tree. */
+/** The npm package, installed with the machine's own Node.js and npm. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { scratchFolder, sh } from "./support/installed.ts";
 
 const scratch = scratchFolder();
@@ -13,9 +13,9 @@ const NPM = {
 
 const SOURCES = {
   "the file of a release": "package=$DIST/caxton-$VERSION.tgz",
-  "npm pack in a fresh clone": `git clone -q "$REPOSITORY" clone; (cd clone && npm pack --silent --pack-destination ..)
+  "npm pack in a fresh clone": `git clone -q ../origin.git clone; (cd clone && npm pack --silent --pack-destination ..)
     rm -rf clone; package=$(echo "$PWD"/caxton-*.tgz)`,
-  "a git URL": 'package=git+file://$REPOSITORY#$(git -C "$REPOSITORY" rev-parse HEAD)',
+  "a git URL": 'package=git+file://$(cd .. && pwd | sed "s/ /%20/g")/origin.git',
 };
 const PLACES = {
   "in a project":
@@ -23,6 +23,13 @@ const PLACES = {
   globally:
     'npm install --global --prefix "$PWD/global" "$package"; export PATH="$PWD/global/bin:$PATH"',
 };
+
+// Commits the working tree, which may have changes or no history.
+beforeAll(() => {
+  const git =
+    'git --git-dir=origin.git --work-tree="$REPOSITORY" -c user.name=test -c user.email=test@example.org';
+  sh(scratch, `git init -q --bare origin.git; ${git} add --all; ${git} commit -qm test`);
+});
 
 test.for([
   ["the file of a release", "globally"],
