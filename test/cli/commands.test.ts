@@ -494,7 +494,7 @@ test("these tests run every command that calls a server", () => {
     ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
   ];
   const elsewhere = [
-    ...["server", "storage", "apply", "agent init", "agent test", ...backups],
+    ...["server", "demo", "migrate", "storage", "apply", "agent init", "agent test", ...backups],
     ...cluster.map((name) => `cluster ${name}`),
     ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
     ...["agent versions", "agent rollback", "actor pin", "actor unpin"],
