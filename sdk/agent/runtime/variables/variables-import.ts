@@ -82,7 +82,8 @@ class Import {
     this.pair(variables);
     olds.place(isMigrating);
     this.readData(header, variables);
-    const values = this.take(variables, header.migrations.length);
+    const own = variables.filter(({ file, target }) => file !== NO_FILE || target !== undefined);
+    const values = this.take(own, header.migrations.length);
     if (!isMigrating && report.kept.length + parked.size > 0)
       requireSameEnums(header.enums, report);
     this.instances.adapt(report, reader.uncarried);
@@ -246,7 +247,6 @@ class Import {
           : undefined;
         if (fresh?.kind === contents.CODE && isCode(now))
           moves.push(() => fill(fresh.value as object, fresh.kind, fresh));
-        if (old?.file === NO_FILE) continue;
         const hasData = !report.isDropped(key) && merger.hasData(now, base);
         if (!hasData && isTold) report.gone.push(key);
         if (hasData && !report.isRollback && old?.isParked !== true)
