@@ -19,6 +19,10 @@ export class InFlight<T> {
     return request;
   }
 
+  entries(): MapIterator<[id: number, request: T]> {
+    return this.#requests.entries();
+  }
+
   takeAll(isMeant: (request: T) => boolean = () => true): T[] {
     return [...this.#requests].flatMap(([id, each]) => (isMeant(each) ? [this.take(id)!] : []));
   }

@@ -13,7 +13,12 @@ interface SentError {
 }
 
 export type Content =
-  | { readonly type: "message"; readonly message: NodeMessage }
+  | {
+      readonly type: "message";
+      readonly message: NodeMessage;
+      /** Ids of the requests for whose answers the sender has waited long, by their receivers. Earlier releases ignore it. */
+      readonly awaited?: ReadonlyMap<string, readonly number[]>;
+    }
   | {
       readonly type: "request";
       readonly id: number;

@@ -3,7 +3,8 @@
  * all nodes. Messages go through a third node while a link is cut (links.ts).
  *
  * Owns the requests in flight. Each ends exactly once: with its answer, after its timeout, or when the other node is
- * dead.
+ * dead. NATS may lose a request or its answer between two living nodes. So reports name the requests that have waited long,
+ * and a receiver fails those that it does not work on. The caller repeats them then, and not only after its timeout.
  */
 import type { Subscription } from "@nats-io/transport-node";
 import { checkClusterVersion } from "../../base/cluster-version.ts";
@@ -29,9 +30,12 @@ const PAYLOAD_BYTES_DEFAULT = 1024 * 1024;
 const RETRY_AFTER_MS = 100;
 const IDS_PER_PROCESS = 2 ** 20;
 const WARNING_MS = 10_000;
+/** Age from which a request is named in a report, and the time between two such reports. */
+const AWAITED_MS = 2000;
 
 interface Pending {
   readonly to: string;
+  readonly sentAtMs: number;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
 }
@@ -53,6 +57,9 @@ export class NatsTransport implements Transport {
   private readonly warnings = new RateLimiter(WARNING_MS);
   /** Ids begin at random. An answer to a request of an earlier process of this node must not answer another request. */
   private readonly pending: InFlight<Pending>;
+  private readonly reminders = new RateLimiter(AWAITED_MS);
+  /** Senders and ids of the requests that this node works on. */
+  private readonly working = new Set<string>();
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
     const { connection, config } = options;
@@ -83,7 +90,20 @@ export class NatsTransport implements Transport {
   }
 
   post(to: string, message: NodeMessage): void {
-    this.send(to, { type: "message", message });
+    const awaited = message.kind === "report" ? this.awaited() : undefined;
+    this.send(to, { type: "message", message, ...(awaited !== undefined && { awaited }) });
+  }
+
+  private awaited(): Map<string, number[]> | undefined {
+    const nowMs = this.options.clock.monotonicMs();
+    if (!this.reminders.isDue(nowMs)) return undefined;
+    const awaited = new Map<string, number[]>();
+    for (const [id, { to, sentAtMs }] of this.pending.entries()) {
+      if (nowMs - sentAtMs < AWAITED_MS) break;
+      if (!awaited.has(to)) awaited.set(to, []);
+      awaited.get(to)!.push(id);
+    }
+    return awaited.size > 0 ? awaited : undefined;
   }
 
   request<K extends NodeRequestKind>(
@@ -93,7 +113,7 @@ export class NatsTransport implements Transport {
     timeoutMs: number,
   ): Promise<NodeRequests[K]["answer"]> {
     const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
-    const id = this.pending.add({ to, ...ends });
+    const id = this.pending.add({ to, sentAtMs: this.options.clock.monotonicMs(), ...ends });
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
     promise.then(cancelTimeout, cancelTimeout);
@@ -167,6 +187,9 @@ export class NatsTransport implements Transport {
           const nowMs = this.options.clock.monotonicMs();
           this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
         }
+        for (const id of envelope.awaited?.get(this.self) ?? []) {
+          if (!this.working.has(`${from} ${id}`)) this.sendError(from, id, unanswered(this.self));
+        }
         this.handler.received(from, message);
         return;
       }
@@ -192,6 +215,8 @@ export class NatsTransport implements Transport {
 
   private async answer(envelope: Envelope & { type: "request" }): Promise<void> {
     const { from: to, id, kind, request } = envelope;
+    const key = `${to} ${id}`;
+    this.working.add(key);
     try {
       this.checkSender(envelope);
       this.send(to, {
@@ -200,9 +225,15 @@ export class NatsTransport implements Transport {
         answer: await this.handler.answer(kind, request as never),
       });
     } catch (thrown) {
-      const { code, message, findings, retryAfterMs } = asCaxtonError(thrown);
-      this.send(to, { type: "error", id, error: { code, message, findings, retryAfterMs } });
+      this.sendError(to, id, asCaxtonError(thrown));
+    } finally {
+      this.working.delete(key);
     }
+  }
+
+  private sendError(to: string, id: number, error: CaxtonError): void {
+    const { code, message, findings, retryAfterMs } = error;
+    this.send(to, { type: "error", id, error: { code, message, findings, retryAfterMs } });
   }
 }
 

@@ -8,20 +8,26 @@ import { NatsTransport } from "../../../src/cluster/transport/nats-transport.ts"
 import type { TransportHandler } from "../../../src/cluster/transport/node-messages.ts";
 import { Wires } from "../../support/wires.ts";
 
-const wires = new Wires<string>((_from, _to, arrive) => {
-  arrive();
+let silenced = "";
+let nowMs = 0;
+const wires = new Wires<string>((from, _to, arrive) => {
+  if (from !== silenced) arrive();
 });
 
 function nodeOf(self: string, seed: number, answer?: () => Promise<unknown>): NatsTransport {
   const config = loadConfig({ sets: [`node.id=${self}`] });
-  const time = { clock: systemClock, scheduler: systemScheduler };
+  const time = { clock: { ...systemClock, monotonicMs: () => nowMs }, scheduler: systemScheduler };
   const options = {
     config,
     connection: wires.connect(self),
     log: pino({ enabled: false }),
     ...time,
   };
-  const handler = { clusterVersion: () => 1, answer } as unknown as TransportHandler;
+  const handler = {
+    clusterVersion: () => 1,
+    answer,
+    received: () => undefined,
+  } as unknown as TransportHandler;
   return new NatsTransport(options, new SeededRandom(seed), handler);
 }
 
@@ -37,4 +43,33 @@ test("an answer to an earlier process of a node does not answer a request of the
   answers[0]!("first");
   answers[1]!("second");
   expect(await restarted).toBe("second");
+});
+
+test("fails a request that was lost, or whose answer was, and keeps one that is worked on", async () => {
+  const answers: ((text: string) => void)[] = [];
+  nodeOf("owner", 1, () => new Promise((resolve) => answers.push(resolve)));
+  const caller = nodeOf("caller", 2);
+  const ends: unknown[] = [];
+  const request = (name: string): Promise<unknown> =>
+    caller.request("owner", "ask", {} as never, 86_400_000).then(
+      (answer) => ends.push(answer),
+      ({ code }) => ends.push(`${name}: ${code}`),
+    );
+  const [slow] = [request("slow"), request("lost answer")];
+  silenced = "caller";
+  void request("lost request");
+  silenced = "owner";
+  answers[1]!("never arrives");
+  await new Promise(setImmediate);
+  silenced = "";
+  nowMs += 10_000;
+  caller.post("owner", { kind: "report", report: { id: "caller", open: [] } as never });
+  answers[0]!("slow answer");
+  await slow;
+  caller.close();
+  expect(ends).toEqual([
+    "lost answer: PARTITION_UNAVAILABLE",
+    "lost request: PARTITION_UNAVAILABLE",
+    "slow answer",
+  ]);
 });
