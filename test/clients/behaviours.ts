@@ -135,7 +135,7 @@ const REPEATS: Behaviours = {
   }) {
     for (const endpoint of endpoints) {
       const client = await connect({ endpoints: [endpoint] });
-      await client("ask", { to, text: "" });
+      await client("send", { to, text: "" });
       const asked = client("ask", { to, text: "", performative: "sleep", timeoutMs: 500 });
       await expect(asked).rejects.toMatchObject({
         code: "ASK_TIMEOUT",
