@@ -53,7 +53,7 @@ test("fails a request that was lost, or whose answer was, and keeps one that is 
   const request = (name: string): Promise<unknown> =>
     caller.request("owner", "ask", {} as never, 86_400_000).then(
       (answer) => ends.push(answer),
-      ({ code }) => ends.push(`${name}: ${code}`),
+      (error: unknown) => ends.push(`${name}: ${(error as { code: string }).code}`),
     );
   const [slow] = [request("slow"), request("lost answer")];
   silenced = "caller";
