@@ -52,11 +52,17 @@ test("a restarted node is not ready until its copy is complete", async () => {
   await machines.stop("SIGTERM", other);
   await machines.stop("SIGTERM", restarted);
   const [grpc, http] = [await freePort(), await freePort()];
-  const sets = [`api.grpc.port=${grpc}`, `api.http.port=${http}`];
-  machines.options.set(restarted, { ...machines.options.get(restarted)!, sets });
+  const sets = [`api.grpc.port=${grpc}`, `api.http.port=${http}`, "log.level=info"];
+  const waits = Promise.withResolvers<string>();
+  const logged = (line: string): void => {
+    if (line.includes("to complete its copy")) waits.resolve("waits");
+  };
+  machines.options.set(restarted, { ...machines.options.get(restarted)!, sets, logged });
   const starting = machines.start(restarted);
   const readyz = async () => (await fetch(`http://127.0.0.1:${http}/readyz`)).text();
   await expect.poll(readyz, PATIENTLY).not.toContain("starting");
+  // The node is also not ready while its first check runs, so the test waits for a result.
+  expect(await Promise.race([waits.promise, starting.then(() => "ready")])).toBe("waits");
 
   const reason = "storage: the node's copy of the data is not complete yet";
   const client = connectClient({ endpoint: `127.0.0.1:${grpc}`, ...REPEATING });
