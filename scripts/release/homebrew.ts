@@ -1,5 +1,5 @@
 /** Writes the Homebrew formula caxton.rb, which installs the archives. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -26,7 +26,7 @@ export function makeFormula(release: Release): void {
 function checksumOf(archive: string): string {
   if (!existsSync(archive))
     throw new ReleaseError(`${archive} is missing.`, "Run the step archive too.");
-  return createHash("sha256").update(readFileSync(archive)).digest("hex");
+  return hash("sha256", readFileSync(archive));
 }
 
 /** Returns a string literal of Ruby. */

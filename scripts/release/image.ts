@@ -2,17 +2,13 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ARCHITECTURES } from "./package-files.ts";
 import { folderOf, nameOf, type Platform, type Release } from "./release.ts";
 import { run } from "./run.ts";
 
-const ARCHITECTURES: Partial<Record<Platform, string>> = {
-  "linux-x64": "amd64",
-  "linux-arm64": "arm64",
-};
-
 export function buildImages(release: Release): void {
   for (const platform of release.platforms) {
-    const architecture = ARCHITECTURES[platform];
+    const architecture = ARCHITECTURES[platform]?.deb;
     if (architecture === undefined) continue;
     console.error(`release: image for ${architecture}`);
     const work = mkdtempSync(join(tmpdir(), "caxton-image-"));

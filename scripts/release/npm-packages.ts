@@ -12,10 +12,7 @@ export interface LockedPackage {
   readonly version: string;
   readonly integrity: string;
   readonly license?: string;
-  readonly dev?: boolean;
-  readonly optional?: boolean;
   readonly dependencies?: Readonly<Record<string, string>>;
-  readonly peerDependencies?: Readonly<Record<string, string>>;
 }
 
 const lock = JSON.parse(readFileSync(join(REPOSITORY, "package-lock.json"), "utf8")) as {

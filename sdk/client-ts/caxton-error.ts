@@ -2,7 +2,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { ErrorDetail, type Finding } from "../../src/gen/caxton/v1/error.ts";
 import { connectionFailure, isConnectionFailure } from "./connection-failure.ts";
 
-const ERROR_TRAILER = "caxton-error-bin";
+export const ERROR_TRAILER = "caxton-error-bin";
 
 /** Error of a failed call. Contains the server's answer, or says that there was no answer. */
 export class CaxtonError extends Error {

@@ -4,7 +4,7 @@ import { Metadata, status } from "@grpc/grpc-js";
 import { asset } from "../../src/base/assets.ts";
 import { ERRORS } from "../../src/base/errors.ts";
 import { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
-import { CaxtonError } from "../client-ts/index.ts";
+import { CaxtonError, ERROR_TRAILER } from "../client-ts/caxton-error.ts";
 
 /** A variable of `env` whose value is undefined is removed. */
 export function spawnCaxton(
@@ -38,7 +38,7 @@ export function errorOf(printed: string, endpoint = ""): CaxtonError {
       retryable: known.retryable,
     };
     metadata.set(
-      "caxton-error-bin",
+      ERROR_TRAILER,
       Buffer.from(ErrorDetail.encode(ErrorDetail.create(detail)).finish()),
     );
   }

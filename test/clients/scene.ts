@@ -1,4 +1,4 @@
-/** What a behaviour gets to work with, and steps that several behaviours share. */
+/** The cluster, actor and clients of one behaviour, and steps that several behaviours share. */
 import { expect, onTestFinished, vi } from "vitest";
 import { PATIENTLY } from "../cluster-cases/clients.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";

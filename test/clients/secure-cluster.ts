@@ -43,7 +43,7 @@ const COUNTER = `
 
 export interface SecureCluster {
   readonly nodes: TestCluster;
-  /** Of the nodes a, b and c. */
+  /** Endpoints of the nodes a, b and c. */
   readonly endpoints: readonly string[];
   readonly certificate: Certificate;
   /** A token with the name "shop". */
