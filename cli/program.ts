@@ -16,6 +16,7 @@ import { deadLetterCommand } from "./commands/dead-letter.ts";
 import { flagCommand } from "./commands/flag.ts";
 import { messageCommand } from "./commands/message.ts";
 import { migrateCommand } from "./commands/migrate.ts";
+import { namespaceCommand } from "./commands/namespace.ts";
 import { healthCommand, nodeCommand } from "./commands/node.ts";
 import { rolloutCommand } from "./commands/rollout.ts";
 import { scheduleCommand } from "./commands/schedule.ts";
@@ -78,6 +79,7 @@ export function createProgram(showGlobalOptions = true): Command {
     supervisorCommand(),
     nodeCommand(),
     clusterCommand(),
+    namespaceCommand(),
     authCommand(),
     secretCommand(),
     backupCommand(),

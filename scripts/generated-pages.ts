@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createProgram } from "../cli/program.ts";
 import { manifestSchema } from "../src/actors/agent/manifest.ts";
+import { namespaceSchema } from "../src/actors/agent/namespace.ts";
 import { ApiMetrics } from "../src/api/index.ts";
 import { variableName } from "../src/base/config/config.ts";
 import { configSchema } from "../src/base/config/config-schema.ts";
@@ -68,17 +69,24 @@ const RELOAD_TEXT = `- \`caxton config validate FILE\` checks a file. It needs n
 - \`caxton config reload\` and SIGHUP read the file, the environment and \`--set\` again. Settings with "reload" in the column
   "changes by" change at once. The command lists the others, which need a restart. If anything is wrong, nothing changes.`;
 
-function manifestPage(): string {
-  const rows = settingsOf(manifestSchema).map((setting) => [
+function keysOf(schema: typeof manifestSchema | typeof namespaceSchema): string {
+  const rows = settingsOf(schema).map((setting) => [
     code(setting.path),
     valueText(setting),
     setting.defaultText ?? (isRequired(setting) ? "required" : ""),
     setting.description,
   ]);
+  return table(["key", "value", "default", "meaning"], rows);
+}
+
+function manifestPage(): string {
   return page("Manifest of an agent", [
     "The manifest `agent.yaml` is YAML or JSON. If it has mistakes, the server lists all of them and deploys nothing. Names end with their unit, such as `Bytes`, `Ms` or `Pages`. Keys that you leave out have their defaults. `caxton agent inspect` shows the values of a deployed agent. This is the smallest manifest:",
     "```yaml\napiVersion: caxton/v1\nkind: Agent\nmetadata:\n  name: counter\n```",
-    table(["key", "value", "default", "meaning"], rows),
+    keysOf(manifestSchema),
+    "## Manifest of a namespace",
+    "`caxton apply` reads it too. [Namespaces](namespaces.md) says what a declaration changes.",
+    keysOf(namespaceSchema),
   ]);
 }
 

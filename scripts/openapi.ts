@@ -27,6 +27,7 @@ type Json = Record<string, unknown>;
 const REQUIRED: Readonly<Record<string, readonly string[]>> = {
   OutgoingMessage: ["receiver"],
   DeployAgentRequest: ["manifest"],
+  SetNamespaceRequest: ["manifest"],
   SetSecretRequest: ["namespace", "name", "value"],
   CreateTokenRequest: ["name"],
 };

@@ -17,6 +17,7 @@ import {
   type SubscribeMessagesRequest,
   type SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
+import { NamespaceServiceService } from "../../src/gen/caxton/v1/namespace.ts";
 import { NodeServiceService } from "../../src/gen/caxton/v1/node.ts";
 import { ReleaseServiceService } from "../../src/gen/caxton/v1/release.ts";
 import { FlagServiceService } from "../../src/gen/caxton/v1/flag.ts";
@@ -110,6 +111,7 @@ export class CaxtonClient {
   readonly cluster;
   readonly tokens;
   readonly secrets;
+  readonly namespaces;
   readonly #channel: Channel;
   readonly #client: string;
 
@@ -139,6 +141,7 @@ export class CaxtonClient {
     this.cluster = callsOf(channel, ClusterServiceService);
     this.tokens = callsOf(channel, TokenServiceService);
     this.secrets = callsOf(channel, SecretServiceService);
+    this.namespaces = callsOf(channel, NamespaceServiceService);
   }
 
   /**

@@ -2,6 +2,7 @@ export {
   agentOf,
   escapeAddress,
   escapePrefix,
+  namespaceOf,
   partitionOfReceiver,
   plainAddress,
   unescapeAddress,
@@ -14,6 +15,9 @@ export {
   type RequestSignature,
   routeWarnings,
 } from "./agent/http-routes.ts";
+export { compileNamespace, type NamespaceSpec, namespaceText } from "./agent/namespace.ts";
+export type { NamespaceInfo } from "./contract/namespaces.ts";
+export type { DeclaredNamespace } from "./deploy/namespace-registry.ts";
 export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";

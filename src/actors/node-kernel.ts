@@ -8,6 +8,7 @@ import { AgentUpkeep } from "./admin/agent-upkeep.ts";
 import { BlobSweep } from "./admin/blob-sweep.ts";
 import { DeadLetterAdmin } from "./admin/dead-letter-admin.ts";
 import { FlagAdmin } from "./admin/flag-admin.ts";
+import { NamespaceAdmin } from "./admin/namespace-admin.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
 import { ReleaseAdmin } from "./admin/release-admin.ts";
@@ -32,6 +33,7 @@ export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 
 export class LocalKernel implements RunningKernel {
   readonly agents: AgentAdmin;
+  readonly namespaces: NamespaceAdmin;
   readonly releases: ReleaseAdmin;
   readonly agentLogs: AgentLog;
   readonly messages: MessageOperations;
@@ -55,7 +57,7 @@ export class LocalKernel implements RunningKernel {
 
   constructor(options: KernelOptions, data: KernelData, agentLogs: AgentLog) {
     const { config, log, storage, watcher, faultPoint = () => undefined } = options;
-    const { registry, hold } = data;
+    const { registry, namespaces, hold } = data;
     [this.#options, this.#data, this.agentLogs] = [options, data, agentLogs];
     const builds = (this.#builds = new BuildProcesses(config.limits));
     this.#runtime = new NodeRuntime(options, data, {
@@ -77,6 +79,8 @@ export class LocalKernel implements RunningKernel {
     const changes = { ...shared, controller, rollouts };
     const deployer = new Deployer({ ...changes, limits, builds });
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer }));
+    const bytesMax = Math.floor(limits.frameBytesMax / 2);
+    this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     const checkpointMs = snapshots.intervalMs;
     this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, log });
     this.#rolloutDriver = new RolloutDriver({ ...changes, isDriver: () => pool.isReady(0) });
@@ -127,12 +131,14 @@ export class LocalKernel implements RunningKernel {
     const { open } = pool;
     await Promise.all(open.map((partition) => reconcile(this.#data.registry, partition, local)));
     if (open.length > 0) await this.agents.removeUnused();
+    this.namespaces.start();
     this.#runtime.runSchedules();
     this.#upkeep.start();
     this.#rolloutDriver.start();
   }
 
   async stop(): Promise<void> {
+    this.namespaces.stop();
     this.#upkeep.stop();
     this.#rolloutDriver.stop();
     const stopped = this.#runtime.stop();

@@ -15,6 +15,7 @@ import {
 import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
+import type { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
 import { SecretStore } from "./egress/secrets/secret-store.ts";
 import { EventFeed } from "./history/event-feed.ts";
@@ -44,6 +45,7 @@ const TIME = { clock: systemClock, scheduler: systemScheduler };
 /** The stored data that a kernel starts from. */
 export interface KernelData {
   readonly registry: AgentRegistry;
+  readonly namespaces: NamespaceRegistry;
   readonly identity: NodeIdentity;
   readonly hold: StorageHold;
 }

@@ -2,6 +2,7 @@
 import { StorageHold } from "../storage/index.ts";
 import { openAgentLog } from "./admin/agent-log.ts";
 import { AgentRegistry } from "./deploy/agent-registry.ts";
+import { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { withinFrames } from "./log/frame-limits.ts";
 import { nodeIdentity } from "./log/node-identity.ts";
@@ -15,14 +16,15 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
   const registry = new AgentRegistry(storage, options.join !== undefined);
-  await registry.refresh();
+  const namespaces = new NamespaceRegistry(storage);
+  await Promise.all([registry.refresh(), namespaces.refresh()]);
   // The release that wrote such data had no clusters.
   if (!config.cluster.enabled) {
     const { incarnation } = identity;
     await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
   }
   const agentLogs = await openAgentLog(options, registry);
-  const data = { registry, identity, hold };
+  const data = { registry, namespaces, identity, hold };
   const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);
   try {
     await kernel.start();

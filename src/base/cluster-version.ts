@@ -5,16 +5,27 @@
  * 1: the formats of releases that had no cluster version
  * 2: frame 5 and checkpoint 8
  * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
+ * 4: roles, grants, namespaces and quotas
  */
 import { CaxtonError } from "./errors.ts";
 
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 3;
+export const CLUSTER_VERSION = 4;
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {
   if (version <= CLUSTER_VERSION) return version;
   const text = `${subject} has cluster version ${version}; this release supports up to ${CLUSTER_VERSION}.`;
   throw new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
+
+/** The cluster version from which all nodes enforce roles, namespaces and quotas. Earlier nodes would ignore them. */
+export const TEAMS_CLUSTER_VERSION = 4;
+
+/** Throws CLUSTER_VERSION_TOO_OLD if the cluster does not allow a feature yet. `feature` begins the error's text. */
+export function requireClusterVersion(feature: string, needed: number, present: number): void {
+  if (present >= needed) return;
+  const text = `${feature} needs cluster version ${needed}, and the cluster has version ${present}.`;
+  throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
 }

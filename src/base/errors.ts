@@ -1,4 +1,5 @@
 import { AGENT_ERRORS } from "./error-codes/agent.ts";
+import { NAMESPACE_ERRORS } from "./error-codes/namespace.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
 import { RELEASE_ERRORS } from "./error-codes/release.ts";
 import { REQUEST_ERRORS } from "./error-codes/request.ts";
@@ -9,6 +10,7 @@ export const ERRORS = {
   ...REQUEST_ERRORS,
   ...AGENT_ERRORS,
   ...RELEASE_ERRORS,
+  ...NAMESPACE_ERRORS,
   ...NODE_ERRORS,
   ...STORAGE_ERRORS,
 };

@@ -20,6 +20,7 @@ import type {
   MessageSubscriber,
 } from "./watch.ts";
 import type { FlagOperations } from "./flags.ts";
+import type { NamespaceOperations } from "./namespaces.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
@@ -426,6 +427,7 @@ export interface NodeStatus {
 /** All operations of a node's kernel, by subject. */
 export interface NodeKernel {
   readonly agents: AgentOperations;
+  readonly namespaces: NamespaceOperations;
   readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;
   readonly messages: MessageOperations;

@@ -2,7 +2,7 @@
  * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
  * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
  */
-import { CaxtonError } from "../../base/errors.ts";
+import { requireClusterVersion } from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { KernelWatcher } from "../contract/kernel-watcher.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
@@ -110,8 +110,7 @@ export class AgentController {
   /** `feature` begins the text of the error. */
   requireGenerations(record: AgentRecord | undefined, feature: string): void {
     if (this.hasGenerations(record)) return;
-    const text = `${feature} needs cluster version ${SIDE_BY_SIDE_CLUSTER_VERSION}, and the cluster has version ${this.clusterVersion}.`;
-    throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
+    requireClusterVersion(feature, SIDE_BY_SIDE_CLUSTER_VERSION, this.clusterVersion);
   }
 
   async remove(record: AgentRecord): Promise<void> {

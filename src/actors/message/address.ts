@@ -63,6 +63,17 @@ export function agentOf(address: string): string {
   return address.slice(0, address.lastIndexOf("/"));
 }
 
+/** Returns the namespace in an actor's address, or in the name of an agent in the form `namespace/name`. */
+export function namespaceOf(address: string): string {
+  return address.slice(0, address.indexOf("/"));
+}
+
+/** Splits the name of an agent in the form `namespace/name`. */
+export function splitAgent(agent: string): { readonly namespace: string; readonly name: string } {
+  const namespace = namespaceOf(agent);
+  return { namespace, name: agent.slice(namespace.length + 1) };
+}
+
 /** Parses an actor address in its escaped form. Throws INVALID_ADDRESS if the address is not valid. */
 export function parseAddress(escaped: string): Address {
   return parsed(escaped, (key) => unescapeKey(key, escaped));

@@ -66,6 +66,9 @@ export function applyControl(
     case "schedule-pause":
       follow.scheduled = changeSchedule(state, control);
       break;
+    case "namespaces":
+      state.setNamespaces(control);
+      break;
     case "dead-letter-drop":
       state.deadLetters.remove(control.seq);
       break;

@@ -1,4 +1,6 @@
+import { TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
+import type { NamespacesControl } from "./state/namespace-rules.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
 
 /** Rare changes of a partition's state, such as deployments and quarantines. Each change is a log entry in JSON. */
@@ -22,6 +24,7 @@ export type Control =
   /** Allows the formats of this cluster version in all later entries and checkpoints. */
   | { readonly kind: "cluster-version"; readonly version: number }
   | SkipLost
+  | NamespacesControl
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }
@@ -117,9 +120,11 @@ export interface SkipLost {
   readonly sendNoMin: number;
 }
 
-/** Whether only the checkpoints of cluster version 3 can store the change. */
-export function needsClusterVersion3(control: Control): boolean {
-  return control.kind === "pin" || ("generation" in control && control.generation !== undefined);
+/** Returns the first cluster version whose checkpoints can store the change, or undefined if all can. */
+export function clusterVersionFor(control: Control): number | undefined {
+  if (control.kind === "namespaces") return TEAMS_CLUSTER_VERSION;
+  const hasGeneration = "generation" in control && control.generation !== undefined;
+  return control.kind === "pin" || hasGeneration ? 3 : undefined;
 }
 
 /** A deployment as the log stores it. The id of the agent revision is in the field `environment`. */

@@ -9,7 +9,7 @@
  * 2. A partition has only one processor at a time, and a processor writes frames of only one epoch.
  */
 import type { NodeCounts } from "../contract/counts.ts";
-import { encodeControl, needsClusterVersion3 } from "./control.ts";
+import { clusterVersionFor, encodeControl } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -279,7 +279,8 @@ export class PartitionProcessor {
   /** Writes a control entry to the log and applies its change. `done` is called when the entry is durable. */
   control(control: Control, done?: () => void): void {
     // The sender knows that the cluster version has risen. This partition may not have heard that yet.
-    if (needsClusterVersion3(control)) this.control({ kind: "cluster-version", version: 3 });
+    const version = clusterVersionFor(control);
+    if (version !== undefined) this.control({ kind: "cluster-version", version });
     const json = encodeControl(control);
     const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
@@ -329,6 +330,7 @@ export class PartitionProcessor {
    */
   private isApplied(control: Control): boolean {
     if (control.kind === "cluster-version") return control.version <= this.state.clusterVersion;
+    if (control.kind === "namespaces") return control.generation <= this.state.namespaceGeneration;
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);
       return actor === undefined || !mustRestore(actor);

@@ -22,6 +22,7 @@ import {
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
+import type { NamespacesControl } from "../state/namespace-rules.ts";
 import { PendingMessage } from "../state/pending-message.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
@@ -30,7 +31,8 @@ import { readFlags } from "./flag-checkpoint.ts";
 
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
- * short requests, version 7 has no cluster version, and version 8 has no rollouts, pins, restore points and flags.
+ * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags, and
+ * version 9 has no namespaces.
  */
 export const VERSION_MIN = 4;
 
@@ -58,8 +60,15 @@ class CheckpointReader {
     });
     this.rest();
     if (this.version >= 9) readFlags(reader, agents, actors);
+    if (this.version >= 10) this.namespaces();
     reader.end();
     return log;
+  }
+
+  private namespaces(): void {
+    const generation = this.reader.f64();
+    const rules = JSON.parse(this.reader.utf8()) as NamespacesControl["rules"];
+    this.state.setNamespaces({ generation, rules });
   }
 
   private header(): PartitionLogEnd {

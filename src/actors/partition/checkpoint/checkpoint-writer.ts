@@ -17,8 +17,8 @@ import { sequenceOf } from "../state/turn-index.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-/** Cluster version 2 writes version 8. Cluster version 1 writes 7 if there are short requests, and otherwise 6. */
-export const CHECKPOINT_VERSION = 9;
+/** Cluster versions 2 and 3 write versions 8 and 9. Cluster version 1 writes 7 if there are short requests, and otherwise 6. */
+export const CHECKPOINT_VERSION = 10;
 
 const PHASE_FREE = 0;
 export const PHASE_BACKOFF = 1;
@@ -62,7 +62,7 @@ class CheckpointWriter {
     const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
     if (state.clusterVersion >= 2) {
-      writer.u32(state.clusterVersion === 2 ? 8 : CHECKPOINT_VERSION);
+      writer.u32(state.clusterVersion < 4 ? state.clusterVersion + 6 : CHECKPOINT_VERSION);
       writer.u32(state.clusterVersion);
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
@@ -120,8 +120,14 @@ class CheckpointWriter {
     );
     this.rest();
     if (state.clusterVersion >= 3) writeFlags(writer, agents, actors);
+    if (state.clusterVersion >= 4) this.namespaces();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
+  }
+
+  private namespaces(): void {
+    this.writer.f64(this.state.namespaceGeneration);
+    this.writer.utf8(JSON.stringify([...this.state.namespaces]));
   }
 
   private rollout({ generation, canary, restoreAtMs }: AgentShare): void {

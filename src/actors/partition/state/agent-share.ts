@@ -1,5 +1,6 @@
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { isInCanary } from "../../agent/canary.ts";
+import { namespaceOf } from "../../message/address.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { Actor } from "./actor.ts";
 import { Usage } from "./usage.ts";
@@ -20,6 +21,7 @@ export interface ScheduleProgress {
 /** The part of an agent that is in one partition: the agent's actors there, and their use of the agent's limits. */
 export class AgentShare {
   readonly name: string;
+  readonly namespace: string;
   /** Stable revision of the agent. Actors whose memory belongs to another revision keep that until they are upgraded. */
   revision: AgentRevision;
   /** Revision that a rollout gives to a share of the keys. */
@@ -52,6 +54,7 @@ export class AgentShare {
 
   constructor(name: string, revision: AgentRevision) {
     this.name = name;
+    this.namespace = namespaceOf(name);
     this.revision = revision;
   }
 

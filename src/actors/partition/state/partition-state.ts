@@ -45,6 +45,7 @@ import { type ClientMessage, clientKeyOf } from "./client-message.ts";
 import { DeadLetterStore } from "./dead-letter-store.ts";
 import type { DeadLetterRecord } from "./dead-letter-store.ts";
 import type { MessageQueue } from "./message-queue.ts";
+import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
@@ -103,6 +104,9 @@ export class PartitionState {
   readonly limits: NodeLimits;
   readonly actors = new ActorTable();
   readonly agents = new Map<string, AgentShare>();
+  /** The declared namespaces. Each change replaces the map. */
+  namespaces: ReadonlyMap<string, NamespaceRules> = new Map();
+  namespaceGeneration = 0;
   readonly revisions = new RevisionReferences();
   readonly clients: ClientIds;
   readonly deadLetters: DeadLetterStore;
@@ -171,6 +175,11 @@ export class PartitionState {
     let bytes = 0;
     for (const outbox of this.outboxes.values()) bytes += outbox.bytes;
     return bytes;
+  }
+
+  setNamespaces({ generation, rules }: Omit<NamespacesControl, "kind">): void {
+    this.namespaces = new Map(rules);
+    this.namespaceGeneration = generation;
   }
 
   outbox(destination: number): Outbox {

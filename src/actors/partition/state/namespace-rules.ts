@@ -1,0 +1,11 @@
+/** What a partition knows of the declared namespaces. It is logged, so recovery may depend on it. */
+import type { NamespaceSpec } from "../../agent/namespace.ts";
+
+export type NamespaceRules = Pick<NamespaceSpec, "callers" | "quota">;
+
+/** The control entry that replaces all declared namespaces. A partition ignores it unless its generation is newer. */
+export interface NamespacesControl {
+  readonly kind: "namespaces";
+  readonly generation: number;
+  readonly rules: readonly (readonly [name: string, rules: NamespaceRules])[];
+}

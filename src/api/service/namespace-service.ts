@@ -1,0 +1,36 @@
+import { type NamespaceInfo, namespaceText } from "../../actors/index.ts";
+import type { Namespace, NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
+import type { ApiContext } from "../request.ts";
+import type { Methods } from "./method.ts";
+
+export function namespaceService({
+  kernel: { namespaces },
+}: ApiContext): Methods<NamespaceServiceService> {
+  return {
+    setNamespace: async ({ manifest, dryRun: isDryRun, mustBeNew }) => {
+      const change = await namespaces.set({ manifest, isDryRun, mustBeNew });
+      return { ...change, namespace: encode(change.namespace) };
+    },
+    getNamespace: async ({ name }) => ({ namespace: encode(await namespaces.get(name)) }),
+    listNamespaces: async () => ({ namespaces: (await namespaces.list()).map(encode) }),
+    deleteNamespace: async ({ name, force }) => {
+      await namespaces.remove(name, force);
+      return {};
+    },
+  };
+}
+
+function encode({ name, declared, agents }: NamespaceInfo): Namespace {
+  return {
+    name,
+    agents,
+    declared: declared !== undefined,
+    description: declared?.description ?? "",
+    callers: [...(declared?.callers ?? [])],
+    subscribeTopics: [...(declared?.topics.subscribe ?? [])],
+    publishTopics: [...(declared?.topics.publish ?? [])],
+    sharedSecrets: [...(declared?.sharedSecrets ?? [])],
+    manifest: declared === undefined ? "" : namespaceText(declared),
+    changedAtMs: declared?.changedAtMs ?? 0,
+  };
+}

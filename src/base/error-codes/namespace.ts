@@ -1,0 +1,40 @@
+import { define } from "./definition.ts";
+
+/** Errors of declared namespaces. */
+export const NAMESPACE_ERRORS = define({
+  NAMESPACE_NOT_FOUND: {
+    grpc: "NOT_FOUND",
+    http: 404,
+    retryable: false,
+    text: "The namespace is not declared.",
+    hint: "List the namespaces with 'caxton namespace list', or declare one with 'caxton namespace create'.",
+  },
+  NAMESPACE_EXISTS: {
+    grpc: "ALREADY_EXISTS",
+    http: 409,
+    retryable: false,
+    text: "The namespace is declared already, with other settings.",
+    hint: "To change it, edit the output of 'caxton namespace inspect NAME --manifest', and pass it to 'caxton apply'.",
+  },
+  NAMESPACE_NOT_EMPTY: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The namespace has agents, and without its declaration it would be open to all other agents.",
+    hint: "Delete its agents first. To keep them and open the namespace, add --force.",
+  },
+  NAMESPACES_FULL: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The declared namespaces would together be larger than half of limits.frameBytesMax.",
+    hint: "Delete namespaces that are not used, or shorten their lists and descriptions.",
+  },
+  CALLER_NOT_ALLOWED: {
+    grpc: "PERMISSION_DENIED",
+    http: 403,
+    retryable: false,
+    text: "The receiver does not accept messages from the agent that sent this one.",
+    hint: "The receiver's team adds the sender to spec.callers of its agent or its namespace. See docs/namespaces.md.",
+  },
+});
