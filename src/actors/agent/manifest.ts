@@ -11,6 +11,7 @@ import { type EgressRule, egressRulesSchema } from "../egress/egress-rules.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import { compileFlags, type FlagRule } from "./flags.ts";
 import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.ts";
+import { type Quota, quotaSchema } from "./quota.ts";
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
 import { isTopicPattern } from "./topics.ts";
@@ -47,6 +48,8 @@ export interface AgentManifest {
   /** Tools that programs outside the server can call over MCP. */
   readonly tools?: readonly Tool[] | undefined;
   readonly http: readonly HttpRoute[];
+  /** Limits for all actors of the agent together, in the whole cluster. */
+  readonly quota?: Quota | undefined;
 }
 
 export interface AgentLimits {
@@ -279,6 +282,11 @@ export const manifestSchema = z.strictObject({
       schedules: schedulesSchema,
       tools: toolsSchema,
       http: httpRoutesSchema,
+      quota: quotaSchema.optional().meta({
+        description:
+          "Limits for all actors of the agent together, in the whole cluster. See docs/quotas.md.",
+        defaultText: "none",
+      }),
     })
     .prefault({}),
 });

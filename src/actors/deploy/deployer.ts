@@ -2,6 +2,7 @@
  * Deploys agents: builds the uploaded code, registers it, and announces it to all partitions. Builds run in other
  * processes, one at a time per agent. Registrations run one at a time per node.
  */
+import { requireClusterVersion, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
@@ -140,6 +141,9 @@ export class Deployer {
     const before = registry.find(manifest.namespace, manifest.name);
     if (manifest.variantFlags !== undefined) {
       controller.requireGenerations(before, "A flag with variants (spec.flags)");
+    }
+    if (manifest.quota !== undefined) {
+      requireClusterVersion("spec.quota", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
     }
     // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
     await controller.reconcile(agent);
