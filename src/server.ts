@@ -23,11 +23,12 @@ import { systemClock } from "./base/clock.ts";
 import { Lifecycle } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log/log.ts";
 import { RecentLog } from "./base/log/recent-log.ts";
+import { NodeRates, type RateSurroundings } from "./base/rates/node-rates.ts";
 import { systemScheduler } from "./base/scheduler.ts";
 import { stopRequest } from "./base/stop-request.ts";
 import { ServerCertificate } from "./base/tls/server-certificate.ts";
 import { SpanExporter } from "./base/tracing/span-exporter.ts";
-import { ClusterNode } from "./cluster/index.ts";
+import { ClusterNode, type ClusterOperations } from "./cluster/index.ts";
 import { faultPoint } from "./fault-point.ts";
 import { type OpenedNats, type OpenedStorage, openStorage } from "./storage/index.ts";
 
@@ -145,6 +146,7 @@ async function startKernelAndCluster(
 ): Promise<{ kernel: NodeKernel; cluster: ClusterNode | undefined }> {
   const config = live.current;
   const { log } = watchers;
+  const rates = await startRates(config, log, watchers.watcher, lifecycle);
   // In a cluster, the mark says nothing: other nodes may run.
   if (!storage.opening.clean && !config.cluster.enabled) {
     log.warn(storage.opening, "the last stop was not clean");
@@ -169,11 +171,44 @@ async function startKernelAndCluster(
   };
   const kernel = await lifecycle.start(
     "kernel",
-    () => startKernel({ ...settings, ...watchers, storage, availability }),
+    () => startKernel({ ...settings, ...watchers, storage, availability, rates }),
     (running) => running.stop(),
   );
   if (cluster !== undefined) await startCluster(cluster, lifecycle);
+  rates.follow(surroundingsOf(kernel, cluster?.operations, config.node.id));
   return { kernel, cluster };
+}
+
+function surroundingsOf(
+  kernel: NodeKernel,
+  cluster: ClusterOperations | undefined,
+  self: string,
+): RateSurroundings {
+  return {
+    livingNodes: () => cluster?.status().nodes.filter(({ isAlive }) => isAlive).length ?? 1,
+    otherReports: async () => {
+      const parts = (await cluster?.askAll("rates", () => undefined)) ?? [];
+      return parts.flatMap((part) =>
+        "answer" in part && part.node !== self ? (part.answer ?? []) : [],
+      );
+    },
+    hasAgent: (agent) => kernel.agents.manifestOf(agent) !== undefined,
+  };
+}
+
+async function startRates(
+  config: Config,
+  log: Logger,
+  metrics: ApiMetrics,
+  lifecycle: Lifecycle,
+): Promise<NodeRates> {
+  const rates = await lifecycle.start(
+    "rates",
+    () => NodeRates.open(config, log),
+    (opened) => opened.stop(),
+  );
+  metrics.rates.follow(() => rates.report());
+  return rates;
 }
 
 function startCluster(cluster: ClusterNode, lifecycle: Lifecycle): Promise<void> {

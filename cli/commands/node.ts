@@ -54,6 +54,10 @@ export function nodeCommand(): Command {
         if (nodes.length === 1 && !printer.isForPrograms) printer.facts(first!, FACTS);
         else printer.rows(nodes, FACTS);
         if (printer.isWide) printDetails(printer, nodes);
+        if (printer.isForPrograms) return;
+        printer.lines(
+          nodes.flatMap(({ nodeId, warnings }) => warnings.map((text) => `${nodeId}: ${text}`)),
+        );
       }),
     );
   return command;
@@ -90,9 +94,10 @@ export function healthCommand(): Command {
     )
     .action((_: object, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        const { ready, notReady } = (await client.node.getStatus({})).status!;
+        const { ready, notReady, warnings } = (await client.node.getStatus({})).status!;
         const text = ready ? "ready" : `not ready: ${notReady.join("; ")}`;
-        printer.sentence(text, { ready, notReady });
+        const facts = { ready, notReady, ...(warnings.length > 0 && { warnings }) };
+        printer.sentence([text, ...warnings].join("; warning: "), facts);
         if (!ready) process.exitCode = EXIT.unavailable;
       }),
     );

@@ -114,6 +114,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has rolled back a version of an agent"
           description: The log line 'rolled back a rollout' has the agent and the reason. The messages that failed are dead letters.
+      - alert: CaxtonRatesDivided
+        expr: caxton_rates_divided == 1
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} allows only its share of each rate"
+          description: Redis is unavailable, or rates.redis.url is not set; 'caxton node status' says which. Clients that use few nodes are refused below their rate.
       - alert: CaxtonLogLost
         expr: increase(caxton_log_lines_dropped_total[15m]) > 0
         labels: { severity: ticket }

@@ -1,6 +1,7 @@
 /** The configuration of a kernel, and the services that it uses. */
 import type { Config, NodeLimits, RetentionConfig } from "../base/config/config-schema.ts";
 import type { Logger } from "../base/log/log.ts";
+import type { NodeRates } from "../base/rates/node-rates.ts";
 import type { SpanSink } from "../base/tracing/trace.ts";
 import type { Storage, StorageAvailability } from "../storage/index.ts";
 import type { KernelWatcher } from "./contract/kernel-watcher.ts";
@@ -15,6 +16,8 @@ export interface KernelOptions {
   readonly retention?: () => RetentionConfig;
   /** Returns the current limits, which a reload of the configuration may change. */
   readonly limits?: () => NodeLimits;
+  /** The rates that this node shares with others. If undefined, the kernel counts its HTTP calls by itself. */
+  readonly rates?: NodeRates;
   readonly log: Logger;
   readonly watcher?: KernelWatcher;
   /**

@@ -4,6 +4,7 @@
  */
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
+import { Rates } from "../base/rates/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
   type NodeIdentity,
@@ -175,9 +176,10 @@ export class NodeRuntime {
   }
 
   #openGateway(): HttpGateway {
-    const { config, limits, log, watcher } = this.#options;
+    const { config, limits, log, watcher, rates } = this.#options;
     return new HttpGateway({
       config: config.egress,
+      rates: rates?.buckets ?? new Rates(systemClock),
       secrets: this.secrets,
       messageBytesMax: () => (limits?.() ?? config.limits).messageBytesMax,
       log,

@@ -42,6 +42,7 @@ export function createAnswer(ports: AnswerPorts): Answer {
     control: ({ partition, control }) =>
       asOwner(partition, 0, () => own.control(partition, control)),
     "node-status": () => host.kernel().node.status(),
+    rates: async () => host.kernel().node.rates(),
     "supervisor-tree": (options) => host.kernel().node.supervisorTree(options),
     "agent-log": async (part) => host.kernel().agentLogs.part(part),
     drain: async ({ isDraining }) => ports.drain(isDraining),

@@ -135,6 +135,11 @@ export class AgentAdmin implements AgentOperations {
     return this.registry.all().map(({ revision }) => this.registry.revision(revision).manifest);
   }
 
+  manifestOf(agent: string): AgentManifest | undefined {
+    const record = this.registry.named(agent);
+    return record && this.registry.revision(record.revision).manifest;
+  }
+
   topics(): AgentTopics[] {
     return this.manifests().flatMap((manifest) => {
       const { subscribe = [], publish = [] } = manifest;

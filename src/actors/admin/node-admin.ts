@@ -4,6 +4,7 @@
 import { systemClock } from "../../base/clock.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
+import type { NodeRates, RatesReport } from "../../base/rates/node-rates.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -44,6 +45,7 @@ export interface NodeAdminOptions {
   readonly storage: Storage;
   /** Returns the current limits, which a reload of the configuration may change. */
   readonly limits?: () => NodeLimits;
+  readonly rates?: NodeRates;
 }
 
 export class NodeAdmin implements NodeOperations {
@@ -54,13 +56,14 @@ export class NodeAdmin implements NodeOperations {
   private readonly health: NodeHealth;
   private readonly limits: () => NodeLimits;
   private readonly cluster: Pick<Cluster, "unreachable">;
+  private readonly nodeRates: NodeRates | undefined;
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    { config, storage, limits }: NodeAdminOptions,
+    { config, storage, limits, rates }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
@@ -69,6 +72,7 @@ export class NodeAdmin implements NodeOperations {
     this.config = config;
     this.storage = storage;
     this.limits = limits ?? (() => config.limits);
+    this.nodeRates = rates;
     this.pool = pool;
     this.partitions = partitions;
     this.health = health;
@@ -129,6 +133,7 @@ export class NodeAdmin implements NodeOperations {
       startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
+      warnings: [this.nodeRates?.alert].filter((text) => text !== undefined),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
       partitions,
       counts: nodeCounts(this.counts.sums),
@@ -147,6 +152,10 @@ export class NodeAdmin implements NodeOperations {
       limits: { ...this.limits() },
       process: processStatus(),
     };
+  }
+
+  rates(): RatesReport | undefined {
+    return this.nodeRates?.report();
   }
 
   async agentCounts(): Promise<AgentCounts[] | undefined> {

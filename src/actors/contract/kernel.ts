@@ -2,6 +2,7 @@
  * The operations that a node's kernel offers to the gRPC, REST and NATS APIs, as types without any transport.
  * Every operation fails with a `CaxtonError`.
  */
+import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { TextField } from "../message/envelope-codes.ts";
 import type { Message } from "../message/message.ts";
@@ -402,6 +403,8 @@ export interface NodeStatus {
   readonly ready: boolean;
   /** Reasons why the node is not ready. Empty if the node is ready. */
   readonly notReady: readonly NotReadyReason[];
+  /** Faults that leave the node ready. Nodes of earlier releases don't report them. */
+  readonly warnings?: readonly string[];
   readonly workers: number;
   readonly partitions: readonly PartitionStatus[];
   readonly counts: NodeCounts;
@@ -456,6 +459,8 @@ export interface AgentOperations {
   resume(namespace: string, name: string): Promise<AgentInfo>;
   /** Returns the manifests of all agents. */
   manifests(): AgentManifest[];
+  /** Returns the manifest of `namespace/name`, or undefined. Fast enough for each message. */
+  manifestOf(agent: string): AgentManifest | undefined;
   /** Lists the agents that subscribe to topics or publish to them. */
   topics(): AgentTopics[];
 }
@@ -533,4 +538,5 @@ export interface NodeOperations {
    * partition can answer now.
    */
   agentCounts(): Promise<AgentCounts[] | undefined>;
+  rates(): RatesReport | undefined;
 }

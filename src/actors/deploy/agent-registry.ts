@@ -150,7 +150,11 @@ export class AgentRegistry {
   }
 
   find(namespace: string, name: string): AgentRecord | undefined {
-    return this.agents.get(`${namespace}/${name}`)?.value;
+    return this.named(`${namespace}/${name}`);
+  }
+
+  named(agent: string): AgentRecord | undefined {
+    return this.agents.get(agent)?.value;
   }
 
   get(namespace: string, name: string): AgentRecord {

@@ -120,10 +120,10 @@ const ruleSchema = z
         "Requests of all methods may be sent again after a failure: repeats do no harm, or the server recognises them by the header `Idempotency-Key`.",
     }),
     callsPerMinuteMax: perMinute(
-      "Calls that each node makes for the agent in a minute. More calls wait.",
+      "Calls that the agent makes in a minute, in the whole cluster. More calls wait.",
     ).meta({ defaultText: "no limit" }),
     modelTokensPerMinuteMax: perMinute(
-      "Tokens of language models that the agent uses in a minute on each node, as the responses report them. More calls wait.",
+      "Tokens of language models that the agent uses in a minute in the whole cluster, as the responses report them. More calls wait.",
     ).meta({ defaultText: "no limit" }),
   })
   .refine(

@@ -9,6 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
+import type { Rates } from "../../base/rates/rates.ts";
 import { BODY_HEADER, BODY_URL, NO_CONTENT } from "../message/http-parts.ts";
 import { CallRates } from "./limits/call-rates.ts";
 import { type EgressRule, type HttpMethod, secretsIn } from "./egress-rules.ts";
@@ -75,6 +76,7 @@ export interface EndedHttpCall {
 
 export interface HttpGatewayOptions {
   readonly config: EgressConfig;
+  readonly rates: Rates;
   readonly secrets: Pick<SecretStore, "find">;
   /** Returns the current limits.messageBytesMax. A response must fit into a message. */
   readonly messageBytesMax: () => number;
@@ -103,7 +105,7 @@ export class HttpGateway {
   constructor(options: HttpGatewayOptions) {
     const { config, log } = options;
     this.#options = options;
-    this.#rates = new CallRates({
+    this.#rates = new CallRates(options.rates, {
       callsPerMinuteMax: config.namespaceCallsPerMinuteMax,
       modelTokensPerMinuteMax: config.namespaceModelTokensPerMinuteMax,
     });

@@ -13,6 +13,7 @@ import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
+import { RateMetrics } from "./rate-metrics.ts";
 
 const ACTIVATION_SECONDS = [
   0.000_05, 0.000_1, 0.000_15, 0.000_2, 0.000_3, 0.000_5, 0.001, 0.002, 0.003, 0.005, 0.01, 0.1, 1,
@@ -24,6 +25,7 @@ const SECONDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
 export class ApiMetrics implements KernelWatcher {
   readonly #registry = new Registry();
   readonly cluster = new ClusterMetrics(this.#registry);
+  readonly rates = new RateMetrics(this.#registry);
   readonly #requests = new Histogram({
     name: "caxton_request_duration_seconds",
     help: "Time from a request's arrival to its answer. For a send this includes the commit.",

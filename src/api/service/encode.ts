@@ -203,6 +203,7 @@ export function encodeNodeStatus(status: KernelNodeStatus): NodeStatus {
     ...status,
     limits: { ...status.limits },
     notReady: status.notReady.map(({ reason }) => reason),
+    warnings: [...(status.warnings ?? [])],
     partitions: [...status.partitions],
     storage: { ...status.storage },
   };

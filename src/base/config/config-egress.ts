@@ -120,10 +120,10 @@ export const egressSchema = z
       defaultText: "twice `egress.callsMax`",
     }),
     namespaceCallsPerMinuteMax: perMinute(
-      "Calls that the node makes in a minute for the agents of one namespace. More calls wait.",
+      "Calls that the agents of one namespace make in a minute, in the whole cluster. More calls wait.",
     ),
     namespaceModelTokensPerMinuteMax: perMinute(
-      "Tokens of language models that the agents of one namespace use in a minute on this node. More calls wait.",
+      "Tokens of language models that the agents of one namespace use in a minute, in the whole cluster. More calls wait.",
     ),
     requestBytesMax: count(
       MIB,

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
 import { type NatsConfig, natsSchema, type StorageEngine } from "./config-nats.ts";
+import { type RatesConfig, ratesSchema } from "./config-rates.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { count, filePath } from "./setting-types.ts";
 
@@ -380,6 +381,7 @@ export const configSchema = z.strictObject({
     .prefault({}),
   cluster: clusterSchema,
   egress: egressSchema,
+  rates: ratesSchema,
   workers: z
     .strictObject({
       count: z.int().min(1).max(256).optional().meta({
@@ -516,6 +518,7 @@ export interface Config {
   readonly storage: StorageConfig;
   readonly cluster: ClusterConfig;
   readonly egress: EgressConfig;
+  readonly rates: RatesConfig;
   readonly workers: { readonly count: number };
   readonly partitions: { readonly count: number };
   readonly limits: NodeLimits;

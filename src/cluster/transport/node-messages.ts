@@ -17,6 +17,7 @@ import type {
   SupervisorNode,
 } from "../../actors/index.ts";
 import type { CaxtonError } from "../../base/errors.ts";
+import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { NodeReport } from "../membership/members.ts";
 import type { StampedTable } from "../placement/table-record.ts";
 import type { Message } from "../raft/messages.ts";
@@ -46,13 +47,15 @@ export interface NodeRequests {
     readonly request: { readonly partition: number; readonly control: Control };
     readonly answer: unknown;
   };
-  /** This and the next two requests go to all nodes, and the answers are merged. See `askAll` in operations.ts. */
+  /** This and the next requests go to all nodes, and the answers are merged. See `askAll` in operations.ts. */
   "node-status": { readonly request: undefined; readonly answer: NodeStatus };
   "supervisor-tree": {
     readonly request: { readonly actorsMax: number };
     readonly answer: SupervisorNode;
   };
   "agent-log": { readonly request: AgentLogRequest; readonly answer: AgentLogPart | undefined };
+  /** Nodes of earlier releases answer with an error. */
+  rates: { readonly request: undefined; readonly answer: RatesReport | undefined };
   /** Tells a node to give up its partitions, or to accept partitions again. */
   drain: { readonly request: { readonly isDraining: boolean }; readonly answer: unknown };
   /** Tells the leader to hand the leadership over. */
@@ -80,7 +83,7 @@ export type NodeRequestKind = keyof NodeRequests;
 export type PartitionRequestKind = "send" | "ask" | "query" | "control";
 
 /** Requests that every node answers for itself. */
-export type NodePartKind = "node-status" | "supervisor-tree" | "agent-log";
+export type NodePartKind = "node-status" | "supervisor-tree" | "agent-log" | "rates";
 
 /** The interface through which a node talks to the others. */
 export interface Transport {

@@ -51,7 +51,11 @@ export interface NodeStatus {
     | undefined;
   /** The current value of every setting below limits, by name. */
   limits: { [key: string]: number };
-  process: ProcessStatus | undefined;
+  process:
+    | ProcessStatus
+    | undefined;
+  /** Faults that leave the node ready, such as a Redis that is down. */
+  warnings: string[];
 }
 
 export interface NodeStatus_LimitsEntry {
@@ -387,6 +391,7 @@ function createBaseNodeStatus(): NodeStatus {
     storage: undefined,
     limits: {},
     process: undefined,
+    warnings: [],
   };
 }
 
@@ -421,6 +426,9 @@ export const NodeStatus: MessageFns<NodeStatus> = {
     });
     if (message.process !== undefined) {
       ProcessStatus.encode(message.process, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.warnings) {
+      writer.uint32(90).string(v!);
     }
     return writer;
   },
@@ -521,6 +529,14 @@ export const NodeStatus: MessageFns<NodeStatus> = {
             message.process = ProcessStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -560,6 +576,7 @@ export const NodeStatus: MessageFns<NodeStatus> = {
     message.process = (object.process !== undefined && object.process !== null)
       ? ProcessStatus.fromPartial(object.process)
       : undefined;
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };

@@ -9,7 +9,9 @@ import { HttpGateway } from "../../../../src/actors/egress/http-gateway.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
+import { Rates } from "../../../../src/base/rates/rates.ts";
 
+const clock = { wallMs: () => Date.now(), monotonicMs: () => performance.now() };
 const never = new AbortController().signal;
 
 beforeEach(() => void vi.useFakeTimers());
@@ -35,7 +37,7 @@ async function begun(calls: Promise<unknown>[], timesMs: number[]): Promise<numb
 }
 
 test("calls above the limit of a rule wait, and others do not", async () => {
-  const rates = new CallRates({});
+  const rates = new CallRates(new Rates(clock), {});
   const call = callOf({ callsPerMinuteMax: 6 });
   const calls = Array.from({ length: 8 }, () => rates.acquire(call(), never));
   expect(await begun(calls, [0, 9_990, 20, 9_990])).toEqual([6, 6, 7, 8]);
@@ -44,7 +46,7 @@ test("calls above the limit of a rule wait, and others do not", async () => {
 });
 
 test("the agents of a namespace share its limit", async () => {
-  const rates = new CallRates({ callsPerMinuteMax: 2 });
+  const rates = new CallRates(new Rates(clock), { callsPerMinuteMax: 2 });
   const calls = ["team/a", "team/b", "team/c", "other/a"].map((agent) =>
     rates.acquire(callOf({}, agent)(), never),
   );
@@ -52,7 +54,7 @@ test("the agents of a namespace share its limit", async () => {
 });
 
 test("a call that is cancelled does not use the limit", async () => {
-  const rates = new CallRates({});
+  const rates = new CallRates(new Rates(clock), {});
   const call = callOf({ callsPerMinuteMax: 1 });
   await rates.acquire(call(), never);
   const cancelled = new AbortController();
@@ -75,7 +77,7 @@ test.each([
     ],
   ],
 ])("the tokens that a response of %s reports delay the next call", async (_, parts) => {
-  const rates = new CallRates({});
+  const rates = new CallRates(new Rates(clock), {});
   const call = callOf({ modelTokensPerMinuteMax: 1000 });
   const received = await rates.acquire(call(), never);
   for (const part of parts) received(Buffer.from(part));
@@ -95,6 +97,7 @@ test("the gateway holds a call back while the tokens of earlier ones are above t
   const gateway = new HttpGateway({
     config: { ...loadConfig({}).egress, allowedAddresses: "127.0.0.1" },
     secrets: { find: () => undefined },
+    rates: new Rates(clock),
     messageBytesMax: () => 1000,
     log: createLogger({ level: "silent", format: "json" }),
   });

@@ -18,9 +18,11 @@ import {
   type HttpCall,
   HttpGateway,
 } from "../../../../src/actors/egress/http-gateway.ts";
+import { systemClock } from "../../../../src/base/clock.ts";
 import type { EgressConfig } from "../../../../src/base/config/config-egress.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
+import { Rates } from "../../../../src/base/rates/rates.ts";
 
 export const MESSAGE_BYTES_MAX = 100_000;
 export const ended: EndedHttpCall[] = [];
@@ -50,6 +52,7 @@ export function startGateway(settings: Partial<EgressConfig> = {}): HttpGateway 
   const config = { ...loadConfig({}).egress, attemptsMax: 3, ...settings };
   const gateway = new HttpGateway({
     ...{ config, secrets: { find: () => undefined } },
+    rates: new Rates(systemClock),
     messageBytesMax: () => MESSAGE_BYTES_MAX,
     log: createLogger({ level: "silent", format: "json" }),
     onEnd: (call) => ended.push(call),
