@@ -18,6 +18,7 @@ const SPECIAL = {
   crash: ["crash"],
   proxies: ["proxies"],
   install: ["install"],
+  cgroup: ["cgroup"],
   clients: ["clients"],
   clusterCases: ["cluster-cases"],
 } as const;
@@ -118,6 +119,7 @@ export default defineConfig({
         testTimeout: 1_200_000,
         maxWorkers: 1,
       }),
+      project("cgroup", { include: globs(SPECIAL.cgroup), testTimeout: 1_200_000, maxWorkers: 1 }),
       project("clients", { include: globs(SPECIAL.clients), testTimeout: 600_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
       project("cluster-cases", {

@@ -203,6 +203,14 @@ const SPECIAL: readonly Suite[] = [
     prepare: ["sh", "scripts/prepare-installations.sh"],
     command: vitest("install"),
   },
+  // Boots an emulated machine.
+  {
+    name: "cgroup",
+    budgetS: 600,
+    cores: 1,
+    prepare: ["sh", "scripts/prepare-guest.sh"],
+    command: vitest("cgroup"),
+  },
   // Tests the benchmarks, not the product.
   { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
   // Downloads HAProxy and nginx if the machine has none.

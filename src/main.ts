@@ -1,5 +1,6 @@
 /** Entry point of `caxton server`: start, signals and exit codes. */
 import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { enterCgroup } from "./base/cgroup/node-cgroup.ts";
 import type { Config } from "./base/config/config-schema.ts";
 import { ensureError } from "./base/errors.ts";
 import { EXIT } from "./base/exit-codes.ts";
@@ -31,6 +32,7 @@ async function run(options: ServerOptions): Promise<void> {
     const recentLog = new RecentLog();
     const log = createLogger(config.log, recentLog);
     if (options.inContainer === true) prepareContainer(config, process.env, log);
+    enterCgroup(live, log);
     const starting = startServer(live, log, recentLog);
     const stop = stopOnce(starting, log, options.portsFile);
     process.on("SIGHUP", () => void reload(live, log));

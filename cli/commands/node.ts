@@ -1,6 +1,6 @@
 import { Command } from "commander";
 import { EXIT } from "../../src/base/exit-codes.ts";
-import type { NodeStatus, PartitionStatus } from "../../src/gen/caxton/v1/node.ts";
+import type { CgroupStatus, NodeStatus, PartitionStatus } from "../../src/gen/caxton/v1/node.ts";
 import { type Column, type Printer, timeText } from "../output.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 
@@ -43,16 +43,32 @@ const PARTITION_COLUMNS: readonly Column<PartitionStatus & { readonly node: stri
   { title: "RECOVERED", value: (partition) => partition.recoveredPending },
 ];
 
+const CGROUP_COLUMNS: readonly Column<CgroupStatus & { readonly node: string }>[] = [
+  { title: "CGROUP", value: ({ part }) => part },
+  { title: "NODE", value: ({ node }) => node },
+  { title: "MEMORY-BYTES", value: ({ memoryBytes }) => memoryBytes },
+  { title: "BYTES-MAX", value: ({ memoryBytesMax }) => memoryBytesMax },
+  { title: "CORES-MAX", value: ({ coresMax }) => (coresMax === 0 ? "" : coresMax) },
+  { title: "THROTTLED-SECONDS", value: ({ throttledSeconds }) => throttledSeconds.toFixed(1) },
+  { title: "OOM-KILLS", value: ({ oomKills }) => oomKills },
+  {
+    title: "PRESSURE",
+    value: ({ pressure }) =>
+      pressure.map(({ resource, share }) => `${resource} ${(share * 100).toFixed(0)}%`).join(", "),
+  },
+];
+
 export function nodeCommand(): Command {
   const command = new Command("node").description("show the nodes in detail");
   withWatch(command.command("status"))
-    .description("show all nodes; -o wide adds partitions and limits")
+    .description("show all nodes and their cgroups; -o wide adds partitions and limits")
     .action((_: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
         const { nodes } = await client.node.listNodes({});
         const [first] = nodes;
         if (nodes.length === 1 && !printer.isForPrograms) printer.facts(first!, FACTS);
         else printer.rows(nodes, FACTS);
+        if (printer.isTable) printCgroups(printer, nodes);
         if (printer.isWide) printDetails(printer, nodes);
         if (printer.isForPrograms) return;
         printer.lines(
@@ -61,6 +77,15 @@ export function nodeCommand(): Command {
       }),
     );
   return command;
+}
+
+function printCgroups(printer: Printer, nodes: readonly NodeStatus[]): void {
+  const cgroups = nodes.flatMap(({ nodeId: node, process }) =>
+    (process?.cgroups ?? []).map((cgroup) => ({ ...cgroup, node })),
+  );
+  if (cgroups.length === 0) return;
+  printer.lines([""]);
+  printer.rows(cgroups, CGROUP_COLUMNS);
 }
 
 function printDetails(printer: Printer, nodes: readonly NodeStatus[]): void {

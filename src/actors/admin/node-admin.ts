@@ -1,6 +1,7 @@
 /**
  * The API's operations on the node: they return its supervision tree, its status, and the reasons why it is not ready.
  */
+import { nodeCgroup } from "../../base/cgroup/node-cgroup.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
@@ -248,7 +249,8 @@ export class NodeAdmin implements NodeOperations {
 function processStatus(): ProcessStatus {
   const { rss, heapUsed } = process.memoryUsage();
   const { user, system } = process.cpuUsage();
-  return { rssBytes: rss, heapBytes: heapUsed, cpuSeconds: (user + system) / 1e6 };
+  const cgroups = nodeCgroup()?.usage();
+  return { rssBytes: rss, heapBytes: heapUsed, cpuSeconds: (user + system) / 1e6, cgroups };
 }
 
 function noCounts(partition: number): PartitionCounts {

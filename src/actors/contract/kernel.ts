@@ -2,6 +2,7 @@
  * The operations that a node's kernel offers to the gRPC, REST and NATS APIs, as types without any transport.
  * Every operation fails with a `CaxtonError`.
  */
+import type { CgroupUsage } from "../../base/cgroup/cgroup-usage.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { TextField } from "../message/envelope-codes.ts";
@@ -394,6 +395,8 @@ export interface ProcessStatus {
   readonly heapBytes: number;
   /** Processor time since the process started. */
   readonly cpuSeconds: number;
+  /** Undefined if the node has no child cgroups. */
+  readonly cgroups?: readonly CgroupUsage[] | undefined;
 }
 
 export interface NodeStatus {

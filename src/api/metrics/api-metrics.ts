@@ -11,6 +11,7 @@ import {
 } from "../../actors/index.ts";
 import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
+import { registerCgroupMetrics } from "./cgroup-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
@@ -107,6 +108,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly #agents = new AgentMetrics(this.#registry);
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 20 });
   readonly #kernelMetrics = KERNEL_METRICS.map((metric) => register(metric, this.#registry));
+  readonly #setCgroups = registerCgroupMetrics(this.#registry);
   readonly #health = new Gauge({
     name: "caxton_health",
     help: "1 while a component is healthy. The node is ready while node, storage and partitions are 1; /readyz gives the reason if not. agents is 0 while an agent is suspended, which does not affect other agents.",
@@ -197,6 +199,7 @@ export class ApiMetrics implements KernelWatcher {
   ): Promise<string> {
     if (status !== undefined) {
       for (const update of this.#kernelMetrics) update(status);
+      this.#setCgroups(status.process.cgroups ?? []);
       for (const component of NODE_COMPONENTS) {
         const isHealthy = !status.notReady.some((finding) => finding.component === component);
         this.#health.set({ component }, Number(isHealthy));

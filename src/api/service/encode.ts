@@ -206,6 +206,7 @@ export function encodeNodeStatus(status: KernelNodeStatus): NodeStatus {
     warnings: [...(status.warnings ?? [])],
     partitions: [...status.partitions],
     storage: { ...status.storage },
+    process: { ...status.process, cgroups: [...(status.process.cgroups ?? [])] },
   };
 }
 

@@ -1,5 +1,6 @@
 /** The settings of the server, and the types of the loaded configuration. */
 import * as z from "zod";
+import { type CgroupConfig, cgroupSchema } from "./config-cgroup.ts";
 import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
 import { type NatsConfig, natsSchema, type StorageEngine } from "./config-nats.ts";
@@ -401,6 +402,7 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   limits: limitsSchema,
+  cgroup: cgroupSchema,
   snapshots: snapshotsSchema,
   retention: retentionSchema,
   log: z
@@ -522,6 +524,7 @@ export interface Config {
   readonly workers: { readonly count: number };
   readonly partitions: { readonly count: number };
   readonly limits: NodeLimits;
+  readonly cgroup: CgroupConfig;
   readonly snapshots: SnapshotConfig;
   readonly retention: RetentionConfig & AgentLogConfig;
   readonly log: LogConfig;

@@ -6,6 +6,7 @@
 import { hostname } from "node:os";
 import { relative, resolve } from "node:path";
 import type { z } from "zod";
+import { cgroupConflicts, nodeHardLimits } from "./config-cgroup.ts";
 import { clusterConflicts, compileCluster, countPeers } from "./config-cluster.ts";
 import { SECRET_VARIABLE_PREFIX } from "./config-egress.ts";
 import { compileNats, natsConflicts } from "./config-nats.ts";
@@ -18,7 +19,7 @@ import { type Deprecation, warnOnce } from "../deprecations.ts";
 import { withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
-import { usableCores } from "./usable-cores.ts";
+import { coresAtStart } from "./usable-cores.ts";
 import { readText } from "../read-text.ts";
 
 export interface ConfigSources {
@@ -150,7 +151,9 @@ function compileConfig(
   const findings = [...earlier, ...(checked.ok ? [] : checked.findings)];
   if (!checked.ok || findings.length > 0) throw invalidConfig(findings);
   const { value } = checked;
-  const workers = value.workers.count ?? Math.min(usableCores(), value.partitions.count);
+  const hard = nodeHardLimits(value.cgroup);
+  const cores = Math.min(coresAtStart(), Math.ceil(hard.cores));
+  const workers = value.workers.count ?? Math.min(cores, value.partitions.count);
   const config: Config = {
     ...value,
     node: { id: value.node.id ?? hostNodeId() },
@@ -159,7 +162,7 @@ function compileConfig(
     workers: { count: workers },
     limits: {
       ...value.limits,
-      ...memoryLimits(value.limits, workers, value.partitions.count),
+      ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),
     },
     snapshots: { ...value.snapshots, logBytesMax: value.snapshots.logBytesMax ?? logShare(value) },
     retention: {
@@ -171,6 +174,7 @@ function compileConfig(
   const conflicts = [
     ...conflictsIn(config),
     ...tlsConflicts(config.api.tls),
+    ...cgroupConflicts(config.cgroup, config.limits.memoryBytesMax),
     ...natsConflicts(config.storage.engine, config.storage.nats, given),
     ...clusterConflicts(config.cluster, config.storage, given),
   ];

@@ -38,6 +38,9 @@ type MemoryLimits = Pick<
 
 type GivenLimits = { readonly [Name in keyof MemoryLimits]?: number | undefined };
 
+/** A reload must not see the child cgroup into which the node has moved. */
+let bytesAtStart: number | undefined;
+
 /** Returns the memory of the machine, or the limit of the control group if that is lower. */
 function machineBytes(): number {
   // `constrainedMemory` returns 0 if there is no control group, and more than the machine's memory if the group has no
@@ -46,13 +49,15 @@ function machineBytes(): number {
   return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }
 
-/** Returns the limits whose defaults depend on the memory. */
+/** Returns the limits whose defaults depend on the memory. At `hardBytesMax` the kernel kills the process. */
 export function memoryLimits(
   given: GivenLimits,
   workers: number,
   partitions: number,
+  hardBytesMax = Infinity,
 ): MemoryLimits {
-  const memoryBytesMax = given.memoryBytesMax ?? Math.floor(machineBytes() * NODE_SHARE);
+  const available = Math.min((bytesAtStart ??= machineBytes()), hardBytesMax);
+  const memoryBytesMax = given.memoryBytesMax ?? Math.floor(available * NODE_SHARE);
   const free = freeBytes(memoryBytesMax, workers);
   const share = (most: number, owners: number): number =>
     Math.floor(Math.max(MIB, Math.min(most, (free * BUFFER_SHARE) / owners)));

@@ -6,6 +6,13 @@ import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 
+let atStart: number | undefined;
+
+/** Returns the usable cores of the first call. A reload must not see the child cgroup into which the node has moved. */
+export function coresAtStart(): number {
+  return (atStart ??= usableCores());
+}
+
 /** Rounds a limit up to whole cores. `root` is the folder that has `proc` and `sys`. */
 export function usableCores(root = "/", cores = availableParallelism()): number {
   const limits = textOf(join(root, "proc/self/cgroup"))

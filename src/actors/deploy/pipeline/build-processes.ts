@@ -14,6 +14,7 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { entryFile } from "../../../base/assets.ts";
+import { type BuildCgroup, nodeCgroup } from "../../../base/cgroup/node-cgroup.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { BuildOutcome, BuildRequest, Interpreter } from "./build.ts";
@@ -47,7 +48,8 @@ const NOT_STARTED = /^(spawn |code 12[67]$)/;
 
 /**
  * A shell script that sets the limits and then replaces itself with the build process. The memory limit counts writable
- * mappings. If the machine runs out of memory, the operating system kills the build process before the node.
+ * mappings. If the machine runs out of memory, the operating system kills the build process before the node. $3 is the
+ * file by which the process joins its cgroup, or empty.
  */
 const START = `
 ulimit -d "$1"
@@ -55,7 +57,8 @@ ulimit -t "$(($2 + 5))"
 ulimit -S -t "$2"
 ulimit -s 16384 2>/dev/null
 echo 1000 2>/dev/null >/proc/self/oom_score_adj
-shift 2
+[ -z "$3" ] || echo $$ >"$3"
+shift 3
 exec "$@"
 `;
 
@@ -140,6 +143,7 @@ type Refusal = BuildOutcome & { readonly kind: "refused" };
 
 class BuildProcess {
   readonly #limits: BuildLimits;
+  readonly #cgroup = nodeCgroup()?.addBuild();
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
   #answered: ((answer: BuildAnswer) => void) | undefined;
@@ -150,7 +154,7 @@ class BuildProcess {
   constructor(limits: BuildLimits, ended: () => void) {
     this.#limits = limits;
     const folder = mkdtempSync(join(tmpdir(), "caxton-build-"));
-    this.#child = start(limits, folder);
+    this.#child = start(limits, folder, this.#cgroup);
     this.#child.on("message", (answer: BuildAnswer) => this.#answered?.(answer));
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.#ended = promise;
@@ -159,7 +163,9 @@ class BuildProcess {
       clearTimeout(this.#timer);
       ended();
       this.#answered?.({ kind: "built", outcome: this.#explain(how), cpuMs: 0 });
-      void rm(folder, { recursive: true, force: true }).then(() => resolve(undefined));
+      void rm(folder, { recursive: true, force: true })
+        .then(() => this.#cgroup?.remove())
+        .then(() => resolve(undefined));
     };
     this.#child.once("error", (error) => died(error.message));
     this.#child.once("exit", (code, signal) => died(signal ?? `code ${String(code)}`));
@@ -215,6 +221,13 @@ class BuildProcess {
         "The agent may be correct. Check that the server may run /bin/sh and its own Node.js, and that its installation was not removed or replaced while it ran.";
       return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
     }
+    const killedAt = this.#cgroup?.killedAt();
+    if (killedAt !== undefined) {
+      const message = `The build was killed for lack of memory. All builds together may use ${String(killedAt.buildsBytes)} bytes (cgroup.builds.memoryBytesMax), if the node leaves that much of ${String(killedAt.totalBytes)} bytes.`;
+      const hint =
+        "Deploy less code at once, or while no other build runs. Or raise the limit, or give the server more memory.";
+      return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
+    }
     const { buildCpuMsMax, buildMemoryBytesMax } = this.#limits;
     const message =
       how === "SIGXCPU"
@@ -225,14 +238,15 @@ class BuildProcess {
   }
 }
 
-function start(limits: BuildLimits, folder: string): ChildProcess {
+function start(limits: BuildLimits, folder: string, cgroup: BuildCgroup | undefined): ChildProcess {
   const memoryKib = String(UNUSED_KIB + Math.ceil(limits.buildMemoryBytesMax / 1024));
   const cpuS = String(Math.ceil(limits.buildCpuMsMax / 1000));
   const flags = ["--no-warnings", "--stack-size=7600"];
   // A release has a library of its own for Node.js.
   const { NODE_COMPILE_CACHE, LD_LIBRARY_PATH } = process.env;
   const program = [process.execPath, ...flags, entryFile("build")];
-  return spawn("/bin/sh", ["-c", START, "caxton-build", memoryKib, cpuS, ...program], {
+  const words = ["caxton-build", memoryKib, cpuS, cgroup?.joinFile ?? ""];
+  return spawn("/bin/sh", ["-c", START, ...words, ...program], {
     cwd: folder,
     env: { TMPDIR: folder, NODE_COMPILE_CACHE, LD_LIBRARY_PATH },
     stdio: ["ignore", "ignore", "ignore", "ipc"],

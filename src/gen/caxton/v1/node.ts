@@ -71,6 +71,35 @@ export interface ProcessStatus {
   heapBytes: number;
   /** Since the process started. */
   cpuSeconds: number;
+  /** Empty unless the node has divided a delegated cgroup v2. */
+  cgroups: CgroupStatus[];
+}
+
+/** What the kernel reports about a cgroup, since the cgroup was created. */
+export interface CgroupStatus {
+  /** "node", "builds", "nats", or "total" for the delegated cgroup, which includes the others. */
+  part: string;
+  /** Includes the page cache, which the kernel frees before it kills. */
+  memoryBytes: number;
+  memoryBytesMax: number;
+  cpuSeconds: number;
+  /** 0 stands for no limit. */
+  coresMax: number;
+  /** Time for which the cgroup was stopped at its own limit of cores, added up over the cores. */
+  throttledSeconds: number;
+  /** Processes that were killed for lack of memory. */
+  oomKills: number;
+  /** Empty if the kernel does not measure pressure. */
+  pressure: CgroupPressure[];
+}
+
+/** Time in which at least one thread has waited for a resource. */
+export interface CgroupPressure {
+  /** "memory", "cpu" or "io". */
+  resource: string;
+  /** Share of the last minute, from 0 to 1. */
+  share: number;
+  seconds: number;
 }
 
 export interface PartitionStatus {
@@ -649,7 +678,7 @@ export const NodeStatus_LimitsEntry: MessageFns<NodeStatus_LimitsEntry> = {
 };
 
 function createBaseProcessStatus(): ProcessStatus {
-  return { rssBytes: 0, heapBytes: 0, cpuSeconds: 0 };
+  return { rssBytes: 0, heapBytes: 0, cpuSeconds: 0, cgroups: [] };
 }
 
 export const ProcessStatus: MessageFns<ProcessStatus> = {
@@ -662,6 +691,9 @@ export const ProcessStatus: MessageFns<ProcessStatus> = {
     }
     if (message.cpuSeconds !== 0) {
       writer.uint32(25).double(message.cpuSeconds);
+    }
+    for (const v of message.cgroups) {
+      CgroupStatus.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -703,6 +735,14 @@ export const ProcessStatus: MessageFns<ProcessStatus> = {
             message.cpuSeconds = reader.double();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.cgroups.push(CgroupStatus.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -723,6 +763,234 @@ export const ProcessStatus: MessageFns<ProcessStatus> = {
     message.rssBytes = object.rssBytes ?? 0;
     message.heapBytes = object.heapBytes ?? 0;
     message.cpuSeconds = object.cpuSeconds ?? 0;
+    message.cgroups = object.cgroups?.map((e) => CgroupStatus.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseCgroupStatus(): CgroupStatus {
+  return {
+    part: "",
+    memoryBytes: 0,
+    memoryBytesMax: 0,
+    cpuSeconds: 0,
+    coresMax: 0,
+    throttledSeconds: 0,
+    oomKills: 0,
+    pressure: [],
+  };
+}
+
+export const CgroupStatus: MessageFns<CgroupStatus> = {
+  encode(message: CgroupStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.part !== "") {
+      writer.uint32(10).string(message.part);
+    }
+    if (message.memoryBytes !== 0) {
+      writer.uint32(16).int64(message.memoryBytes);
+    }
+    if (message.memoryBytesMax !== 0) {
+      writer.uint32(24).int64(message.memoryBytesMax);
+    }
+    if (message.cpuSeconds !== 0) {
+      writer.uint32(33).double(message.cpuSeconds);
+    }
+    if (message.coresMax !== 0) {
+      writer.uint32(41).double(message.coresMax);
+    }
+    if (message.throttledSeconds !== 0) {
+      writer.uint32(49).double(message.throttledSeconds);
+    }
+    if (message.oomKills !== 0) {
+      writer.uint32(56).int64(message.oomKills);
+    }
+    for (const v of message.pressure) {
+      CgroupPressure.encode(v!, writer.uint32(66).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CgroupStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCgroupStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.part = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.memoryBytes = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.memoryBytesMax = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.cpuSeconds = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.coresMax = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.throttledSeconds = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.oomKills = longToNumber(reader.int64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.pressure.push(CgroupPressure.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CgroupStatus>): CgroupStatus {
+    return CgroupStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CgroupStatus>): CgroupStatus {
+    const message = createBaseCgroupStatus();
+    message.part = object.part ?? "";
+    message.memoryBytes = object.memoryBytes ?? 0;
+    message.memoryBytesMax = object.memoryBytesMax ?? 0;
+    message.cpuSeconds = object.cpuSeconds ?? 0;
+    message.coresMax = object.coresMax ?? 0;
+    message.throttledSeconds = object.throttledSeconds ?? 0;
+    message.oomKills = object.oomKills ?? 0;
+    message.pressure = object.pressure?.map((e) => CgroupPressure.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseCgroupPressure(): CgroupPressure {
+  return { resource: "", share: 0, seconds: 0 };
+}
+
+export const CgroupPressure: MessageFns<CgroupPressure> = {
+  encode(message: CgroupPressure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.resource !== "") {
+      writer.uint32(10).string(message.resource);
+    }
+    if (message.share !== 0) {
+      writer.uint32(17).double(message.share);
+    }
+    if (message.seconds !== 0) {
+      writer.uint32(25).double(message.seconds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CgroupPressure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCgroupPressure();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.resource = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.seconds = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CgroupPressure>): CgroupPressure {
+    return CgroupPressure.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CgroupPressure>): CgroupPressure {
+    const message = createBaseCgroupPressure();
+    message.resource = object.resource ?? "";
+    message.share = object.share ?? 0;
+    message.seconds = object.seconds ?? 0;
     return message;
   },
 };

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { open, stat } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { nodeCgroup } from "../../../base/cgroup/node-cgroup.ts";
 import { hostPort } from "../../../base/host-port.ts";
 import { type Greeting, readGreeting } from "../client/greeting.ts";
 import type { ServerCluster } from "./managed-config.ts";
@@ -48,6 +49,7 @@ export class NatsProcess {
     this.#plan = plan;
     this.#process = process;
     this.#logOffset = logOffset;
+    if (process.pid !== undefined) nodeCgroup()?.addNatsServer(process.pid);
     this.ended = process.ended.then((reason) => {
       this.#hasEnded = true;
       return reason;
