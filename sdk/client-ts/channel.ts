@@ -12,6 +12,7 @@ import { type ClientReadableStream, Metadata, status } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { setTimeout as delay } from "node:timers/promises";
 import { CaxtonError } from "./caxton-error.ts";
+import { changingHeaders, headersOf, type Token } from "./headers.ts";
 import { type Node, Nodes, type NodesOptions } from "./nodes.ts";
 
 const BACKOFF_FIRST_MS = 50;
@@ -44,7 +45,7 @@ export interface Method<Q, A> {
 export interface ChannelOptions extends NodesOptions {
   readonly timeoutMs: number;
   readonly attemptsMax: number;
-  readonly token: string | undefined;
+  readonly token?: Token;
 }
 
 /** Name of the response header with the position at which a subscription started. */
@@ -91,21 +92,20 @@ export class Channel {
   readonly #attemptsMax: number;
   readonly #nodes: Nodes;
   /** Headers of every call. */
-  readonly #headers = new Metadata();
+  readonly #headers: Metadata | (() => Promise<Metadata>);
   readonly #closing = new AbortController();
   readonly #inFlight = new Set<Call>();
 
   constructor({ timeoutMs, attemptsMax, token, ...nodes }: ChannelOptions) {
     this.timeoutMs = timeoutMs;
     this.#attemptsMax = attemptsMax;
-    // A token that was read from a file ends with a newline.
-    const secret = token?.trim() ?? "";
-    // The error of grpc-js would show the token.
-    if (/[^ -~]/.test(secret)) {
-      throw new RangeError("The token has a line break or a character that is not ASCII.");
-    }
-    if (secret !== "") this.#headers.set("authorization", `Bearer ${secret}`);
+    this.#headers = typeof token === "function" ? changingHeaders(token) : headersOf(token);
     this.#nodes = new Nodes(nodes, CHANNEL_OPTIONS);
+  }
+
+  /** True if a later call may have another token. */
+  get renewsToken(): boolean {
+    return typeof this.#headers === "function";
   }
 
   async call<Q, A>(method: Method<Q, A>, plan: CallPlan<Q>): Promise<A> {
@@ -117,10 +117,17 @@ export class Channel {
     const tried = new Set<string>();
     for (let attempt = 1; ; attempt++) {
       try {
+        const headers = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const node = this.#nodes.ready ?? (await this.#connect(endMs, tried));
         const remainingMs = Math.max(1, endMs - Date.now());
         const request = completed(method, plan.request(remainingMs));
-        return await this.#once(method, request, endMs + (plan.graceMs ?? 0), node, tried);
+        return await this.#once(
+          method,
+          [request, headers],
+          endMs + (plan.graceMs ?? 0),
+          node,
+          tried,
+        );
       } catch (error) {
         const isSafe = plan.repeatable || (error instanceof CaxtonError && !error.isSent);
         if (!isSafe || !(await this.mayRepeat(error, attempt, endMs))) throw error;
@@ -186,7 +193,7 @@ export class Channel {
 
   #once<Q, A>(
     method: Method<Q, A>,
-    request: Q,
+    [request, headers]: readonly [Q, Metadata],
     deadline: number,
     node: Node,
     tried: Set<string>,
@@ -196,7 +203,7 @@ export class Channel {
       const call = node.client.makeUnaryRequest(
         ...([path, requestSerialize, responseDeserialize] as const),
         request,
-        this.#headers.clone(),
+        headers.clone(),
         { deadline: Math.min(deadline, Date.now() + ATTEMPT_MS_MAX) },
         (error, answer) => {
           this.#inFlight.delete(call);
@@ -210,12 +217,13 @@ export class Channel {
 
   async #start<Q, E>(method: Method<Q, E>, request: Q): Promise<StartedStream<E>> {
     const tried = new Set<string>();
+    const sent = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
     const node = this.#nodes.ready ?? (await this.#connect(Date.now() + this.timeoutMs, tried));
     const { path, requestSerialize, responseDeserialize } = method;
     const events = node.client.makeServerStreamRequest(
       ...([path, requestSerialize, responseDeserialize] as const),
       request,
-      this.#headers.clone(),
+      sent.clone(),
     );
     this.#inFlight.add(events);
     events.once("status", () => this.#inFlight.delete(events));

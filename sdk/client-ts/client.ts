@@ -28,6 +28,7 @@ import { SupervisorServiceService } from "../../src/gen/caxton/v1/supervisor.ts"
 import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
 import { Channel, type EventStream } from "./channel.ts";
 import { type Content, contentOf, encodeContent } from "./content.ts";
+import type { Token } from "./headers.ts";
 import { type ResumingStream, resuming } from "./resuming.ts";
 import { type CallOptions, callsOf } from "./services.ts";
 
@@ -53,8 +54,14 @@ export interface ConnectOptions {
    * so that many clients spread over the nodes.
    */
   readonly inOrder?: boolean;
-  /** Token that the server has created for this program. Needed if the server has any tokens. */
-  readonly token?: string | undefined;
+  /**
+   * Token of the server or of one of its issuers. Needed if the server asks for a login. For tokens that expire, give a
+   * function. It is called before each attempt, so it should keep its token while that is valid.
+   */
+  readonly token?: Token;
+  /** Client certificate with which this program logs in, and its key, in PEM. A token wins over them. */
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
   /** Certificates to trust, in PEM. Needed if the server's certificate is not from a public authority. */
   readonly ca?: string | undefined;
   /** Name for which the certificate must be valid, if not the host of the endpoint: for a forwarded port, for example. */
@@ -118,14 +125,12 @@ export class CaxtonClient {
   constructor({
     endpoint,
     inOrder = false,
-    token,
-    ca,
-    tlsName,
     client = "",
     timeoutMs = TIMEOUT_MS,
     attemptsMax = Infinity,
+    ...login
   }: ConnectOptions) {
-    const channel = new Channel({ endpoint, inOrder, timeoutMs, attemptsMax, token, ca, tlsName });
+    const channel = new Channel({ endpoint, inOrder, timeoutMs, attemptsMax, ...login });
     this.#channel = channel;
     this.#client = client;
     this.agents = callsOf(channel, AgentServiceService);

@@ -1,6 +1,6 @@
 /** Finds out from endpoints where to connect, and whether to use TLS. */
 import { isIP } from "node:net";
-import { checkServerIdentity, createSecureContext } from "node:tls";
+import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import {
   type ChannelCredentials,
   type ChannelOptions,
@@ -10,8 +10,10 @@ import {
 
 /** See `ConnectOptions`. */
 export interface Trust {
-  readonly ca: string | undefined;
+  readonly ca?: string | undefined;
   readonly tlsName?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
 }
 
 export interface Target {
@@ -52,7 +54,13 @@ export function endpointsOf(endpoint: string | readonly string[]): readonly stri
 }
 
 /** `endpoint` is host:port, or a URL that begins with https:// for TLS. */
-export function targetOf(endpoint: string, { ca, tlsName }: Trust): Target {
+export function targetOf(endpoint: string, { tlsName, ...pem }: Trust): Target {
+  if ((pem.cert === undefined) !== (pem.key === undefined)) {
+    throw new Error("A client certificate needs both the certificate and its key.");
+  }
+  if (pem.cert !== undefined && !usesTls(endpoint)) {
+    throw new Error(`A client certificate needs TLS: begin ${endpoint} with https://.`);
+  }
   const direct = LOOPBACK.test(endpoint) ? { "grpc.enable_http_proxy": 0 } : {};
   const plain = { credentials: credentials.createInsecure(), options: direct };
   if (!URL_START.test(endpoint)) return { address: endpoint, ...plain };
@@ -63,18 +71,24 @@ export function targetOf(endpoint: string, { ca, tlsName }: Trust): Target {
   const verify: VerifyOptions = {
     checkServerIdentity: (_, certificate) => checkServerIdentity(tlsName ?? host, certificate),
   };
-  // Trusts each certificate of `ca`, also the server's own without its authority, as curl does.
   const secured =
-    ca === undefined
+    pem.ca === undefined && pem.cert === undefined
       ? credentials.createSsl(null, null, null, verify)
-      : credentials.createFromSecureContext(
-          createSecureContext({ ca, allowPartialTrustChain: true }),
-          verify,
-        );
+      : credentials.createFromSecureContext(contextOf(pem), verify);
   // grpc-js sends the host as the name of the TLS server, and Node.js refuses an IP address there. The name is not used for
   // anything else.
   const options = isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": "ip-address.invalid" };
   return { address, credentials: secured, options: { ...direct, ...options } };
+}
+
+function contextOf({ ca, cert, key }: Trust): SecureContext {
+  try {
+    // Trusts each certificate of `ca`, also the server's own without its authority, as curl does.
+    return createSecureContext({ ca, cert, key, allowPartialTrustChain: ca !== undefined });
+  } catch (cause) {
+    const text = "The client certificate and its key must be PEM, and belong together";
+    throw new Error(`${text}: ${(cause as Error).message}`, { cause });
+  }
 }
 
 function usesTls(endpoint: string): boolean {

@@ -32,9 +32,9 @@ export class Nodes {
   /** Index of the node that is called. */
   #current: number;
 
-  constructor({ endpoint, ca, tlsName, inOrder }: NodesOptions, channelOptions: ChannelOptions) {
+  constructor({ endpoint, inOrder, ...trust }: NodesOptions, channelOptions: ChannelOptions) {
     this.#nodes = endpointsOf(endpoint).map((each) => {
-      const { address, credentials, options } = targetOf(each, { ca, tlsName });
+      const { address, credentials, options } = targetOf(each, trust);
       return {
         endpoint: each,
         client: new Client(address, credentials, { ...channelOptions, ...options }),

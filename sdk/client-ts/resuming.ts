@@ -3,6 +3,7 @@ import type {
   SubscribeMessagesRequest,
   SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
+import { CaxtonError } from "./caxton-error.ts";
 import type { Channel, EventStream } from "./channel.ts";
 
 type Request = Partial<SubscribeMessagesRequest>;
@@ -69,6 +70,10 @@ async function open(
   }
 }
 
+function isRefusedToken(error: unknown): boolean {
+  return error instanceof CaxtonError && error.status === "UNAUTHENTICATED";
+}
+
 async function* follow(
   channel: Channel,
   subscribe: Subscribe,
@@ -107,7 +112,9 @@ async function* follow(
       if (resumeToken === "") ({ resumeToken } = events);
       // Fails if there is no token, because a new subscription would miss messages.
       if (resumeToken === "") throw error;
-      if (!(await channel.mayRepeat(error, ++attempt, endMs))) throw error;
+      // A node ends a stream when its token expires. If the next token is refused too, the stream does not open.
+      const isRenewable = openedMs !== Infinity && channel.renewsToken && isRefusedToken(error);
+      if (!isRenewable && !(await channel.mayRepeat(error, ++attempt, endMs))) throw error;
       events = last.events = subscribe({ ...request, resumeToken });
     }
   }

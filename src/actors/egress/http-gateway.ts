@@ -19,7 +19,7 @@ import type { Answer, Attempt, Repeat } from "./sender/gateway-protocol.ts";
 import { GatewayThread } from "./sender/gateway-thread.ts";
 import { allowingRule, type HttpRequest, nameOf, parseRequest } from "./http-message.ts";
 import { LongRequests } from "./long-requests.ts";
-import { readNetworkSettings } from "./network/network-settings.ts";
+import { readNetworkSettings } from "../../base/network/network-settings.ts";
 import { type NodeRequest, nodeRequestOf } from "./node-requests.ts";
 import { type CallInProgress, OpenResponses } from "./open-responses.ts";
 import type { SecretStore } from "./secrets/secret-store.ts";

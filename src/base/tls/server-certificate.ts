@@ -28,6 +28,8 @@ export interface CertificateAndKey {
 export interface CertificateOptions extends Pick<WatchedFilesOptions<unknown>, "config" | "log"> {
   /** Section of the settings that name the files, such as `api.tls`. */
   readonly section: string;
+  /** Setting with the file of the authorities. Default: `ca` in the section. */
+  readonly caSetting?: string;
   /** Paths of the files. */
   readonly files: CertificateAndKey;
   /** Checks a certificate that fits its key. Throws INVALID_CONFIG if it can't be used. */
@@ -54,15 +56,15 @@ export class ServerCertificate extends PeriodicCheck {
 
   /** Reads and checks the files. Rejects with INVALID_CONFIG if they can't be used. */
   static async open(options: CertificateOptions): Promise<ServerCertificate> {
-    const { section, config, log } = options;
+    const { section, caSetting = `${section}.ca`, config, log } = options;
     const { cert, key, ca } = options.files;
     const files = {
       [`${section}.cert`]: cert,
       [`${section}.key`]: key,
-      ...(ca !== undefined && { [`${section}.ca`]: ca }),
+      ...(ca !== undefined && { [caSetting]: ca }),
     };
     const make = (texts: readonly string[]): CertificateAndKey => {
-      const pem = checked(section, texts);
+      const pem = checked(section, caSetting, texts);
       options.check?.(pem);
       return pem;
     };
@@ -103,8 +105,13 @@ export class ServerCertificate extends PeriodicCheck {
   }
 }
 
+export function certificatesIn(pem: string): X509Certificate[] {
+  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? [];
+  return blocks.map((block) => new X509Certificate(block));
+}
+
 /** Checks the content of the files. Throws INVALID_CONFIG, and then names the setting to correct. */
-function checked(section: string, texts: readonly string[]): CertificateAndKey {
+function checked(section: string, caSetting: string, texts: readonly string[]): CertificateAndKey {
   const [cert = "", key = "", ca] = texts;
   const [certSetting, keySetting] = [`${section}.cert`, `${section}.key`];
   const certificate = parsed(certSetting, "a certificate", () => new X509Certificate(cert));
@@ -115,7 +122,7 @@ function checked(section: string, texts: readonly string[]): CertificateAndKey {
   }
   parsed(certSetting, "a list of certificates", () => createSecureContext({ cert, key }));
   if (ca === undefined) return { cert, key };
-  parsed(`${section}.ca`, "certificates", () => new X509Certificate(ca));
+  parsed(caSetting, "certificates", () => [new X509Certificate(ca), ...certificatesIn(ca)]);
   return { cert, key, ca };
 }
 

@@ -15,7 +15,7 @@ import { type EgressConfig, SECRET_VARIABLE_PREFIX } from "../../../base/config/
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
-import { readNetworkSettings } from "../network/network-settings.ts";
+import { readNetworkSettings } from "../../../base/network/network-settings.ts";
 import { VaultSecrets } from "./vault-secrets.ts";
 
 /** Secrets by name. */

@@ -12,7 +12,7 @@ import type { Dispatcher } from "undici";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { failureReason } from "../network/failure-reason.ts";
-import type { NetworkSettings } from "../network/network-settings.ts";
+import type { NetworkSettings } from "../../../base/network/network-settings.ts";
 
 const USED_MS = 1000;
 const FRESH_WAIT_MS = 500;
@@ -188,7 +188,7 @@ function reasonIn({ errors = [], warnings }: Answer): string {
  */
 async function openRoutes(network: NetworkSettings): Promise<readonly Dispatcher[]> {
   // Loads undici now, because every node loads this file at its start, and few nodes have a Vault.
-  const { openDispatcher } = await import("../network/dispatcher.ts");
+  const { openDispatcher } = await import("../../../base/network/dispatcher.ts");
   const proxies = new Set([network.proxy, ""]);
   return [...proxies].map((proxy) => openDispatcher({ ...network, proxy }, TIMEOUT_MS));
 }

@@ -12,7 +12,7 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import type { EgressConfig } from "../../../base/config/config-egress.ts";
 import type { EgressRule } from "../egress-rules.ts";
 import type { HttpRequest } from "../http-message.ts";
-import type { NetworkSettings } from "../network/network-settings.ts";
+import type { NetworkSettings } from "../../../base/network/network-settings.ts";
 
 /** One attempt at a call. */
 export interface Attempt {

@@ -5,7 +5,7 @@
 import type { Dispatcher } from "undici";
 import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import { retryAfterMs } from "../../../base/retry-after.ts";
-import { openDispatcher } from "../network/dispatcher.ts";
+import { openDispatcher } from "../../../base/network/dispatcher.ts";
 import { fillSecrets, secretsIn } from "../egress-rules.ts";
 import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";

@@ -6,7 +6,11 @@ import type { ClusterConfig } from "../../../base/config/config-cluster.ts";
 import { itemsOf } from "../../../base/config/setting-types.ts";
 import { invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { type CertificateAndKey, ServerCertificate } from "../../../base/tls/server-certificate.ts";
+import {
+  type CertificateAndKey,
+  certificatesIn,
+  ServerCertificate,
+} from "../../../base/tls/server-certificate.ts";
 import { hostOf } from "../client/server-address.ts";
 
 /** Object identifiers of the uses that a certificate can allow: everything, TLS servers, and TLS clients. */
@@ -62,11 +66,6 @@ function problemOf(
 /** `uses` is undefined if the certificate may be used for everything. */
 function isFor(uses: readonly string[] | undefined, use: string): boolean {
   return uses === undefined || uses.includes(use) || uses.includes(ANY_USE);
-}
-
-function certificatesIn(pem: string): X509Certificate[] {
-  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? [];
-  return blocks.map((block) => new X509Certificate(block));
 }
 
 /** Returns true if the certificate names the host. nats-servers ignore the common name, so this function does too. */

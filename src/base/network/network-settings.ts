@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import type { EgressConfig } from "../../../base/config/config-egress.ts";
-import { invalidConfig, unreadableFile } from "../../../base/errors.ts";
+import type { EgressConfig } from "../config/config-egress.ts";
+import { invalidConfig, unreadableFile } from "../errors.ts";
 
 /** How the node connects to servers outside, with the contents of the files that the configuration names. */
 export interface NetworkSettings extends Pick<EgressConfig, "proxy" | "noProxy"> {
