@@ -36,7 +36,7 @@ export interface OpenedStorage {
 
 export interface OpenedNats extends Pick<
   ConnectedServers,
-  "removeServer" | "moveLeaders" | "nodeLost"
+  "removeServer" | "moveLeaders" | "nodeLost" | "clients"
 > {
   readonly connection: NatsConnection;
   /** Addresses for NATS clients: the node's own nats-server, or the configured ones. */
@@ -191,6 +191,7 @@ async function openParts(
       ...(removeServer && { removeServer }),
       moveLeaders: servers.moveLeaders,
       nodeLost: servers.nodeLost,
+      clients: servers.clients,
       connection,
       servers: addresses,
       whenReady,

@@ -79,6 +79,10 @@ export const natsSchema = z
       description:
         "Connections of NATS clients to the node's own nats-server. The server keeps about 32 KiB for each, also while it is unused.",
     }),
+    usersMax: z.int().min(0).max(16_384).default(128).meta({
+      description:
+        "Connections of NATS clients that log in with a token, besides those of storage.nats.clientsMax. The server keeps about 48 KiB for each, also while it is unused.",
+    }),
     durability: z.enum(["durable", "fast"]).default("durable").meta({
       description:
         "durable: the node's own nats-server syncs each message to disk before it acknowledges it. fast: it syncs every two minutes, so a power loss can lose messages acknowledged since. For existing servers, set this to how they are configured.",
@@ -117,7 +121,7 @@ const LOGINS = ["credentialsFile", "nkeyFile", "user", "tokenFile"] as const;
 const API_ROUTES = ["domain", "apiPrefix"] as const;
 /** Settings for connections to existing servers. They do not apply to the node's own nats-server. */
 const EXISTING_SERVER_SETTINGS = [...LOGINS, "passwordFile", ...API_ROUTES] as const;
-const OWN_SERVER_SETTINGS = ["port", "clientPasswordFile", "clientsMax"] as const;
+const OWN_SERVER_SETTINGS = ["port", "clientPasswordFile", "clientsMax", "usersMax"] as const;
 const TLS = ["ca", "cert", "key"] as const;
 
 /** Port for NATS clients if the nodes' own nats-servers form a cluster. Then other nodes must know the port. */

@@ -6,7 +6,7 @@
  */
 import { CaxtonError } from "../errors.ts";
 
-const ROOT = "caxton.v1";
+export const ROOT = "caxton.v1";
 const NODES_ROOT = "_caxton";
 
 export const CLIENT_SUBJECTS = `${ROOT}.>`;
@@ -20,6 +20,8 @@ export const TOPIC_SUBJECTS = `${ROOT}.topic.>`;
  */
 export const STORED_TOPIC_SUBJECTS = `${NODES_ROOT}._topic.>`;
 export const DEAD_LETTER_SUBJECT = `${ROOT}.events.dead-letter`;
+/** Subjects of the dead letters of namespaces that need a login. The last token is the namespace. */
+export const CLOSED_DEAD_LETTER_SUBJECTS = `${DEAD_LETTER_SUBJECT}.*`;
 export const ALL_SEND_SUBJECTS = `${ROOT}.send.>`;
 export const ALL_ASK_SUBJECTS = `${ROOT}.ask.>`;
 /** Subjects of all events, including dead letters. */
@@ -28,8 +30,12 @@ export const ALL_EVENT_SUBJECTS = `${ROOT}.events.>`;
  * Prefix of the subjects on which clients receive errors if they have an account of their own. That account imports
  * these subjects.
  */
-const ERROR_ROOT = `${ROOT}.errors.`;
+export const ERROR_ROOT = `${ROOT}.errors.`;
 export const ERROR_SUBJECTS = `${ERROR_ROOT}>`;
+/** Prefix that replaces ERROR_ROOT in errors for users. Only the accounts of users import these subjects. */
+export const USER_ERROR_ROOT = `${NODES_ROOT}._errors.`;
+/** Prefix of the messages of users on their way to a node. The server, and `send`, `ask` or `topic` follow. */
+export const USER_ROOT = `${NODES_ROOT}._user`;
 
 /**
  * Number of partitions whose logs share one stream. More streams would cost more, because every stream has its own

@@ -6,6 +6,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 import { itemsOf } from "../../base/config/setting-types.ts";
 import { invalidConfig, unreadableFile } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
+import type { OwnServerClients } from "../../base/nats/client-policy.ts";
 import { stopRequest } from "../../base/stop-request.ts";
 import { makeDirectory } from "../embedded/file-system.ts";
 import type { Repeat } from "../retrying-storage.ts";
@@ -42,6 +43,8 @@ export interface ConnectedServers {
   readonly addresses: readonly string[];
   /** Disk space of the node's own nats-server. Undefined if the node uses other servers. */
   readonly space?: DiskSpace;
+  /** Clients of the node's own nats-server. Undefined if the node uses other servers. */
+  readonly clients?: OwnServerClients | undefined;
   /**
    * Calls a function that needs a majority of the servers. If the servers belong to several nodes, calls it again until
    * enough nodes run.
@@ -81,7 +84,13 @@ async function connectLoneServer(options: ServersOptions): Promise<ConnectedServ
   const servers = [server.address];
   const login = passwordLogin(NODE_USER, server.password);
   const connection = await connect(options, { servers, login });
-  return { connection, addresses: servers, space: server, whenReady: (open) => open() };
+  return {
+    connection,
+    addresses: servers,
+    space: server,
+    clients: server.logins,
+    whenReady: (open) => open(),
+  };
 }
 
 /** Starts a server that forms a cluster with the servers of other nodes. */
@@ -113,6 +122,7 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
     connection,
     addresses: [address],
     space: server,
+    clients: server.logins,
     whenReady,
     checkData: () => whenReady(() => keepDataId(owner, connection)),
     waitForOwnCopy: () => waitForOwnCopy({ ...owner, connection, system, log }),

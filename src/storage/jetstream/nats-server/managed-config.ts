@@ -1,16 +1,16 @@
-/** Creates the configuration of the node's own nats-server, with the permissions of its users. */
+/** Creates the configuration of the node's own nats-server, with its accounts. */
 import { createHash, createHmac } from "node:crypto";
 import type { NatsConfig } from "../../../base/config/config-nats.ts";
+import { PUBLISHED_TOPIC_ROOT } from "../../../base/nats/client-policy.ts";
 import {
-  ALL_ASK_SUBJECTS,
   ALL_EVENT_SUBJECTS,
-  ALL_SEND_SUBJECTS,
   ASK_SUBJECTS,
-  CLIENT_SUBJECTS,
   ERROR_SUBJECTS,
   SEND_SUBJECTS,
   STORED_TOPIC_SUBJECTS,
   TOPIC_SUBJECTS,
+  USER_ERROR_ROOT,
+  USER_ROOT,
 } from "../../../base/nats/subjects.ts";
 import type { ServerCertificate } from "../../../base/tls/server-certificate.ts";
 import { LoginSigner } from "./login-signer.ts";
@@ -24,6 +24,8 @@ export const SERVER_USER = "server";
 export const SYSTEM_USER = "system";
 
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
+/** Size of a login. The default of 4 KiB is too small for the token of a user with many groups. */
+const CONTROL_LINE_BYTES_MAX = 48 * 1024;
 /**
  * Storage limit of the whole server, far above the size of any disk, because each stream has its own limit. Without
  * this value, the server would limit itself to a share of the disk.
@@ -78,28 +80,28 @@ export interface ServerCluster {
   readonly nodePassword: string;
 }
 
-/**
- * Subjects to which a client's account maps the topic messages that the client publishes. Otherwise the client would get
- * them twice if it subscribes: from its own account, and from the stream.
- */
-const PUBLISHED_TOPIC_SUBJECTS = "_topic.>";
-
-/**
- * Permissions of NATS clients. Clients can't use the node's own subjects (_caxton.>) or the JetStream API. They also
- * can't publish events, and can't read or answer the requests that other clients send to agents.
- */
-export const CLIENT_PERMISSIONS = {
-  pub: {
-    allow: [CLIENT_SUBJECTS, "_INBOX.>", "$SRV.>", PUBLISHED_TOPIC_SUBJECTS],
-    deny: [ALL_EVENT_SUBJECTS],
-  },
-  sub: { allow: [CLIENT_SUBJECTS, "_INBOX.>"], deny: [ALL_SEND_SUBJECTS, ALL_ASK_SUBJECTS] },
-} as const;
+/** The settings that limit the connections of shared clients and of users, with the prefixes of their accounts. */
+const ACCOUNT_PREFIXES = { clientsMax: "CLIENT", usersMax: "USER" } as const;
+export type ClientLimit = keyof typeof ACCOUNT_PREFIXES;
+/** Without a limit, the server takes no such clients. */
+export type ClientLimits = Readonly<Partial<Record<ClientLimit, number>>>;
 
 /** Returns the names of a server's accounts for clients. They differ between servers, because accounts span a cluster. */
-export function clientAccountsOf(serverName: string, count = 0): string[] {
-  const server = createHash("sha256").update(serverName).digest("hex").slice(0, 12);
-  return Array.from({ length: count }, (_, i) => `CLIENT_${server}_${i}`);
+export function clientAccountsOf(serverName: string, limit: ClientLimit, count = 0): string[] {
+  const prefix = `${ACCOUNT_PREFIXES[limit]}_${tokenOf(serverName)}`;
+  return Array.from({ length: count }, (_, i) => `${prefix}_${i}`);
+}
+
+export function isClientAccount(account: string): boolean {
+  return Object.values(ACCOUNT_PREFIXES).some((prefix) => account.startsWith(`${prefix}_`));
+}
+
+export function userRootOf(serverName: string): string {
+  return `${USER_ROOT}.${tokenOf(serverName)}`;
+}
+
+function tokenOf(serverName: string): string {
+  return createHash("sha256").update(serverName).digest("hex").slice(0, 12);
 }
 
 export const NODE_ACCOUNT = "CAXTON";
@@ -109,6 +111,8 @@ export const NODE_ACCOUNT = "CAXTON";
  */
 const SERVICES = [SEND_SUBJECTS, ASK_SUBJECTS, "$SRV.>", TOPIC_SUBJECTS];
 const STREAMS = [ALL_EVENT_SUBJECTS, ERROR_SUBJECTS];
+const PUBLISHED_TOPIC_SUBJECTS = `${PUBLISHED_TOPIC_ROOT}.>`;
+const USER_ERROR_SUBJECTS = `${USER_ERROR_ROOT}>`;
 
 /**
  * Returns the accounts of the server: one for the node, the system account, and one for each client (client-logins.ts).
@@ -116,31 +120,58 @@ const STREAMS = [ALL_EVENT_SUBJECTS, ERROR_SUBJECTS];
  * In a shared account, permissions alone would not protect the node's log. JetStream sends acknowledgements to the
  * reply subject of a message, so a client could make JetStream write to a subject of the log.
  */
-function accountsOf(password: string, clients: readonly string[]): object {
+function accountsOf(password: string, serverName: string, limits: ClientLimits): object {
   const account = NODE_ACCOUNT;
-  const client = {
+  const common = {
     limits: { max_connections: 1 },
     mappings: { [TOPIC_SUBJECTS]: PUBLISHED_TOPIC_SUBJECTS },
+  };
+  const topics = { stream: { account, subject: STORED_TOPIC_SUBJECTS }, to: TOPIC_SUBJECTS };
+  const shared = {
+    ...common,
     imports: [
       ...SERVICES.map((subject) => ({ service: { account, subject } })),
       { service: { account, subject: TOPIC_SUBJECTS }, to: PUBLISHED_TOPIC_SUBJECTS },
       ...STREAMS.map((subject) => ({ stream: { account, subject } })),
-      { stream: { account, subject: STORED_TOPIC_SUBJECTS }, to: TOPIC_SUBJECTS },
+      topics,
     ],
   };
+  // With `share`, the server adds the name of the connection to each message. JetStream would not store it.
+  const toNode = (subject: string, to: string): object => ({
+    service: { account, subject: `${userRootOf(serverName)}.${subject}` },
+    to,
+    share: true,
+  });
+  const user = {
+    ...common,
+    imports: [
+      toNode("send.*.*.*", SEND_SUBJECTS),
+      toNode("ask.*.*.*", ASK_SUBJECTS),
+      toNode("topic.>", PUBLISHED_TOPIC_SUBJECTS),
+      { service: { account, subject: "$SRV.>" } },
+      { stream: { account, subject: ALL_EVENT_SUBJECTS } },
+      { stream: { account, subject: USER_ERROR_SUBJECTS }, to: ERROR_SUBJECTS },
+      topics,
+    ],
+  };
+  const pool = (limit: ClientLimit, settings: object): object =>
+    Object.fromEntries(
+      clientAccountsOf(serverName, limit, limits[limit]).map((name) => [name, settings]),
+    );
   return {
     [NODE_ACCOUNT]: {
       jetstream: "enabled",
       users: [{ user: NODE_USER, password }],
       exports: [
-        ...SERVICES.map((service) =>
+        ...[...SERVICES, `${USER_ROOT}.>`].map((service) =>
           service === "$SRV.>" ? { service, response_type: "stream" } : { service },
         ),
-        ...[...STREAMS, STORED_TOPIC_SUBJECTS].map((stream) => ({ stream })),
+        ...[...STREAMS, STORED_TOPIC_SUBJECTS, USER_ERROR_SUBJECTS].map((stream) => ({ stream })),
       ],
     },
     $SYS: { users: [{ user: SYSTEM_USER, password }] },
-    ...Object.fromEntries(clients.map((name) => [name, client])),
+    ...pool("clientsMax", shared),
+    ...pool("usersMax", user),
   };
 }
 
@@ -205,7 +236,7 @@ export interface ListeningServer {
 /** Returns the server's configuration as JSON, which nats-server accepts. */
 export function managedConfiguration(
   paths: ManagedPaths,
-  { durability, clientsMax }: Pick<NatsConfig, "durability"> & { readonly clientsMax?: number },
+  { durability, ...limits }: Pick<NatsConfig, "durability"> & ClientLimits,
   { name, host, port, cluster }: ListeningServer,
   nodePassword: string,
 ): string {
@@ -214,6 +245,7 @@ export function managedConfiguration(
     host,
     port,
     max_payload: MAX_PAYLOAD_BYTES,
+    max_control_line: CONTROL_LINE_BYTES_MAX,
     pid_file: paths.pidFile,
     log_file: paths.logFile,
     logfile_size_limit: LOG_FILE_BYTES_MAX,
@@ -233,7 +265,7 @@ export function managedConfiguration(
         auth_users: [NODE_USER, SYSTEM_USER],
       },
     },
-    accounts: accountsOf(nodePassword, clientAccountsOf(name, clientsMax)),
+    accounts: accountsOf(nodePassword, name, limits),
   };
   return `${JSON.stringify(configuration, null, 2)}\n`;
 }

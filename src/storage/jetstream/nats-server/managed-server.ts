@@ -64,7 +64,7 @@ export class ManagedNatsServer implements DiskSpace {
   readonly #plan: ServerPlan;
   readonly #stopper: EndWithNode;
   readonly #disk: DiskWatch;
-  readonly #logins: ClientLogins;
+  readonly logins: ClientLogins;
   #process: NatsProcess;
   #startedAt = performance.now();
   #restartMs = RESTART_MS_MIN;
@@ -82,7 +82,7 @@ export class ManagedNatsServer implements DiskSpace {
     this.port = started.plan.port;
     this.password = started.plan.password;
     this.isAdopted = started.isAdopted;
-    this.#logins = new ClientLogins(started.plan, options);
+    this.logins = new ClientLogins(started.plan, options);
     this.#supervise();
     void this.#killIfHanging(this.#process);
     space.onRefilled = () => void this.#restartStuck("its disk was full");
@@ -109,7 +109,7 @@ export class ManagedNatsServer implements DiskSpace {
     });
     const running = async (started: StartedServer): Promise<ManagedNatsServer> => {
       const server = new ManagedNatsServer(options, started, space);
-      await server.#logins.started;
+      await server.logins.started;
       return server;
     };
     try {
@@ -188,7 +188,7 @@ export class ManagedNatsServer implements DiskSpace {
     this.#isStopping = true;
     this.#disk.close();
     clearTimeout(this.#restart);
-    await this.#logins.stop();
+    await this.logins.stop();
     await this.#restarting;
     await this.#process.stop(STOP_MS_MAX);
     await rm(this.#plan.pidFile, { force: true });
@@ -212,7 +212,7 @@ export class ManagedNatsServer implements DiskSpace {
 
   async #startAgain(): Promise<void> {
     this.#startedAt = performance.now();
-    const acceptsClients = this.#logins.untilReconnected();
+    const acceptsClients = this.logins.untilReconnected();
     const process = await NatsProcess.start(this.#plan);
     this.#stopper.watch(process.pid);
     this.#process = process;

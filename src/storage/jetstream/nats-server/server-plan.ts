@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { NatsConfig } from "../../../base/config/config-nats.ts";
 import { freePort } from "./free-port.ts";
 import {
+  type ClientLimits,
   isWildcard,
   managedConfiguration,
   type ManagedPaths,
@@ -12,8 +13,7 @@ import type { NatsProcessPlan } from "./nats-process.ts";
 
 export interface PlanOptions {
   readonly binary: string;
-  /** Without `clientsMax`, the server takes no NATS clients. */
-  readonly nats: Pick<NatsConfig, "durability" | "port"> & { readonly clientsMax?: number };
+  readonly nats: Pick<NatsConfig, "durability" | "port"> & ClientLimits;
   /** Password of NATS clients. Undefined if they need none. */
   readonly clientPassword: string | undefined;
   /** The cluster of the nodes' own servers. Undefined if the server is alone. */
