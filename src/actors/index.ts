@@ -1,6 +1,7 @@
 export {
   agentOf,
   escapeAddress,
+  escapeKey,
   escapePrefix,
   namespaceOf,
   partitionOfReceiver,
@@ -53,6 +54,7 @@ export type { AgentCounts, Distribution } from "./contract/counts.ts";
 export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
+export { mayUseTopic, topicOwnerOf, type TopicUse } from "./agent/topic-access.ts";
 export { type AgentTopics, isTopic, matchesTopic } from "./agent/topics.ts";
 export { NODE_COMPONENTS, SOURCE_LANGUAGES } from "./contract/kernel.ts";
 export {

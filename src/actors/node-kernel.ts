@@ -77,7 +77,7 @@ export class LocalKernel implements RunningKernel {
     const controller = new AgentController({ ...shared, health, watcher, clusterVersion });
     const rollouts = new Rollouts({ ...shared, controller });
     const changes = { ...shared, controller, rollouts };
-    const deployer = new Deployer({ ...changes, limits, builds });
+    const deployer = new Deployer({ ...changes, limits, builds, namespaces });
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });

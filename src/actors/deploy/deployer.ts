@@ -24,6 +24,8 @@ import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
 import { differences } from "./differences.ts";
+import type { NamespaceRegistry } from "./namespace-registry.ts";
+import { checkTopics } from "../agent/topic-access.ts";
 import type { Rollouts } from "./rollouts.ts";
 import { Succession } from "./succession.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -31,6 +33,7 @@ import type { UpgradePreview } from "../contract/upgrades.ts";
 
 export interface DeployerPorts {
   readonly registry: AgentRegistry;
+  readonly namespaces: Pick<NamespaceRegistry, "find" | "refresh">;
   readonly limits: NodeLimits;
   readonly partitions: PartitionAccess;
   readonly builds: { run(request: BuildRequest): Promise<BuildOutcome> };
@@ -92,6 +95,10 @@ export class Deployer {
     const { registry, limits, builds, controller } = this.ports;
     const { source } = request;
     await controller.prepare();
+    if (manifest.subscribe !== undefined || manifest.publish !== undefined) {
+      await this.ports.namespaces.refresh();
+      checkTopics(this.ports.namespaces, manifest);
+    }
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(newestRevision(before)).version;
     const wantsBundles = registry

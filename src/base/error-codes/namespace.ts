@@ -30,6 +30,13 @@ export const NAMESPACE_ERRORS = define({
     text: "The declared namespaces would together be larger than half of limits.frameBytesMax.",
     hint: "Delete namespaces that are not used, or shorten their lists and descriptions.",
   },
+  TOPIC_NOT_ALLOWED: {
+    grpc: "PERMISSION_DENIED",
+    http: 403,
+    retryable: false,
+    text: "The agent's namespace may not use this topic.",
+    hint: "Use topics that begin with the name of the namespace, or let an admin list the topic in spec.topics of the namespace. See docs/namespaces.md.",
+  },
   CALLER_NOT_ALLOWED: {
     grpc: "PERMISSION_DENIED",
     http: 403,

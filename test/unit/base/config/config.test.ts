@@ -54,7 +54,7 @@ function besides(path: string): Record<string, string> {
     return { ...peers, ...files, CAXTON_CLUSTER_TLS_CA: "c" };
   }
   if (!path.startsWith("storage.nats.")) return {};
-  if (/\.(servers|clientPasswordFile|clientsMax|cluster)$/.test(path)) return engine;
+  if (/\.(servers|clientPasswordFile|clientsMax|usersMax|cluster)$/.test(path)) return engine;
   return {
     ...engine,
     CAXTON_STORAGE_NATS_SERVERS: "localhost",
