@@ -17,7 +17,7 @@ export {
   routeWarnings,
 } from "./agent/http-routes.ts";
 export { compileNamespace, type NamespaceSpec, namespaceText } from "./agent/namespace.ts";
-export type { NamespaceInfo } from "./contract/namespaces.ts";
+export type { AgentRefusal, NamespaceInfo } from "./contract/namespaces.ts";
 export type { DeclaredNamespace } from "./deploy/namespace-registry.ts";
 export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";

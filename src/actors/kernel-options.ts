@@ -5,6 +5,7 @@ import type { NodeRates } from "../base/rates/node-rates.ts";
 import type { SpanSink } from "../base/tracing/trace.ts";
 import type { Storage, StorageAvailability } from "../storage/index.ts";
 import type { KernelWatcher } from "./contract/kernel-watcher.ts";
+import type { AgentRefusal } from "./contract/namespaces.ts";
 import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";
 
 export interface KernelOptions {
@@ -20,6 +21,8 @@ export interface KernelOptions {
   readonly rates?: NodeRates;
   readonly log: Logger;
   readonly watcher?: KernelWatcher;
+  /** Called when an agent was refused a message or a secret, for the audit log. */
+  readonly onRefusal?: (refusal: AgentRefusal) => void;
   /**
    * Name of the event consumer that is expected to connect. The log keeps the events that this consumer has not
    * received yet, even before the consumer connects.

@@ -163,6 +163,9 @@ export class LocalKernel implements RunningKernel {
       case "slow":
         this.#slowTurns.warn(message.turns);
         return;
+      case "refusals":
+        message.refusals.forEach((refusal) => this.#options.onRefusal?.(refusal));
+        return;
       case "spans":
         message.spans.forEach((span) => spans?.add(span));
         return;

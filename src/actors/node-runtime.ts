@@ -18,7 +18,7 @@ import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
 import type { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
-import { SecretStore } from "./egress/secrets/secret-store.ts";
+import { type SecretSharing, SecretStore } from "./egress/secrets/secret-store.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
@@ -100,7 +100,7 @@ export class NodeRuntime {
     const pool = (this.pool = new WorkerPool(forPool));
     const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
     this.announcer = new AgentAnnouncer(registry, pool.threads);
-    this.secrets = new SecretStore(storage.records, config.egress, () => systemClock.wallMs(), log);
+    this.secrets = this.#openSecrets(data);
     this.#gateway = this.#openGateway();
     this.#httpRequests = new HttpRequests({
       gateway: this.#gateway,
@@ -173,6 +173,21 @@ export class NodeRuntime {
     this.#clock.stop();
     this.secrets.stop();
     await Promise.all([this.pool.stop(), this.#gateway.stop()]);
+  }
+
+  #openSecrets({ namespaces }: KernelData): SecretStore {
+    const { storage, config, log, onRefusal } = this.#options;
+    const sharing: SecretSharing = {
+      sharedWith: (namespace) => namespaces.find(namespace)?.sharedSecrets,
+      refused: (refusal) => onRefusal?.(refusal),
+    };
+    return new SecretStore(
+      storage.records,
+      config.egress,
+      () => systemClock.wallMs(),
+      sharing,
+      log,
+    );
   }
 
   #openGateway(): HttpGateway {

@@ -15,6 +15,9 @@ export const DRIFTING = "sim/drift";
 /** Agent that is never deployed. */
 export const MISSING = "sim/none";
 
+/** Agent of another namespace, in runs that have one. */
+export const FOREIGN = "other/work";
+
 export const AGENTS = [WORK, REENTRANT, EPHEMERAL, GROUPED, TEMPORARY, DRIFTING] as const;
 
 const MEMBERS = 3;
@@ -81,6 +84,7 @@ function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
       existingActors: id % 11 === 10 ? "pin" : undefined,
       keepPreviousMs: id % 7 === 0 ? 50 : undefined,
     },
+    callers: swarm.hasNamespaces && id % 4 === 3 ? [id % 8 === 3 ? "other" : WORK] : undefined,
     config: {},
     flags: {},
     egress: [],

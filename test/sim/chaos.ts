@@ -44,6 +44,7 @@ export class Chaos {
   start(): void {
     this.scheduleFault();
     this.scheduleRelease();
+    this.scheduleDeclaration();
   }
 
   private scheduleRelease(): void {
@@ -53,6 +54,16 @@ export class Chaos {
       if (this.hasEnded) return;
       operator.release();
       this.scheduleRelease();
+    });
+  }
+
+  private scheduleDeclaration(): void {
+    const { swarm, timeline, operator } = this.ports;
+    if (!swarm.hasNamespaces) return;
+    timeline.after(swarm.loadMs / 10, () => {
+      if (this.hasEnded) return;
+      operator.declare();
+      this.scheduleDeclaration();
     });
   }
 

@@ -30,7 +30,6 @@ export interface ChecksPorts extends LedgerPorts {
   readonly coverage: Coverage;
   readonly random: SeededRandom;
   readonly incarnation: number;
-  revision(id: number): AgentRevision;
 }
 
 export class Checks {
@@ -158,6 +157,7 @@ export class Checks {
     }
     for (const token of this.ledger.born) this.checkEnded(token);
     this.checkPoison(clients);
+    this.checkCallers();
     for (const actor of this.diverged) {
       promise(this.ledger.drifted.has(actor), () => `${actor} diverged and never drifted`);
     }
@@ -169,6 +169,21 @@ export class Checks {
       isDead || this.ledger.handled.has(token),
       () => `${token} was neither handled nor is it a dead letter`,
     );
+  }
+
+  /** Checks that exactly those messages were refused that their receivers did not allow when they arrived. */
+  private checkCallers(): void {
+    for (const [partition, { deadLettered }] of this.shadows.entries()) {
+      const { refused, allowed } = this.ledger.doorsOf(partition);
+      for (const token of refused) {
+        const isKeptOut = allowed.has(token) || !this.ledger.handled.has(token);
+        promise(isKeptOut, () => `${token} was handled, although its sender was not allowed`);
+      }
+      for (const [token, { code }] of deadLettered) {
+        const isRight = code !== "CALLER_NOT_ALLOWED" || refused.has(token);
+        promise(isRight, () => `${token} was refused, although its sender was allowed`);
+      }
+    }
   }
 
   private checkPoison({ poison }: Clients): void {

@@ -112,6 +112,7 @@ export const EXPECTED = [
   "dead letter MAILBOX_FULL",
   "dead letter AGENT_NOT_FOUND",
   "dead letter REENTRANT_ASK",
+  "dead letter CALLER_NOT_ALLOWED",
   "dead letter PROCESS_CRASH",
   "dead letter evicted",
   "relay accepted",

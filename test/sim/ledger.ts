@@ -25,6 +25,7 @@ import { visitEntries } from "../../src/storage/frame-entries.ts";
 import type { FrameHeader, TurnFields } from "../../src/storage/frame-codec.ts";
 import type { EntryVisitor } from "../../src/storage/frame-entries.ts";
 import { hashAddress, partitionOf } from "../../src/actors/message/address.ts";
+import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import { offsetOf, sequenceOf } from "../../src/actors/partition/state/turn-index.ts";
 import {
@@ -45,6 +46,7 @@ import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY } from "../../src/actors/message/
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { servedByNode } from "../../src/actors/message/served-by-node.ts";
 import type { Coverage } from "./coverage.ts";
+import { Doors } from "./doors.ts";
 import { promise } from "./failure.ts";
 import { CANCEL, tokenOf } from "./plan.ts";
 import { NOTE_TOPIC } from "./script.ts";
@@ -62,6 +64,7 @@ interface Book {
   readonly taken: Map<number, number>;
   readonly actors: Map<string, ActorBook>;
   readonly times: TimeBook;
+  readonly doors: Doors;
 }
 
 /** Numbers of turns, as the actor has counted them in its memory and in its key-value state. */
@@ -82,6 +85,7 @@ export interface LedgerPorts {
   readonly partitions: number;
   readonly dedupWindowMs: number;
   readonly coverage: Coverage;
+  revision(id: number): AgentRevision;
   firstSentMs(token: string): number;
   /** Returns the simulated real time, which does not jump with the wall clock. */
   nowMs(): number;
@@ -136,6 +140,7 @@ export class Ledger {
       taken: new Map(),
       actors: new Map(),
       times: new TimeBook(),
+      doors: new Doors((id) => ports.revision(id)),
     }));
   }
 
@@ -208,7 +213,9 @@ export class Ledger {
         coverage.hit("intent written");
       },
       control: (json) => {
-        this.control(book, decodeControl(json));
+        const control = decodeControl(json);
+        book.doors.control(control);
+        this.control(book, control);
       },
       moved: () => {
         coverage.hit("message moved");
@@ -258,6 +265,7 @@ export class Ledger {
         () => `${partition} took another ${n} than ${source} sent`,
       );
       book.taken.set(source, n);
+      book.doors.arrived(envelope);
       coverage.hit("relay accepted");
       return;
     }
@@ -270,6 +278,7 @@ export class Ledger {
       coverage.hit(isReply ? "HTTP response accepted" : "ask timed out");
     } else if (kind === SOURCE_EPHEMERAL) {
       coverage.hit("message of an ephemeral actor accepted");
+      book.doors.arrived(envelope);
       this.bear(envelope);
     } else {
       if (kind === SOURCE_STREAM) coverage.hit("streamed message accepted");
@@ -409,9 +418,9 @@ export class Ledger {
     this.bear(envelope);
     const hash = hashAddress(envelope, parts.receiver, parts.extensions - parts.receiver);
     const destination = partitionOf(hash, this.ports.partitions);
-    if (destination === partition) return;
     const sent = book.sent.get(destination);
-    if (sent === undefined) book.sent.set(destination, [envelope]);
+    if (destination === partition) book.doors.arrived(envelope);
+    else if (sent === undefined) book.sent.set(destination, [envelope]);
     else sent.push(envelope);
   }
 
@@ -474,6 +483,7 @@ export class Ledger {
         coverage.hit("dead letter dropped");
         return;
       case "cluster-version":
+      case "namespaces":
       case "unpin":
       case "flags":
       case "flag-usage":
@@ -505,6 +515,10 @@ export class Ledger {
     if (isSkipped) return;
     coverage.hit("schedule run");
     this.born.add(`${name}-${new Date(atMs).toISOString()}`);
+  }
+
+  doorsOf(partition: number): Doors {
+    return this.books[partition]!.doors;
   }
 
   /** Describes the sends that their destination has not accepted. */

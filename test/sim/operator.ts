@@ -7,7 +7,16 @@ import type { Control } from "../../src/actors/partition/control.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import type { FlagRule } from "../../src/actors/agent/flags.ts";
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
-import { addressOf, AGENTS, environmentOf, FLAGS, TEMPORARY, TICK, WORK } from "./agents.ts";
+import {
+  addressOf,
+  AGENTS,
+  environmentOf,
+  FLAGS,
+  FOREIGN,
+  TEMPORARY,
+  TICK,
+  WORK,
+} from "./agents.ts";
 import { tokenOf } from "./plan.ts";
 import type { SimNode } from "./sim-node.ts";
 import { pick } from "./swarm.ts";
@@ -35,7 +44,7 @@ export class Operator {
 
   constructor(ports: OperatorPorts) {
     this.ports = ports;
-    for (const agent of AGENTS) {
+    for (const agent of ports.swarm.hasNamespaces ? [...AGENTS, FOREIGN] : AGENTS) {
       const revision = this.newEnvironment(agent);
       this.current.set(agent, { kind: "deploy", agent, revision, resetMemory: false });
     }
@@ -183,6 +192,19 @@ export class Operator {
       this.retarget({ ...stable, canary: { revision: this.newEnvironment(agent), percent: 40 } });
     } else if (chance < 0.6) this.retarget({ ...stable, canary: { ...canary, percent: 80 } });
     else this.retarget({ ...stable, revision: chance < 0.9 ? canary.revision : revision });
+  }
+
+  /** Declares, changes and removes namespaces. Partitions that miss a change get the next one. */
+  declare(): void {
+    const { random, swarm } = this.ports;
+    const partition = random.below(swarm.partitions);
+    const state = this.ports.at(partition)?.processor(partition)?.state;
+    if (state === undefined || state.clusterVersion < 4) return;
+    const lists = [[], [], ["*"], ["sim", "other"], [WORK], [FOREIGN]];
+    const rules = ["sim", "other"]
+      .filter(() => random.chance(0.8))
+      .map((name) => [name, { callers: pick(random, lists) }] as const);
+    this.each({ kind: "namespaces", generation: ++this.generation, rules });
   }
 
   /** Replaces the flags of an agent. Some are removed, restarted, or lose a variant. */

@@ -64,6 +64,7 @@ function dumpState(state: PartitionState): Record<string, unknown> {
       hex(letter.envelope),
     ]),
     clusterVersion: state.clusterVersion,
+    namespaces: [state.namespaceGeneration, ...state.namespaces],
     evicted: state.deadLetters.evicted,
     cursors: sorted([...state.cursors]),
     stream: [state.stream.incarnation, state.stream.upTo, ...state.stream.waiting],

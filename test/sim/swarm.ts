@@ -72,6 +72,8 @@ export interface Swarm {
   readonly faultEveryMs: number;
   /** Time between two steps of rollouts and rollbacks. Undefined if the run has none. */
   readonly releaseEveryMs: number | undefined;
+  /** True if the run has a second namespace, and operators close and open both. */
+  readonly hasNamespaces: boolean;
   readonly appendMs: number;
   readonly limits: NodeLimits;
   readonly snapshots: SnapshotConfig;
@@ -127,6 +129,7 @@ export function drawSwarm(seed: number): Swarm {
     faults: drawFaults(random),
     faultEveryMs: loadMs / pick(random, [4, 12, 30]),
     releaseEveryMs: fork(seed, "releases").chance(RELEASES_SHARE) ? loadMs / 40 : undefined,
+    hasNamespaces: Math.floor(seed / 10) % 10 === 2,
     appendMs: pick(random, [0.2, 1, 5, 30]),
     limits: {
       messageBytesMax: 4096,

@@ -4,6 +4,7 @@ import {
   AGENTS,
   DRIFTING,
   EPHEMERAL,
+  FOREIGN,
   MISSING,
   REENTRANT,
   TEMPORARY,
@@ -36,6 +37,7 @@ export class Workload {
     const { random, swarm } = this;
     const chance = random.nextFloat();
     const key = random.below(swarm.keys);
+    if (swarm.hasNamespaces && chance < 0.3) return addressOf(FOREIGN, key);
     if (chance < 0.55) return addressOf(WORK, key);
     if (chance < 0.57) return addressOf(MISSING, key);
     const others = AGENTS.filter((agent) => agent !== DRIFTING || swarm.drifters);

@@ -20,6 +20,7 @@ import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
+import { splitAgent } from "../message/address.ts";
 
 export interface AgentAdminPorts {
   readonly registry: AgentRegistry;
@@ -151,7 +152,7 @@ export class AgentAdmin implements AgentOperations {
   /** Suspends an agent whose messages have crashed the server too often. */
   async escalate(agent: string, reason: string): Promise<void> {
     this.log.error({ agent, reason }, "suspended an agent that crashes the server");
-    const [namespace = "", name = ""] = agent.split("/");
+    const { namespace, name } = splitAgent(agent);
     if (this.registry.find(namespace, name)?.status !== "running") return;
     await this.suspend(namespace, name, reason, true).catch((error: unknown) => {
       this.log.error({ err: error, agent }, "could not suspend the agent in every partition");

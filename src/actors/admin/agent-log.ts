@@ -21,7 +21,7 @@ import * as z from "zod";
 import type { Logger } from "../../base/log/log.ts";
 import { Queue } from "../../base/collections/queue.ts";
 import { LineFiles } from "../../storage/index.ts";
-import { agentOf } from "../message/address.ts";
+import { agentOf, splitAgent } from "../message/address.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { AgentLogOperations } from "../contract/kernel.ts";
 import { Subscribers } from "../history/subscribers.ts";
@@ -170,7 +170,7 @@ export class AgentLog implements AgentLogOperations, AgentLogParts {
   }
 
   private isDeployed(agent: string): boolean {
-    const [namespace = "", name = ""] = agent.split("/");
+    const { namespace, name } = splitAgent(agent);
     return this.ports.registry.find(namespace, name) !== undefined;
   }
 }

@@ -11,6 +11,7 @@ import type {
 } from "../contract/kernel.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import { splitAgent } from "../message/address.ts";
 
 export class ScheduleAdmin implements ScheduleOperations {
   private readonly partitions: PartitionAccess;
@@ -33,7 +34,7 @@ export class ScheduleAdmin implements ScheduleOperations {
   private describe(share: ScheduleShare): ScheduleInfo {
     const { schedule, lastRunMs, doneMs, isPaused } = share;
     const { name, cron, timezone } = schedule;
-    const [namespace = "", agent = ""] = share.agent.split("/");
+    const { namespace, name: agent } = splitAgent(share.agent);
     const receiver = scheduledActor(share.agent, schedule);
     const fromMs = Math.max(doneMs, this.clock.wallMs());
     const nextRunMs = isPaused ? 0 : new Calendar(cron, timezone).next(fromMs);

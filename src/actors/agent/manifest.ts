@@ -11,6 +11,7 @@ import { type EgressRule, egressRulesSchema } from "../egress/egress-rules.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import { compileFlags, type FlagRule } from "./flags.ts";
 import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.ts";
+import { callersSchema } from "./namespace.ts";
 import { type Quota, quotaSchema } from "./quota.ts";
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
@@ -38,6 +39,8 @@ export interface AgentManifest {
   readonly flags: Readonly<Record<string, boolean>>;
   /** The flags in `spec.flags` that have variants. */
   readonly variantFlags?: readonly FlagRule[];
+  /** Namespaces, agents or `*` whose messages the agent accepts. If undefined, its namespace decides. */
+  readonly callers?: readonly string[] | undefined;
   /** Patterns of topics. The agent's actor `default` gets the messages of these topics. */
   readonly subscribe?: readonly string[] | undefined;
   /** Patterns of topics. Events that the agent emits on these topics are also sent to the subscribers of the topics. */
@@ -272,6 +275,11 @@ export const manifestSchema = z.strictObject({
             "Flags that the agent reads by name: `true`, `false`, or variants with percentages and optional named keys, such as `{split: {a: 90, b: 10}, keys: {alice: b}}`. `caxton flag set` takes precedence. See docs/releases.md.",
           valueText: `flags by name, the names of booleans together at most ${CONFIG_LENGTH_MAX} characters`,
         }),
+      callers: callersSchema.optional().meta({
+        description:
+          'All other agents that may send to this one: namespaces, agents as `namespace/name`, or `"*"`. Its own namespace counts only if it is listed. See docs/namespaces.md.',
+        defaultText: "as its namespace says",
+      }),
       subscribe: topics(
         "Topics whose messages the actor `default` gets. `*` matches one word, `>` at the end all that follow.",
       ),

@@ -38,11 +38,14 @@ export function rolloutWarnings(
     return [{ at: "spec.upgrade.rollbackIf", message, hint: "Add spec.upgrade.steps." }];
   }
   if (stable === undefined) return [];
-  return AGENT_KEYS.filter((key) => !isDeepStrictEqual(manifest[key] ?? [], stable[key] ?? [])).map(
-    (key) => ({
-      at: `spec.${key}`,
-      message: "changes only when the version is promoted",
-      hint: "If the new code needs it sooner, deploy this key first, without steps.",
-    }),
+  const changed = AGENT_KEYS.filter(
+    (key) => !isDeepStrictEqual(manifest[key] ?? [], stable[key] ?? []),
   );
+  // An empty list of callers differs from none.
+  const callers = isDeepStrictEqual(manifest.callers, stable.callers) ? [] : ["callers"];
+  return [...changed, ...callers].map((key) => ({
+    at: `spec.${key}`,
+    message: "changes only when the version is promoted",
+    hint: "If the new code needs it sooner, deploy this key first, without steps.",
+  }));
 }

@@ -1,5 +1,5 @@
 /** The messages that schedules send. Workers load this file, but not schedules.ts, which loads all of zod. */
-import { formatAddress } from "../message/address.ts";
+import { formatAddress, splitAgent } from "../message/address.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import type { Schedule } from "./schedules.ts";
@@ -20,7 +20,7 @@ export function contentOf({ content }: Schedule): { contentType: string; content
 
 /** Returns the escaped address of the actor that gets the messages of a schedule. `agent` is `namespace/name`. */
 export function scheduledActor(agent: string, { key }: Schedule): string {
-  const [namespace = "", name = ""] = agent.split("/");
+  const { namespace, name } = splitAgent(agent);
   return formatAddress({ namespace, agent: name, key });
 }
 

@@ -39,3 +39,13 @@ export interface NamespaceOperations {
   /** Removes the declaration, which opens the namespace. Rejects while it has agents, unless `isForced`. */
   remove(name: string, isForced: boolean): Promise<void>;
 }
+
+/** Something that an agent was not allowed to do, `count` times. */
+export interface AgentRefusal {
+  /** `namespace/name`. */
+  readonly agent: string;
+  readonly code: "CALLER_NOT_ALLOWED" | "SECRET_NOT_SHARED";
+  /** The agent that has refused the messages, or `*` for several. Or the name of the secret. */
+  readonly target: string;
+  readonly count: number;
+}

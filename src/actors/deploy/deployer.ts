@@ -149,6 +149,9 @@ export class Deployer {
     if (manifest.variantFlags !== undefined) {
       controller.requireGenerations(before, "A flag with variants (spec.flags)");
     }
+    if (manifest.callers !== undefined) {
+      requireClusterVersion("spec.callers", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
+    }
     if (manifest.quota !== undefined) {
       requireClusterVersion("spec.quota", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
     }

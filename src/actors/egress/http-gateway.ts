@@ -22,7 +22,8 @@ import { LongRequests } from "./long-requests.ts";
 import { readNetworkSettings } from "../../base/network/network-settings.ts";
 import { type NodeRequest, nodeRequestOf } from "./node-requests.ts";
 import { type CallInProgress, OpenResponses } from "./open-responses.ts";
-import type { SecretStore } from "./secrets/secret-store.ts";
+import { namespaceOf } from "../message/address.ts";
+import { reportUnshared, type SecretStore } from "./secrets/secret-store.ts";
 
 export interface CallPermit {
   /** Rules in the manifest of the agent. */
@@ -77,7 +78,7 @@ export interface EndedHttpCall {
 export interface HttpGatewayOptions {
   readonly config: EgressConfig;
   readonly rates: Rates;
-  readonly secrets: Pick<SecretStore, "find">;
+  readonly secrets: Pick<SecretStore, "find" | "sharing">;
   /** Returns the current limits.messageBytesMax. A response must fit into a message. */
   readonly messageBytesMax: () => number;
   readonly log: Logger;
@@ -206,6 +207,7 @@ export class HttpGateway {
     } catch (error) {
       const { code } = asCaxtonError(signal.aborted ? signal.reason : error);
       ended(call.signal.aborted ? "cancelled" : code);
+      reportUnshared(this.#options.secrets.sharing, agent, error);
       throw error;
     }
   }
@@ -266,7 +268,8 @@ export class HttpGateway {
     }: { readonly permit: CallPermit; readonly isRepeatable: boolean; readonly attemptNo: number },
     signal: AbortSignal,
   ): Promise<Answer | Repeat | undefined> {
-    const { config, messageBytesMax } = this.#options;
+    const { config, secrets, messageBytesMax } = this.#options;
+    const namespace = namespaceOf(call.agent);
     const isPermitted = (): boolean => call.permit() === permit && permit.paused === undefined;
     if (!isPermitted()) return undefined;
     if (!isRepeatable) await call.recordDeparture(true);
@@ -275,7 +278,8 @@ export class HttpGateway {
       idempotencyKey: call.id,
       agent: call.agent,
       rules: permit.rules,
-      encryptedSecrets: this.#secretsOf(call.agent.split("/")[0]!, permit.rules),
+      encryptedSecrets: this.#secretsOf(namespace, permit.rules),
+      sharedSecrets: secrets.sharing.sharedWith(namespace),
       // A copy of the body, because the thread takes over the whole buffer behind the bytes.
       request: { ...request, url: request.url.href, body: new Uint8Array(request.body) },
       responseBytesMax: messageBytesMax(),

@@ -118,8 +118,7 @@ export class AgentRoutes {
   ): Promise<void> {
     if (signature === undefined) return;
     const { secret: name } = signature;
-    const [namespace = ""] = agent.split("/");
-    const secret = await this.#api.kernel.secrets.read(namespace, name).catch((error: unknown) => {
+    const secret = await this.#api.kernel.secrets.read(agent, name).catch((error: unknown) => {
       // The sender is a stranger, who must not learn where the node looks for secrets.
       if (this.#unreadSecrets.isDue(performance.now())) {
         const reason = ensureError(error).message;

@@ -44,4 +44,11 @@ export const NAMESPACE_ERRORS = define({
     text: "The receiver does not accept messages from the agent that sent this one.",
     hint: "The receiver's team adds the sender to spec.callers of its agent or its namespace. See docs/namespaces.md.",
   },
+  SECRET_NOT_SHARED: {
+    grpc: "PERMISSION_DENIED",
+    http: 403,
+    retryable: false,
+    text: "The agent's namespace has no such secret, and may not use the node's shared secret of that name.",
+    hint: "Set the secret with 'caxton secret set --namespace', or have an admin add it to spec.sharedSecrets of the namespace.",
+  },
 });

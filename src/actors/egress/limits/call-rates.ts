@@ -9,6 +9,7 @@
 import { Queue } from "../../../base/collections/queue.ts";
 import type { Rate, Rates } from "../../../base/rates/rates.ts";
 import { ModelTokens } from "./model-tokens.ts";
+import { namespaceOf } from "../../message/address.ts";
 
 const MINUTE_MS = 60_000;
 /** Time after which a waiting call checks the limits again, because other nodes change them too. */
@@ -57,7 +58,7 @@ export class CallRates {
   async acquire(call: LimitedCall, signal: AbortSignal): Promise<(part: Uint8Array) => void> {
     const { agent, rule, ruleIndex } = call;
     const line = `${agent}:${ruleIndex}`;
-    const [namespace] = agent.split("/") as [string];
+    const namespace = namespaceOf(agent);
     const limits: [string, MinuteLimits][] = [
       [namespace, this.#ofNamespace],
       [line, rule],

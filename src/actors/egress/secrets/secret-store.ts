@@ -7,8 +7,10 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { PeriodicCheck } from "../../../base/periodic-check.ts";
 import { SharedList, type Storage } from "../../../storage/index.ts";
+import type { AgentRefusal } from "../../contract/namespaces.ts";
+import { namespaceOf } from "../../message/address.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
-import { Secrets } from "./secrets.ts";
+import { Secrets, unsharedSecretIn } from "./secrets.ts";
 
 /** A secret for the HTTP calls of agents, without its value. */
 export interface SecretInfo {
@@ -21,6 +23,13 @@ interface StoredSecret extends SecretInfo {
   readonly encrypted: string;
 }
 
+/** Which namespaces may use the secrets from variables and shared files. */
+export interface SecretSharing {
+  /** Returns the names of those that the namespace may use, or undefined if it may use all. */
+  sharedWith(namespace: string): readonly string[] | undefined;
+  refused(refusal: AgentRefusal): void;
+}
+
 const CHECK_MS = 1000;
 /** Maximum length of all encrypted values together. The list must fit into one record. */
 export const SECRETS_LENGTH_MAX = 500_000;
@@ -30,11 +39,13 @@ export class SecretStore extends PeriodicCheck {
   readonly #keyFile: string | undefined;
   readonly #secrets: Secrets;
   readonly #nowMs: () => number;
+  readonly sharing: SecretSharing;
 
   constructor(
     records: Storage["records"],
     config: EgressConfig,
     nowMs: () => number,
+    sharing: SecretSharing,
     log?: Logger,
   ) {
     super(CHECK_MS);
@@ -42,6 +53,7 @@ export class SecretStore extends PeriodicCheck {
     this.#keyFile = config.encryptionKeyFile;
     this.#secrets = new Secrets(config, log);
     this.#nowMs = nowMs;
+    this.sharing = sharing;
   }
 
   /** Returns the encrypted value of a secret. */
@@ -50,13 +62,20 @@ export class SecretStore extends PeriodicCheck {
   }
 
   /**
-   * Returns the value of a secret, wherever it was set. For the node's own checks only: the value must not leave the node.
-   * Rejects with SECRET_NOT_FOUND.
+   * Returns the value of a secret of an agent, wherever it was set. For the node's own checks only: the value must not leave
+   * the node. Rejects with SECRET_NOT_FOUND or SECRET_NOT_SHARED.
    */
-  async read(namespace: string, name: string): Promise<string> {
+  async read(agent: string, name: string): Promise<string> {
+    const namespace = namespaceOf(agent);
     const encrypted = this.find(namespace, name);
     const stored = new Map(encrypted === undefined ? [] : [[name, encrypted]]);
-    return (await this.#secrets.read(namespace, [name], stored)).get(name)!;
+    try {
+      const shared = this.sharing.sharedWith(namespace);
+      return (await this.#secrets.read(namespace, [name], stored, shared)).get(name)!;
+    } catch (error) {
+      reportUnshared(this.sharing, agent, error);
+      throw error;
+    }
   }
 
   /** Reads the list again. Keeps the known secrets while the storage is unavailable, which the node reports elsewhere. */
@@ -99,6 +118,12 @@ export class SecretStore extends PeriodicCheck {
       throw new CaxtonError("SECRET_NOT_FOUND", `No secret "${name}" is set in ${namespace}.`);
     });
   }
+}
+
+/** Reports the error if it says that the agent may not use a shared secret. */
+export function reportUnshared(sharing: SecretSharing, agent: string, error: unknown): void {
+  const target = unsharedSecretIn(error);
+  if (target !== undefined) sharing.refused({ agent, code: "SECRET_NOT_SHARED", target, count: 1 });
 }
 
 /** Encrypts a secret again with the first key. Returns it unchanged if it can't be decrypted. */

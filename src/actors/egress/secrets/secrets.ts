@@ -7,12 +7,13 @@
  * 4. the file NAME in egress.secretsDirectory, for all namespaces
  * 5. an environment variable, for all namespaces
  *
+ * A declared namespace gets only those secrets from the last two places that its `spec.sharedSecrets` lists.
  * Files are read for each request, so a changed secret is used at once.
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type EgressConfig, SECRET_VARIABLE_PREFIX } from "../../../base/config/config-egress.ts";
-import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
 import { readNetworkSettings } from "../../../base/network/network-settings.ts";
@@ -40,18 +41,20 @@ export class Secrets {
 
   /**
    * Returns the values of some secrets of a namespace. `encrypted` has those that were set with `caxton secret set`, by
-   * name. Rejects with SECRET_NOT_FOUND if one is missing, or if its value can't be sent in a header.
+   * name. `shared` has the names of the shared secrets that the namespace may use, or is undefined if it may use all.
+   * Rejects with SECRET_NOT_FOUND or SECRET_NOT_SHARED if one is missing, or if its value can't be sent in a header.
    */
   async read(
     namespace: string,
     names: readonly string[],
     encrypted: SecretValues,
+    shared: readonly string[] | undefined,
   ): Promise<SecretValues> {
     const values = names.map(async (name) => {
       const stored = encrypted.get(name);
       const value =
         stored === undefined
-          ? await this.#get(namespace, name)
+          ? await this.#get(namespace, name, shared?.includes(name) ?? true)
           : await this.#decrypt(secretId({ namespace, name }), stored);
       return [name, value] as const;
     });
@@ -65,13 +68,11 @@ export class Secrets {
     throw notFound(`The secret ${id} was encrypted with a key that this node does not have.`);
   }
 
-  async #get(namespace: string, name: string): Promise<string> {
+  async #get(namespace: string, name: string, isShared: boolean): Promise<string> {
     const variable = SECRET_VARIABLE_PREFIX + name.toUpperCase().replace(/[^A-Z0-9]/g, "_");
-    const text =
-      (await this.#vault?.find(namespace, name)) ??
-      (await this.#read(namespace, name)) ??
-      (await this.#read(name)) ??
-      process.env[variable];
+    const own = (await this.#vault?.find(namespace, name)) ?? (await this.#read(namespace, name));
+    if (own === undefined && !isShared) throw notShared(namespace, name);
+    const text = own ?? (await this.#read(name)) ?? process.env[variable];
     const value = text?.trimEnd();
     if (value === undefined || value === "") {
       const url = this.#vaultUrl;
@@ -102,6 +103,17 @@ export class Secrets {
 
 function notFound(message: string): CaxtonError {
   return new CaxtonError("SECRET_NOT_FOUND", message);
+}
+
+/** The text does not show whether the node has such a shared secret. */
+function notShared(namespace: string, name: string): CaxtonError {
+  const text = `The secret "${name}" is not set in ${namespace}. To use a shared secret of the node, add "${name}" to spec.sharedSecrets of the namespace.`;
+  return new CaxtonError("SECRET_NOT_SHARED", text);
+}
+
+/** Returns the name of the secret if the error is SECRET_NOT_SHARED. Reads the text, because nothing else passes threads. */
+export function unsharedSecretIn(error: unknown): string | undefined {
+  return hasCode(error, "SECRET_NOT_SHARED") ? ensureError(error).message.split('"')[1] : undefined;
 }
 
 /** Replaces the values of secrets in a text with their names. */

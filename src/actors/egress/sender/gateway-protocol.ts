@@ -23,6 +23,8 @@ export interface Attempt {
   readonly rules: readonly EgressRule[];
   /** Secrets in the rules that were set with `caxton secret set`, by name. */
   readonly encryptedSecrets: ReadonlyMap<string, string>;
+  /** Names of the shared secrets that the agent may use. Undefined if it may use all. */
+  readonly sharedSecrets: readonly string[] | undefined;
   readonly request: Omit<HttpRequest, "url"> & { readonly url: string };
   readonly responseBytesMax: number;
   /** False if the request must not reach its server twice. */

@@ -10,6 +10,7 @@ import { fillSecrets, secretsIn } from "../egress-rules.ts";
 import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse, sendRequest } from "./http-client.ts";
+import { namespaceOf } from "../../message/address.ts";
 import { allowingRule, type HttpRequest, nameOf } from "../http-message.ts";
 import { ACCEPT_ENCODING, readMore, readStart, type ResponseBody } from "./http-response.ts";
 import { ReachableAddresses } from "../network/reachable-addresses.ts";
@@ -210,12 +211,17 @@ export class HttpSender {
     request: HttpRequest,
     why: string,
   ): Promise<Record<string, string>> {
-    const { agent, rules, encryptedSecrets } = attempt;
+    const { agent, rules, encryptedSecrets, sharedSecrets } = attempt;
     const headers = Object.entries(allowingRule(agent, rules, request, why).headers);
     this.#addresses.checkHost(request.url.hostname);
     const names = headers.flatMap(([, value]) => secretsIn(value));
     const unread = names.filter((name) => !secrets.has(name));
-    const read = await this.#secrets.read(agent.split("/")[0]!, unread, encryptedSecrets);
+    const read = await this.#secrets.read(
+      namespaceOf(agent),
+      unread,
+      encryptedSecrets,
+      sharedSecrets,
+    );
     for (const [name, value] of read) secrets.set(name, value);
     return Object.fromEntries(
       headers.map(([name, value]) => [name.toLowerCase(), fillSecrets(value, secrets)]),

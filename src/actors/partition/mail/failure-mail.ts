@@ -5,6 +5,7 @@
  * sender gets a failure.
  */
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
+import { agentOf } from "../../message/address.ts";
 import {
   FLAG_CLIENT,
   FLAG_FAILURE,
@@ -22,6 +23,7 @@ import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
+import { callerRefusal } from "../state/callers.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
@@ -61,7 +63,7 @@ export class FailureMail {
   /** Answers an undeliverable message that is not logged. */
   refuse(delivery: Undeliverable): void {
     const { message, code } = delivery;
-    const reason = this.reasonOf(delivery);
+    const reason = this.explain(delivery);
     this.state.consume(undefined, message.seq);
     this.state.completeClient(rootOf(message), { kind: "failure", code, reason });
     this.answerFailure(message, code, reason);
@@ -76,7 +78,7 @@ export class FailureMail {
       const { message, code } = next;
       this.frames.whenSpace(SMALL_ENTRY_BYTES, () => {
         const nowMs = this.host.clock.nowMs();
-        const reason = this.reasonOf(next);
+        const reason = this.explain(next);
         const failure = { attempts: 0, atMs: nowMs, code, reason };
         const { seq, logPosition } = message;
         this.frames.writer.deadLetter({ seq, messagePosition: logPosition, ...failure });
@@ -87,10 +89,22 @@ export class FailureMail {
     }
   }
 
-  private reasonOf({ message, code }: Undeliverable): string {
-    const { bytes, offset } = message;
-    const { receiver, extensions } = envelopeParts(bytes, offset);
-    const actor = this.state.actorByAddress(bytes.toString("latin1", receiver, extensions));
+  /** Returns why the message is undeliverable. Called once for each message, because it also reports refused callers. */
+  private explain({ message, code }: Undeliverable): string {
+    const { bytes, offset, flags } = message;
+    const parts = envelopeParts(bytes, offset);
+    const receiver = bytes.toString("latin1", parts.receiver, parts.extensions);
+    if (code === "CALLER_NOT_ALLOWED") {
+      const { ports } = this.host;
+      const sender = bytes.toString("latin1", parts.sender, parts.receiver);
+      const reason = callerRefusal(agentOf(sender), agentOf(receiver));
+      ports.callerRefused?.(agentOf(sender), agentOf(receiver));
+      // A dead letter would belong to the receiver, so the sender's log is the only trace of a send.
+      if ((flags & FLAG_WANTS_REPLY) === 0)
+        ports.logError(sender, `dropped a message: ${code}: ${reason}`);
+      return reason;
+    }
+    const actor = this.state.actorByAddress(receiver);
     const unavailability = actor && unavailabilityOf(actor.agent, actor);
     return unavailability?.code === code ? unavailability.reason : WHY[code];
   }

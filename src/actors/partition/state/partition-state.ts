@@ -39,6 +39,7 @@ import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
+import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
 import type { ClientOutcome } from "./client-ids.ts";
 import { type ClientMessage, clientKeyOf } from "./client-message.ts";
@@ -69,7 +70,12 @@ export type Delivery =
 export interface Undeliverable {
   readonly kind: "undeliverable";
   readonly message: PendingMessage;
-  readonly code: "AGENT_NOT_FOUND" | "MAILBOX_FULL" | "REENTRANT_ASK" | Unavailability["code"];
+  readonly code:
+    | "AGENT_NOT_FOUND"
+    | "MAILBOX_FULL"
+    | "REENTRANT_ASK"
+    | "CALLER_NOT_ALLOWED"
+    | Unavailability["code"];
 }
 
 /**
@@ -78,6 +84,7 @@ export interface Undeliverable {
  */
 const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
   "REENTRANT_ASK",
+  "CALLER_NOT_ALLOWED",
   "AGENT_REFUSED",
   "AGENT_SUSPENDED",
   "ACTOR_QUARANTINED",
@@ -223,7 +230,12 @@ export class PartitionState {
     }
     const parts = envelopeParts(bytes, offset);
     const hash = hashAddress(bytes, parts.receiver, parts.extensions - parts.receiver);
-    const actor = this.actorAt(bytes, parts.receiver, parts.extensions, hash);
+    const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
+    // An operator of the receiver's team has retried the message, which counts as permission.
+    if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
+      return this.orphan(flags, bytes, offset, length, log, "CALLER_NOT_ALLOWED");
+    }
+    const actor = found ?? this.createActor(bytes, parts.receiver, parts.extensions, hash);
     if (actor === undefined) {
       return this.orphan(flags, bytes, offset, length, log, "AGENT_NOT_FOUND");
     }
@@ -309,13 +321,8 @@ export class PartitionState {
     return this.orphans.values();
   }
 
-  /**
-   * Returns the actor with the address in the bytes [from, to). Creates the actor if it does not exist. Returns
-   * undefined if the agent of the actor is not deployed.
-   */
-  actorAt(bytes: Buffer, from: number, to: number, hash: number): Actor | undefined {
-    const found = this.actors.find(hash, bytes, from, to - from);
-    if (found !== undefined) return found;
+  /** Creates the actor with the address in the bytes [from, to). Returns undefined if its agent is not deployed. */
+  private createActor(bytes: Buffer, from: number, to: number, hash: number): Actor | undefined {
     const address = bytes.toString("latin1", from, to);
     const share = this.agents.get(agentOf(address));
     return share === undefined ? undefined : this.actors.create(address, hash, share);

@@ -47,8 +47,6 @@ export interface TurnPorts extends MailPorts {
   readonly random: SeededRandom;
   /** Called when the new code of an upgraded actor has imported its state. The log entry is not durable yet. */
   upgraded(): void;
-  /** Writes an error about an actor to the log of its agent. */
-  logError(actor: string, text: string): void;
 }
 
 /** Guards the server against messages that crash it (see crash-suspects.ts). */

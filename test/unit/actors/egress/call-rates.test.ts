@@ -10,6 +10,7 @@ import { loadConfig } from "../../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { Rates } from "../../../../src/base/rates/rates.ts";
+import { NO_SECRETS } from "./gateway.ts";
 
 const clock = { wallMs: () => Date.now(), monotonicMs: () => performance.now() };
 const never = new AbortController().signal;
@@ -96,7 +97,7 @@ test("the gateway holds a call back while the tokens of earlier ones are above t
   const host = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const gateway = new HttpGateway({
     config: { ...loadConfig({}).egress, allowedAddresses: "127.0.0.1" },
-    secrets: { find: () => undefined },
+    secrets: NO_SECRETS,
     rates: new Rates(clock),
     messageBytesMax: () => 1000,
     log: createLogger({ level: "silent", format: "json" }),

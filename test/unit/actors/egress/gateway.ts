@@ -24,6 +24,11 @@ import { loadConfig } from "../../../../src/base/config/config.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { Rates } from "../../../../src/base/rates/rates.ts";
 
+export const NO_SECRETS = {
+  find: () => undefined,
+  sharing: { sharedWith: () => undefined, refused: () => undefined },
+};
+
 export const MESSAGE_BYTES_MAX = 100_000;
 export const ended: EndedHttpCall[] = [];
 const closing: (() => unknown)[] = [];
@@ -51,7 +56,7 @@ export function startUsualGateway(settings: Partial<EgressConfig>): () => Promis
 export function startGateway(settings: Partial<EgressConfig> = {}): HttpGateway {
   const config = { ...loadConfig({}).egress, attemptsMax: 3, ...settings };
   const gateway = new HttpGateway({
-    ...{ config, secrets: { find: () => undefined } },
+    ...{ config, secrets: NO_SECRETS },
     rates: new Rates(systemClock),
     messageBytesMax: () => MESSAGE_BYTES_MAX,
     log: createLogger({ level: "silent", format: "json" }),

@@ -11,6 +11,7 @@ import {
 import { Secrets } from "../../../../src/actors/egress/secrets/secrets.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../../../src/storage/index.ts";
+import { NO_SECRETS } from "./gateway.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-secrets-"));
 const keyFile = join(folder, "encryption.key");
@@ -25,8 +26,8 @@ let other: SecretStore;
 
 beforeAll(async () => {
   storage = await openEmbeddedStorage({ directory: join(folder, "data"), sizeBytesMax: 2 ** 26 });
-  store = new SecretStore(storage.records, egress, () => 1);
-  other = new SecretStore(storage.records, egress, () => 2);
+  store = new SecretStore(storage.records, egress, () => 1, NO_SECRETS.sharing);
+  other = new SecretStore(storage.records, egress, () => 2, NO_SECRETS.sharing);
 });
 afterAll(async () => {
   await storage.close();
@@ -41,7 +42,7 @@ async function read(namespace: string, name: string, storedAs = name): Promise<s
   await other.check();
   const encrypted = other.find("shop", storedAs);
   const stored = new Map(encrypted === undefined ? [] : [[name, encrypted]]);
-  return (await new Secrets(egress).read(namespace, [name], stored)).get(name)!;
+  return (await new Secrets(egress).read(namespace, [name], stored, undefined)).get(name)!;
 }
 
 test("needs a key", async () => {

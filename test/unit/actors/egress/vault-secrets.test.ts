@@ -123,7 +123,7 @@ describe.each(servers)("%s", (name, start) => {
     const vault = new VaultSecrets({ url, tokenFile, network: DIRECT, log });
     expect(await vault.find("shop", "bank")).toBe("first");
     const config = { ...loadConfig({}).egress, vaultUrl: url, vaultTokenFile: tokenFile };
-    const secrets = await new Secrets(config).read("shop", ["bank"], new Map());
+    const secrets = await new Secrets(config).read("shop", ["bank"], new Map(), undefined);
     expect([...secrets]).toEqual([["bank", "first"]]);
     expect(await vault.find("shop", "number")).toBeUndefined();
     expect(await vault.find("home", "bank")).toBeUndefined();
