@@ -22,7 +22,7 @@ import { FrameGroups } from "./frame-groups.ts";
 import { StepReport } from "./step-report.ts";
 import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-partition.ts";
 import { type Actor, IDLE } from "../partition/state/actor.ts";
-import { FairShares } from "../partition/turns/fair-shares.ts";
+import { type Account, FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts, PartitionProcessor } from "../partition/processor.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
@@ -527,11 +527,13 @@ export class Shard {
     batch.sliceMs = this.shares.sliceMs;
     const settled: [PartitionProcessor, number, number][] = [];
     const open = all.filter(({ phase }) => phase === "open").map(({ processor }) => processor);
-    const limitMs = this.shares.limitFor(open.map(({ turns }) => turns.leastUsedMs));
+    const ready: Account[] = [];
+    for (const { turns } of open) turns.offer(ready);
+    this.shares.choose(ready, []);
     for (let k = 0; k < open.length; k++) {
       const processor = open[(k + this.rotation) % open.length]!;
       const from = batch.count;
-      processor.turns.plan(batch, limitMs);
+      processor.turns.plan(batch);
       if (batch.count > from) settled.push([processor, from, batch.count]);
     }
     this.rotation++;

@@ -20,7 +20,7 @@ export interface Outbound {
 
 /** Bytes that the turns of one agent have written to a frame. */
 export interface Written {
-  readonly account: { unsavedBytes: number };
+  readonly account: { unsavedBytes: number; readonly namespace: { unsavedBytes: number } };
   bytes: number;
 }
 

@@ -1,13 +1,15 @@
 /**
- * Divides a worker's time and its space in each commit fairly among agents, regardless of their manifests and their
- * number of actors.
+ * Divides a worker's time and its space in each commit fairly: first among namespaces, then among the agents of each.
+ * Manifests and the numbers of agents and actors make no difference.
  *
- * 1. The agents that have used the least time run first (start-time fair queuing). Agents can save up little unused
- *    time: after a pause, an agent's used time is raised to almost that of the other agents. So an agent that has little
- *    to do does not wait for the batches of a busy one.
+ * 1. The namespaces that have used the least time run first, and so do the agents within each (start-time fair queuing).
+ *    Little unused time can be saved up: after a pause, the used time is raised to almost that of the others. So an agent
+ *    that has little to do does not wait for the batches of a busy one.
  * 2. Answers wait until they are durable, so little data may wait for the disk while several agents have work. When turns
- *    have written a certain number of bytes that are not durable yet, the agents that wrote a large part of them must wait.
+ *    have written a certain number of bytes that are not durable yet, those that wrote a large part of them must wait.
+ * 3. The thread for long turns goes to the namespace that has used it least.
  */
+import { namespaceOf } from "../../message/address.ts";
 import type { Written } from "../frames/open-frame.ts";
 import { LONG_TURN_FUEL } from "./turn-batch.ts";
 
@@ -19,93 +21,141 @@ const SHARED_SLICE_MS = 1;
 const SAVED_MS = 2;
 /** Number of short turns in succession after which an agent no longer counts as one that computes for a long time. */
 const SHORT_TURNS = 1000;
+/** Fuel of about one shared batch. A turn with more is a medium one. */
+const MEDIUM_TURN_FUEL = 5_000_000;
+/** Fuel that takes as long as copying a byte of memory to the other thread and back. */
+const COPY_FUEL_PER_BYTE = 3;
+/** Number of batches in succession with ready actors after which a namespace counts as busy. */
+const BUSY_BATCHES = 16;
 /** Fixed time that is charged for each turn in addition to the turn's duration. */
 const TURN_OVERHEAD_MS = 0.005;
-const ACCOUNTS_MAX = 1024;
-/** Share of the unsaved bytes that an agent may write without having to wait. */
+/** Share of the unsaved bytes that an agent or a namespace may write without having to wait. */
 const SMALL_PART = 1 / 8;
 /** Number of unsaved bytes from which on agents may have to wait, while several agents have turns. */
 const SHARED_UNSAVED_BYTES = 256 * 1024;
-/** Number of durable frames after which an agent counts as alone if no other agent had a turn meanwhile. */
+/** Number of durable frames after which an agent or a namespace counts as alone if no other had a turn meanwhile. */
 const ALONE_FRAMES = 500;
 
+/** The lowest used time among those that compete for a thread. */
+class Lowest {
+  /** Lowest used time for the next batch. */
+  ms = Infinity;
+  /** Never decreases. */
+  private floorMs = 0;
+
+  /** Used time of one that had nothing to do for a long time. */
+  get startMs(): number {
+    return this.floorMs - SAVED_MS;
+  }
+
+  /** Begins the search for the next batch. */
+  reset(): void {
+    if (this.ms !== Infinity) this.floorMs = Math.max(this.floorMs, this.ms);
+    this.ms = Infinity;
+  }
+
+  /** Returns the used time with which one competes: it has saved up no more than is allowed. */
+  compete(usedMs: number): number {
+    const raised = Math.max(usedMs, this.startMs);
+    if (raised < this.ms) this.ms = raised;
+    return raised;
+  }
+}
+
+class NamespaceAccount {
+  usedMs = -Infinity;
+  /** Time used on the thread for long turns. */
+  longMs = -Infinity;
+  unsavedBytes = 0;
+  readonly agents = new Lowest();
+  /** Numbers of the first and the newest batch of the present series for which the namespace had ready actors. */
+  firstBatch = 0;
+  lastBatch = -1;
+}
+
 export interface Account {
+  readonly namespace: NamespaceAccount;
   usedMs: number;
   /** Bytes that the agent's turns have written and that are not durable yet. */
   unsavedBytes: number;
   /** Number of short turns after which the agent no longer counts as one that computes for a long time. */
   shortTurnsLeft: number;
+  /** Like `shortTurnsLeft`, for medium turns. */
+  tinyTurnsLeft: number;
 }
 
 export class FairShares {
   private readonly accounts = new Map<string, Account>();
-  /** Lowest used time among the agents with work. It never decreases. */
-  private floorMs = 0;
+  private readonly namespaces = new Map<string, NamespaceAccount>();
+  private readonly lowest = new Lowest();
+  private readonly lowestLong = new Lowest();
+  private batch = 0;
   private readonly unsavedBytesMax: number;
   private unsavedBytes = 0;
   private savedFrames = 0;
   /** Account of the agent whose turn was charged last. */
   private last: Account | undefined;
-  /** Number of durable frames when `last` was last changed. */
+  /** Numbers of durable frames when `last` was last changed, and when it was last changed to another namespace. */
   private sharedAtFrame = -ALONE_FRAMES;
-  /** Whether a long turn runs on the other thread. Until it ends, the agents that compute for a long time must wait. */
-  hasLongTurn = false;
+  private mixedAtFrame = -ALONE_FRAMES;
+  /** Account whose long turn runs on the other thread. Until it ends, the agents that compute for a long time must wait. */
+  private long: Account | undefined;
 
   /** `unsavedBytesMax` is the number of bytes that turns may write before they wait for the disk. */
   constructor(unsavedBytesMax: number) {
     this.unsavedBytesMax = unsavedBytesMax;
   }
 
-  /** Returns the account of an agent, which records the agent's used time. Called when the agent has work again. */
-  join(agent: string): Account {
+  /** Returns the account of an agent, which records the agent's used time. */
+  accountOf(agent: string): Account {
     let account = this.accounts.get(agent);
-    if (account === undefined) {
-      if (this.accounts.size >= ACCOUNTS_MAX) this.forget();
-      account = { usedMs: this.startMs, unsavedBytes: 0, shortTurnsLeft: 0 };
-      this.accounts.set(agent, account);
-    }
-    account.usedMs = Math.max(account.usedMs, this.startMs);
+    if (account !== undefined) return account;
+    const namespace = this.namespaces.get(namespaceOf(agent)) ?? new NamespaceAccount();
+    this.namespaces.set(namespaceOf(agent), namespace);
+    const usedMs = namespace.agents.startMs;
+    account = { namespace, usedMs, unsavedBytes: 0, shortTurnsLeft: 0, tinyTurnsLeft: 0 };
+    this.accounts.set(agent, account);
     return account;
   }
 
-  /** Used time of an agent that had nothing to do for a long time. */
-  private get startMs(): number {
-    return this.floorMs - SAVED_MS;
+  /** Charges the time of a turn that has used the worker's thread. `memoryBytes` is the size of its actor. */
+  charge(agent: string, turnMs: number, fuel: number, memoryBytes: number): Account {
+    const account = this.accountOf(agent);
+    const { namespace } = account;
+    this.noteTurn(account);
+    account.usedMs += turnMs + TURN_OVERHEAD_MS;
+    namespace.usedMs += turnMs + TURN_OVERHEAD_MS;
+    // Some agents can't use the other thread. Their namespace would otherwise stay the first in line for it.
+    if (this.computesLong(account)) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
+    if (fuel >= LONG_TURN_FUEL) account.shortTurnsLeft = SHORT_TURNS;
+    else if (account.shortTurnsLeft > 0) account.shortTurnsLeft--;
+    const isMedium = fuel >= MEDIUM_TURN_FUEL && fuel >= memoryBytes * COPY_FUEL_PER_BYTE;
+    if (isMedium) account.tinyTurnsLeft = SHORT_TURNS;
+    else if (account.tinyTurnsLeft > 0) account.tinyTurnsLeft--;
+    return account;
   }
 
-  /** Deletes the accounts that show no more used time than a new account would. */
-  private forget(): void {
-    for (const [agent, { usedMs }] of this.accounts) {
-      if (usedMs <= this.startMs) this.accounts.delete(agent);
-    }
+  private noteTurn(account: Account): void {
+    const { last } = this;
+    if (account === last) return;
+    this.last = account;
+    if (last === undefined) return;
+    this.sharedAtFrame = this.savedFrames;
+    if (last.namespace !== account.namespace) this.mixedAtFrame = this.savedFrames;
   }
 
   /**
-   * Charges a turn to its agent. `writtenBytes` is the number of bytes that the turn writes to the log. They are added to
-   * `written`, the list of the open frame. When this frame is durable, the caller passes the list to `saved`.
+   * Charges the bytes that a turn writes to the log. They are added to `written`, the list of the open frame. When this
+   * frame is durable, the caller passes the list to `saved`.
    */
-  charge(
-    agent: string,
-    turnMs: number,
-    fuel: number,
-    writtenBytes: number,
-    written: Written[],
-  ): void {
-    const account = this.accounts.get(agent);
-    if (account === undefined) return;
-    if (account !== this.last) {
-      if (this.last !== undefined) this.sharedAtFrame = this.savedFrames;
-      this.last = account;
-    }
-    account.usedMs += turnMs + TURN_OVERHEAD_MS;
-    if (fuel >= LONG_TURN_FUEL) account.shortTurnsLeft = SHORT_TURNS;
-    else if (account.shortTurnsLeft > 0) account.shortTurnsLeft--;
-    if (writtenBytes === 0) return;
-    account.unsavedBytes += writtenBytes;
-    this.unsavedBytes += writtenBytes;
+  wrote(account: Account, bytes: number, written: Written[]): void {
+    if (bytes === 0) return;
+    account.unsavedBytes += bytes;
+    account.namespace.unsavedBytes += bytes;
+    this.unsavedBytes += bytes;
     const last = written.at(-1);
-    if (last?.account === account) last.bytes += writtenBytes;
-    else written.push({ account, bytes: writtenBytes });
+    if (last?.account === account) last.bytes += bytes;
+    else written.push({ account, bytes });
   }
 
   /** Called when a frame is durable, or when its partition was closed. */
@@ -113,13 +163,30 @@ export class FairShares {
     this.savedFrames++;
     for (const { account, bytes } of written) {
       account.unsavedBytes -= bytes;
+      account.namespace.unsavedBytes -= bytes;
       this.unsavedBytes -= bytes;
     }
+  }
+
+  beginLong(account: Account): void {
+    this.long = account;
+  }
+
+  /** Charges a turn of the other thread. Its namespace keeps its share of the worker's own thread. */
+  endLong(account: Account, turnMs: number): void {
+    this.long = undefined;
+    account.usedMs += turnMs;
+    account.namespace.longMs += turnMs + TURN_OVERHEAD_MS;
   }
 
   /** Whether several agents have had turns recently. */
   get isShared(): boolean {
     return this.savedFrames < this.sharedAtFrame + ALONE_FRAMES;
+  }
+
+  /** Whether several namespaces have had turns recently. */
+  private get isMixed(): boolean {
+    return this.savedFrames < this.mixedAtFrame + ALONE_FRAMES;
   }
 
   /** Time after which a batch starts no further turn. */
@@ -133,29 +200,71 @@ export class FairShares {
     return isShared ? Math.min(unsavedBytesMax, SHARED_UNSAVED_BYTES) : unsavedBytesMax;
   }
 
-  /** Whether the agent has had long turns recently. Its turns then run on another thread (see long-turns.ts). */
-  computesLong(agent: string): boolean {
-    return (this.accounts.get(agent)?.shortTurnsLeft ?? 0) > 0;
+  /**
+   * Whether the agent's turns run on another thread (see long-turns.ts), because it has had long turns recently. Medium
+   * turns of a busy namespace go there too, since other namespaces would wait for them. They never wait for the long turn
+   * of another namespace, though.
+   */
+  computesLong({ shortTurnsLeft, tinyTurnsLeft, namespace }: Account): boolean {
+    if (shortTurnsLeft > 0) return true;
+    if (tinyTurnsLeft === 0 || !this.isMixed) return false;
+    const isBusy = namespace.lastBatch - namespace.firstBatch >= BUSY_BATCHES;
+    return isBusy && (this.long?.namespace ?? namespace) === namespace;
   }
 
   /**
-   * Whether the agent must wait for the end of another long turn, or for the disk because its turns have written a
-   * large part of the unsaved bytes.
+   * Whether the agent must wait for the end of another long turn, or for the disk because a large part of the unsaved
+   * bytes are its own or those of its namespace.
    */
   isWaiting(account: Account): boolean {
-    if (this.hasLongTurn && account.shortTurnsLeft > 0) return true;
+    if (this.long !== undefined && this.computesLong(account)) return true;
     const bytesMax = this.writtenBytesMax;
-    return this.unsavedBytes >= bytesMax && account.unsavedBytes >= bytesMax * SMALL_PART;
+    if (this.unsavedBytes < bytesMax) return false;
+    return (this.isMixed ? account.namespace : account).unsavedBytes >= bytesMax * SMALL_PART;
   }
 
   /**
-   * Returns the used time up to which agents may run now. It exceeds the lowest one by the duration of a batch, so that
-   * busy agents can fill a whole batch. `leastUsedMs` has the lowest used time among the agents with work, for each
-   * partition that may run.
+   * Decides which agents `mayRun` in the next batch. `ready` has the agents with ready actors, and `held` those whose
+   * ready actors wait for a quota. An agent may occur several times.
    */
-  limitFor(leastUsedMs: readonly number[]): number {
-    const least = Math.min(...leastUsedMs);
-    if (least !== Infinity) this.floorMs = Math.max(this.floorMs, least);
-    return least + this.sliceMs;
+  choose(ready: readonly Account[], held: readonly Account[]): void {
+    this.batch++;
+    this.lowest.reset();
+    this.lowestLong.reset();
+    for (const { namespace } of held) this.noteReady(namespace);
+    for (const { namespace } of ready) this.noteReady(namespace);
+    for (const account of ready) {
+      if (!this.computesLong(account) || this.isWaiting(account)) continue;
+      account.namespace.longMs = this.lowestLong.compete(account.namespace.longMs);
+    }
+    for (const account of ready) {
+      if (!this.isEligible(account)) continue;
+      const { namespace } = account;
+      namespace.usedMs = this.lowest.compete(namespace.usedMs);
+      account.usedMs = namespace.agents.compete(account.usedMs);
+    }
+  }
+
+  private noteReady(namespace: NamespaceAccount): void {
+    if (namespace.lastBatch === this.batch) return;
+    if (namespace.lastBatch !== this.batch - 1) namespace.firstBatch = this.batch;
+    namespace.lastBatch = this.batch;
+    namespace.agents.reset();
+  }
+
+  private isEligible(account: Account): boolean {
+    if (this.isWaiting(account)) return false;
+    return !this.computesLong(account) || account.namespace.longMs <= this.lowestLong.ms;
+  }
+
+  /**
+   * Whether the agent may run in this batch. Its used time and that of its namespace may exceed the lowest ones by the
+   * duration of a batch, so that busy agents can fill a whole batch.
+   */
+  mayRun(account: Account): boolean {
+    const { namespace, usedMs } = account;
+    const { sliceMs } = this;
+    if (namespace.usedMs > this.lowest.ms + sliceMs) return false;
+    return usedMs <= namespace.agents.ms + sliceMs && this.isEligible(account);
   }
 }

@@ -39,7 +39,8 @@ export class LongTurns {
   tryStart(actor: Actor, message: PendingMessage): boolean {
     const { state, clock, ports } = this.host;
     const { shares, executor, random } = ports;
-    if (!shares.computesLong(actor.agent.name)) return false;
+    const account = shares.accountOf(actor.agent.name);
+    if (!shares.computesLong(account)) return false;
     const { revision, live, handlers } = actor;
     const phase: ActorPhase = { kind: "running" };
     const turn: LongTurn = {
@@ -53,11 +54,11 @@ export class LongTurns {
     };
     const before = { phase, live, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = executor.runLong(turn, (result) => {
-      shares.hasLongTurn = false;
+      shares.endLong(account, result.tookMs);
       this.ended.set(actor, { ...turn, ...before, result });
     });
     if (!isStarted) return false;
-    shares.hasLongTurn = true;
+    shares.beginLong(account);
     actor.phase = phase;
     // Reserves numbers for the messages that the turn may send. Each message adds more than one byte to the effects.
     state.nextSendNo += revision.manifest.limits.effectsBytesMax;

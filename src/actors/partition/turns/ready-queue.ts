@@ -27,7 +27,7 @@ export class ReadyQueue {
     const { name } = actor.agent;
     let lane = this.lanes.get(name);
     if (lane === undefined) {
-      lane = { agent: name, account: this.shares.join(name), actors: new Queue() };
+      lane = { agent: name, account: this.shares.accountOf(name), actors: new Queue() };
       this.lanes.set(name, lane);
       this.order.push(lane);
     }
@@ -35,23 +35,22 @@ export class ReadyQueue {
     this.length++;
   }
 
-  /**
-   * Lowest used time among the agents with ready actors. Infinity if no actor is ready, or if all these agents wait for
-   * the next commit.
-   */
-  get leastUsedMs(): number {
-    let least = Infinity;
-    for (const { account } of this.lanes.values()) {
-      if (!this.shares.isWaiting(account)) least = Math.min(least, account.usedMs);
-    }
-    return least;
+  /** False if no actor is ready, or if all agents with ready actors must wait. */
+  get hasWork(): boolean {
+    for (const { account } of this.lanes.values()) if (!this.shares.isWaiting(account)) return true;
+    return false;
   }
 
-  /** Removes and returns the next actor whose agent has used no more time than `limitMs`. */
-  take(limitMs: number): Actor | undefined {
+  /** Adds the accounts of the agents with ready actors to the list for `FairShares.choose`. */
+  offer(ready: Account[]): void {
+    for (const { account } of this.lanes.values()) ready.push(account);
+  }
+
+  /** Removes and returns the next actor whose agent may run in this batch. */
+  take(): Actor | undefined {
     for (let looks = this.order.length; looks > 0; looks--) {
       const lane = this.order.shift()!;
-      if (lane.account.usedMs > limitMs || this.shares.isWaiting(lane.account)) {
+      if (!this.shares.mayRun(lane.account)) {
         this.order.push(lane);
         continue;
       }

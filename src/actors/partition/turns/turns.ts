@@ -21,6 +21,7 @@ import { shortReason } from "../state/availability.ts";
 import { IDLE, READY, RECOVERING, backOffMs } from "../state/actor.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import { describeFailedTurn } from "./failed-turn.ts";
+import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
@@ -106,7 +107,7 @@ export class Turns {
   }
 
   get hasReady(): boolean {
-    return this.leastUsedMs !== Infinity || (this.longTurns.hasEnded && this.mayRun);
+    return (this.longTurns.hasEnded || this.ready.hasWork) && this.mayRun;
   }
 
   private get mayRun(): boolean {
@@ -117,20 +118,19 @@ export class Turns {
 
   // --- Before the batch ---------------------------------------------------------------------------------
 
-  /** Lowest used time among the agents with ready actors. Infinity if no agent may run. */
-  get leastUsedMs(): number {
-    return this.mayRun ? this.ready.leastUsedMs : Infinity;
+  offer(ready: Account[]): void {
+    if (this.mayRun) this.ready.offer(ready);
   }
 
-  /** Adds turns to the batch, but only turns of agents that have used no more time than `limitMs`. */
-  plan(batch: TurnBatch, limitMs: number): void {
+  /** Adds turns to the batch, but only turns of the agents that FairShares has chosen. */
+  plan(batch: TurnBatch): void {
     if (!this.mayRun) return;
     this.planned = 0;
     this.beganMs = this.host.clock.elapsedMs();
     for (const actor of this.longTurns.plan(batch, this.counter)) this.wake(actor);
     let looks = this.ready.length;
     while (looks-- > 0 && this.planned < PLANNED_PER_BATCH_MAX && !batch.isFull) {
-      const actor = this.ready.take(limitMs);
+      const actor = this.ready.take();
       if (actor === undefined) break;
       if (!this.planActor(batch, actor)) continue;
       // An upgrade takes as long as many turns, and its entries may fill the frame.
@@ -226,10 +226,11 @@ export class Turns {
       if (batch.isTooLong(i)) this.startAgain(batch, i);
       if (!batch.hasResult(i)) continue;
       if (batch.long[i] !== undefined) this.longTurns.applied(batch.actors[i]!);
-      const { agent } = batch.actors[i]!;
+      const { agent, live } = batch.actors[i]!;
       const writtenBytes = agent.isEphemeral ? 0 : batch.ringTo[i]! - batch.ringFrom[i]!;
-      const { written } = this.frames.openFrame;
-      shares.charge(agent.name, batch.tookMs[i]!, batch.fuel[i]!, writtenBytes, written);
+      const ownMs = batch.long[i] === undefined ? batch.tookMs[i]! : 0;
+      const account = shares.charge(agent.name, ownMs, batch.fuel[i]!, live?.memoryBytes ?? 0);
+      shares.wrote(account, writtenBytes, this.frames.openFrame.written);
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
       countTurn(batch, i);
@@ -252,7 +253,7 @@ export class Turns {
   /** Restores the memory of an actor whose turn was stopped. The agent's turns then run on another thread. */
   private startAgain(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
-    this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0, []);
+    this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0);
     this.host.ports.executor.rollBack(actor);
   }
 

@@ -2,21 +2,25 @@
 import { describe, expect, test } from "vitest";
 import type { Written } from "../../../../src/actors/partition/frames/open-frame.ts";
 import type { Actor } from "../../../../src/actors/partition/state/actor.ts";
-import { FairShares } from "../../../../src/actors/partition/turns/fair-shares.ts";
+import { type Account, FairShares } from "../../../../src/actors/partition/turns/fair-shares.ts";
 import { ReadyQueue } from "../../../../src/actors/partition/turns/ready-queue.ts";
+import { LONG_TURN_FUEL } from "../../../../src/actors/partition/turns/turn-batch.ts";
 
 const UNSAVED_BYTES_MAX = 1000;
 
-const actorOf = (agent: string): Actor => ({ agent: { name: agent } }) as unknown as Actor;
+const actorOf = (agent: string): Actor =>
+  ({ agent: { name: `${agent.includes("/") ? "" : "one/"}${agent}` } }) as unknown as Actor;
 
 /** Names of the agents whose actors run in the next batch of at most `max` turns. */
 function batch(shares: FairShares, ready: ReadyQueue, max = Infinity): string[] {
-  const limitMs = shares.limitFor([ready.leastUsedMs]);
+  const accounts: Account[] = [];
+  ready.offer(accounts);
+  shares.choose(accounts, []);
   const names: string[] = [];
   while (names.length < max) {
-    const actor = ready.take(limitMs);
+    const actor = ready.take();
     if (actor === undefined) break;
-    names.push(actor.agent.name);
+    names.push(actor.agent.name.replace("one/", ""));
   }
   return names;
 }
@@ -35,7 +39,7 @@ describe("agents that have work", () => {
     const ready = new ReadyQueue(shares);
     ready.push(actorOf("greedy"));
     expect(batch(shares, ready)).toEqual(["greedy"]);
-    shares.charge("greedy", 1000, 0, 0, []);
+    shares.charge("one/greedy", 1000, 0, 0);
     for (const name of ["greedy", "modest", "modest"]) ready.push(actorOf(name));
     expect(batch(shares, ready)).toEqual(["modest", "modest"]);
     expect(batch(shares, ready)).toEqual(["greedy"]);
@@ -46,15 +50,15 @@ describe("agents that have work", () => {
     const ready = new ReadyQueue(shares);
     for (const name of ["busy", "idle"]) ready.push(actorOf(name));
     batch(shares, ready);
-    shares.charge("idle", 0, 0, 0, []);
+    shares.charge("one/idle", 0, 0, 0);
     for (let i = 0; i < 10; i++) {
-      shares.charge("busy", 1000, 0, 0, []);
+      shares.charge("one/busy", 1000, 0, 0);
       ready.push(actorOf("busy"));
       batch(shares, ready);
     }
     for (const name of ["busy", "idle"]) ready.push(actorOf(name));
     expect(batch(shares, ready)).toEqual(["idle"]);
-    shares.charge("idle", 2, 0, 0, []);
+    shares.charge("one/idle", 2, 0, 0);
     ready.push(actorOf("idle"));
     expect(batch(shares, ready)).toEqual(["busy", "idle"]);
   });
@@ -65,12 +69,76 @@ describe("agents that have work", () => {
     for (const name of ["writer", "modest"]) ready.push(actorOf(name));
     batch(shares, ready);
     const frame: Written[] = [];
-    shares.charge("writer", 0, 0, 950, frame);
-    shares.charge("modest", 0, 0, 50, frame);
+    shares.wrote(shares.accountOf("one/writer"), 950, frame);
+    shares.wrote(shares.accountOf("one/modest"), 50, frame);
     for (const name of ["writer", "modest"]) ready.push(actorOf(name));
     expect(batch(shares, ready)).toEqual(["modest"]);
-    expect(ready.leastUsedMs).toBe(Infinity);
+    expect(ready.hasWork).toBe(false);
     shares.saved(frame);
     expect(batch(shares, ready)).toEqual(["writer"]);
+  });
+});
+
+describe("namespaces that have work", () => {
+  const crowd = Array.from({ length: 100 }, (_, i) => `crowd/agent-${i}`);
+
+  function busy(agents: readonly string[]) {
+    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const ready = new ReadyQueue(shares);
+    for (const agent of agents) ready.push(actorOf(agent));
+    /** Lets each turn end with `finish`, and makes its agent ready again. Returns the agents of all turns. */
+    const run = (turns: number, finish: (agent: string) => unknown) =>
+      Array.from({ length: turns }, () => {
+        const [agent] = batch(shares, ready, 1);
+        finish(agent!);
+        ready.push(actorOf(agent!));
+        return agent!;
+      });
+    return { shares, ready, run };
+  }
+
+  test("get equal time, however many agents one of them has", () => {
+    const { shares, run } = busy([...crowd, "small/agent"]);
+    const turns = run(4000, (agent) => shares.charge(agent, 1, 0, 0));
+    const counts = Map.groupBy(turns, (agent) => agent);
+    expect(Math.abs(counts.get("small/agent")!.length - 2000)).toBeLessThan(5);
+    for (const agent of crowd) expect(Math.abs(counts.get(agent)!.length - 20)).toBeLessThan(3);
+  });
+
+  test("run first after a pause", () => {
+    const { shares, ready, run } = busy(crowd);
+    run(500, (agent) => shares.charge(agent, 1, 0, 0));
+    ready.push(actorOf("small/agent"));
+    expect(batch(shares, ready)).toEqual(["small/agent"]);
+  });
+
+  test("get equal time on the thread for long turns", () => {
+    const { shares, run } = busy([...crowd, "small/agent"]);
+    for (const agent of [...crowd, "small/agent"]) shares.charge(agent, 0, LONG_TURN_FUEL, 0);
+    const turns = run(100, (agent) => shares.endLong(shares.accountOf(agent), 1000));
+    expect(turns.filter((agent) => agent === "small/agent")).toHaveLength(50);
+  });
+
+  test("wait for the disk when the small writes of their agents add up", () => {
+    const { shares, ready } = busy([...crowd, "small/agent"]);
+    const frame: Written[] = [];
+    for (const agent of [...crowd, "small/agent"]) {
+      shares.wrote(shares.charge(agent, 0, 0, 0), 10, frame);
+    }
+    expect(batch(shares, ready)).toEqual(["small/agent"]);
+    shares.saved(frame);
+    expect(batch(shares, ready)).toHaveLength(crowd.length);
+  });
+
+  test("move medium turns to the other thread only while they are busy beside another one", () => {
+    const { shares, run } = busy(["crowd/agent"]);
+    const medium = (agent: string) => shares.charge(agent, 5, LONG_TURN_FUEL / 2, 0);
+    const account = shares.accountOf("crowd/agent");
+    run(50, medium);
+    expect(shares.computesLong(account)).toBe(false);
+    const other = medium("small/agent");
+    expect([account, other].map((each) => shares.computesLong(each))).toEqual([true, false]);
+    shares.beginLong(other);
+    expect(shares.isWaiting(account)).toBe(false);
   });
 });
