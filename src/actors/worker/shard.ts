@@ -33,6 +33,7 @@ import { suspectLock } from "../partition/crash-suspects.ts";
 import { answerQuery, type Query } from "../partition/queries.ts";
 import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output.ts";
 import { Replayer, type ReplayPorts } from "./replayer.ts";
+import { RefusalCounts } from "./refusal-counts.ts";
 import { Relays } from "./relays.ts";
 import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
@@ -127,6 +128,9 @@ export class Shard {
       output.span(ended);
     };
     this.traces = start.tracing ? new TurnTraces({ clock: ports.clock, span }) : undefined;
+    const refusals = new RefusalCounts(ports.scheduler, (counted) => {
+      ports.post({ kind: "refusals", refusals: counted }, []);
+    });
     this.partitionPorts = {
       shares: this.shares,
       mailboxLevels: new MailboxLevels(start.mailboxLevels, start.partitions),
@@ -153,6 +157,7 @@ export class Shard {
       escalate: (agent, reason) => {
         ports.post({ kind: "escalate", agent, reason }, []);
       },
+      callerRefused: (sender, receiver) => refusals.add(sender, receiver),
       logError: (actor, text) => {
         output.logError(actor, text, ports.clock.monotonicMs());
       },

@@ -98,7 +98,7 @@ export class FailureMail {
       const { ports } = this.host;
       const sender = bytes.toString("latin1", parts.sender, parts.receiver);
       const reason = callerRefusal(agentOf(sender), agentOf(receiver));
-      ports.callerRefused?.(agentOf(sender), agentOf(receiver));
+      ports.callerRefused(agentOf(sender), agentOf(receiver));
       // A dead letter would belong to the receiver, so the sender's log is the only trace of a send.
       if ((flags & FLAG_WANTS_REPLY) === 0)
         ports.logError(sender, `dropped a message: ${code}: ${reason}`);

@@ -38,7 +38,7 @@ export interface MailPorts {
   /** Called when an ephemeral actor no longer waits for a response. Other requests end with a frame. */
   httpEnded(partition: number, ask: PendingAsk): void;
   /** Called when an agent has refused a message because of its sender. Both names have the form `namespace/name`. */
-  callerRefused?(sender: string, receiver: string): void;
+  callerRefused(sender: string, receiver: string): void;
   /** Writes an error about an actor to the log of its agent. */
   logError(actor: string, text: string): void;
 }
