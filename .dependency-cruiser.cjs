@@ -44,7 +44,7 @@ const ACTORS = [
 ];
 
 /** The files directly in src/api, such as request.ts, stand between these two lists. */
-const API_BELOW = ["http", "auth", "metrics"];
+const API_BELOW = ["http", "auth", "audit", "metrics"];
 const API_ABOVE = ["service", "json", "json-rpc", "mcp", "a2a", "rest", "grpc", "nats", "ops"];
 
 const JETSTREAM = ["client", "nats-server", "log", "records", "blobs", "membership"];

@@ -30,6 +30,10 @@ const REQUIRED: Readonly<Record<string, readonly string[]>> = {
   SetNamespaceRequest: ["manifest"],
   SetSecretRequest: ["namespace", "name", "value"],
   CreateTokenRequest: ["name"],
+  CreateGrantRequest: ["subject", "role", "scope"],
+  RevokeGrantRequest: ["subject", "role", "scope"],
+  CheckPermissionRequest: ["permission"],
+  SetRoleRequest: ["name"],
 };
 type Comments = ReadonlyMap<string, string>;
 

@@ -8,7 +8,9 @@ import {
   EVENT_CONSUMER,
   Gate,
   limitConnections,
+  NO_AUDIT,
   OpenCalls,
+  Pipeline,
   ReadinessProbe,
   Receiving,
   startGrpc,
@@ -55,10 +57,17 @@ export async function startServer(
   const metrics = new ApiMetrics();
   const certificate = await startTls(live, log, lifecycle);
   limitConnections(log);
-  const openedGate = Promise.withResolvers<Gate>();
+  const openedPipeline = Promise.withResolvers<Pipeline>();
   const http = await lifecycle.start(
     "health and metrics",
-    () => startHttp({ config: live, metrics, readiness, gate: openedGate.promise, certificate }),
+    () =>
+      startHttp({
+        config: live,
+        metrics,
+        readiness,
+        pipeline: openedPipeline.promise,
+        certificate,
+      }),
     async (listener) => {
       await listener.stop();
       metrics.close();
@@ -67,8 +76,9 @@ export async function startServer(
   const opened = await startStorage(config, log, lifecycle);
   const { storage, nats } = opened;
   const openCalls = new OpenCalls();
-  const gate = await startGate(storage, openCalls, live, log, lifecycle);
-  openedGate.resolve(gate);
+  const gate = await startGate(storage, live, log, lifecycle);
+  const pipeline = new Pipeline(gate, NO_AUDIT);
+  openedPipeline.resolve(pipeline);
   const spans = await startTracing(config, log, metrics, lifecycle);
   const watchers = { log, watcher: metrics, spans };
   const { kernel, cluster } = await startKernelAndCluster(live, opened, watchers, lifecycle);
@@ -80,6 +90,7 @@ export async function startServer(
     cluster: cluster?.operations,
     servers,
     gate,
+    pipeline,
     certificate,
     ...shared,
   };
@@ -266,14 +277,13 @@ async function startTls(
 /** Reads the tokens of clients. From then on, the node can decide which calls it accepts. */
 function startGate(
   { records }: OpenedStorage["storage"],
-  openCalls: OpenCalls,
   config: LiveConfig,
   log: Logger,
   lifecycle: Lifecycle,
 ): Promise<Gate> {
   return lifecycle.start(
     "tokens",
-    () => Gate.open({ records, openCalls, config, env: process.env, log }),
+    () => Gate.open({ records, config, env: process.env, log }),
     (gate) => gate.stop(),
   );
 }

@@ -25,6 +25,7 @@ import { ScheduleServiceService } from "../../src/gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../src/gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
 import { SupervisorServiceService } from "../../src/gen/caxton/v1/supervisor.ts";
+import { AccessServiceService } from "../../src/gen/caxton/v1/access.ts";
 import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
 import { Channel, type EventStream } from "./channel.ts";
 import { type Content, contentOf, encodeContent } from "./content.ts";
@@ -117,6 +118,7 @@ export class CaxtonClient {
   readonly node;
   readonly cluster;
   readonly tokens;
+  readonly access;
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
@@ -145,6 +147,7 @@ export class CaxtonClient {
     this.node = callsOf(channel, NodeServiceService);
     this.cluster = callsOf(channel, ClusterServiceService);
     this.tokens = callsOf(channel, TokenServiceService);
+    this.access = callsOf(channel, AccessServiceService);
     this.secrets = callsOf(channel, SecretServiceService);
     this.namespaces = callsOf(channel, NamespaceServiceService);
   }

@@ -8,7 +8,7 @@ export {
   plainAddress,
   unescapeAddress,
 } from "./message/address.ts";
-export type { AgentManifest } from "./agent/manifest.ts";
+export { type AgentManifest, compileManifest } from "./agent/manifest.ts";
 export {
   type HttpRoute,
   keyOf,

@@ -1,6 +1,8 @@
 /** The public interface of this folder: the listeners of a node. */
 export type { ApiContext } from "./request.ts";
 export { Gate } from "./auth/gate.ts";
+export { NO_AUDIT } from "./audit/port.ts";
+export { Pipeline } from "./pipeline.ts";
 export { startGrpc } from "./grpc/server.ts";
 export { startHttp } from "./ops/server.ts";
 export { ApiMetrics } from "./metrics/api-metrics.ts";

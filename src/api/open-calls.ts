@@ -3,14 +3,11 @@
  * so no call is ended twice.
  */
 import type { CaxtonError } from "../base/errors.ts";
-import type { Caller } from "./auth/caller.ts";
 import { nodeIsStopping } from "./request.ts";
 
 export interface OpenCall {
   /** True for a stream, which lasts until one side ends it. Other calls end with their answer. */
   readonly isStream: boolean;
-  /** Set for streams that end when their caller is no longer admitted. */
-  readonly caller?: Caller;
   /** Answers the call with an error. */
   end(error: CaxtonError): void;
 }
@@ -52,14 +49,6 @@ export class OpenCalls {
     }, afterMs).unref();
     if (this.#calls.size === 0) return Promise.resolve();
     return new Promise((resolve) => (this.#drained = resolve));
-  }
-
-  /** Ends each stream for whose caller `refusalOf` returns an error. */
-  endStreams(refusalOf: (caller: Caller) => CaxtonError | undefined): void {
-    for (const call of this.#calls) {
-      const refusal = call.caller === undefined ? undefined : refusalOf(call.caller);
-      if (refusal !== undefined) this.#end(call, refusal);
-    }
   }
 
   #end(call: OpenCall, error: CaxtonError): void {

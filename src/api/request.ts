@@ -15,10 +15,12 @@ import {
   type Span,
   type SpanSink,
 } from "../base/tracing/trace.ts";
+import type { CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
 import type { ApiMetrics } from "./metrics/api-metrics.ts";
 import type { OpenCalls } from "./open-calls.ts";
+import type { Pipeline } from "./pipeline.ts";
 import type { Receiving } from "./http/receiving.ts";
 import type { ServerCertificate } from "../base/tls/server-certificate.ts";
 
@@ -35,6 +37,7 @@ export interface ApiContext {
   readonly receiving: Receiving;
   readonly openCalls: OpenCalls;
   readonly gate: Gate;
+  readonly pipeline: Pipeline;
   /** Undefined if TLS is off. */
   readonly certificate: ServerCertificate | undefined;
   /** Receives finished spans. Undefined if tracing is off. */
@@ -52,9 +55,15 @@ export interface CallInfo {
   readonly remainingMs: number;
 }
 
+/** A call on its way into the pipeline. */
+export interface IncomingCall extends CallInfo {
+  readonly origin: CallOrigin;
+}
+
 /** Name of the method for requests that an agent answers. Some of these requests need no token. */
 export const AGENT_ROUTE = "AgentRoute";
-/** Limits the log lines of failed calls that needed no valid token. Otherwise their callers could fill the disk. */
+export const SETTLE_EVENT = "SettleEvent";
+/** Limits the log lines of failed calls that needed no permission. Otherwise their callers could fill the disk. */
 const failedStrangers = new RateLimiter(1000);
 const HIDDEN_REASON = "The text of this error is left out, because it contains a token.";
 
@@ -84,6 +93,10 @@ export class RequestRecord {
     this.traceparent = formatTraceparent({ traceId, spanId, isSampled });
   }
 
+  originAt(protocol: CallOrigin["protocol"], address: string): CallOrigin {
+    return { protocol, method: this.#method, address, traceId: this.traceId };
+  }
+
   succeeded(): void {
     this.#ended("OK", undefined);
   }
@@ -100,7 +113,9 @@ export class RequestRecord {
     metrics.requestEnded(this.#method, code, durationMs / 1000);
     this.#endSpan(code, durationMs, reason);
     const isStranger =
-      code === "UNAUTHENTICATED" || (error !== undefined && this.#method === AGENT_ROUTE);
+      code === "UNAUTHENTICATED" ||
+      code === "PERMISSION_DENIED" ||
+      (error !== undefined && (this.#method === AGENT_ROUTE || this.#method === SETTLE_EVENT));
     if (isStranger && !failedStrangers.isDue(performance.now())) return;
     const line = {
       method: this.#method,

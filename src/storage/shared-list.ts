@@ -32,6 +32,11 @@ export class SharedList<T> {
     return [...this.#byId.values()];
   }
 
+  /** Rises with each change. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   get isEmpty(): boolean {
     return this.#byId.size === 0;
   }

@@ -9,7 +9,9 @@ import {
   type ApiContext,
   ApiMetrics,
   Gate,
+  NO_AUDIT,
   OpenCalls,
+  Pipeline,
   Receiving,
   startNatsGateway,
 } from "../../src/api/index.ts";
@@ -110,13 +112,14 @@ export async function startDoorNode(options: DoorNodeOptions): Promise<DoorNode>
   const kernel = await startKernel({ storage, config, log });
   const metrics = new ApiMetrics();
   const openCalls = new OpenCalls();
-  const gateOptions = { records: storage.records, openCalls, config: live, env: {}, log };
+  const gateOptions = { records: storage.records, config: live, env: {}, log };
   const gate = await Gate.open(gateOptions);
   const api: ApiContext = {
     kernel,
     cluster: undefined,
     servers: storage,
     gate,
+    pipeline: new Pipeline(gate, NO_AUDIT),
     certificate: undefined,
     config: live,
     log,

@@ -7,6 +7,7 @@ import type {
   ActorFilter,
   ActorInfo,
   ActorOperations,
+  FilteredPageRequest,
   Page,
   PageRequest,
   StateEntry,
@@ -27,7 +28,7 @@ export class ActorAdmin implements ActorOperations {
     this.announcer = announcer;
   }
 
-  async list(filter: ActorFilter, page: PageRequest): Promise<Page<ActorInfo>> {
+  async list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>> {
     const { status } = filter;
     const addresses = addressFilter(filter);
     return this.partitions.page(

@@ -4,8 +4,8 @@ import type {
   AgentFilter,
   DeadLetter,
   DeadLetterOperations,
+  FilteredPageRequest,
   Page,
-  PageRequest,
 } from "../contract/kernel.ts";
 import { addressFilter } from "../pool/calls/partition-access.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -17,7 +17,10 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     this.partitions = partitions;
   }
 
-  async list(filter: AgentFilter, page: PageRequest): Promise<Page<DeadLetter>> {
+  async list(
+    filter: AgentFilter,
+    page: FilteredPageRequest<DeadLetter>,
+  ): Promise<Page<DeadLetter>> {
     const addresses = addressFilter(filter);
     return this.partitions.page(
       page,
@@ -41,15 +44,24 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     return this.dispose(id, "dead-letter-drop");
   }
 
-  private async dispose(id: string, kind: "dead-letter-retry" | "dead-letter-drop"): Promise<void> {
+  async get(id: string): Promise<DeadLetter> {
     const match = /^(\d{1,5})-(\d{1,15})$/.exec(id);
     const partition = Number(match?.[1] ?? -1);
     const seq = Number(match?.[2]);
-    const isPartition = partition >= 0 && partition < this.partitions.count;
     const letter =
-      isPartition &&
-      (await this.partitions.query({ kind: "dead-letter", partition, seq })) !== undefined;
-    if (!letter) throw new CaxtonError("DEAD_LETTER_NOT_FOUND", `No dead letter has the id ${id}.`);
-    await this.partitions.control(partition, { kind, seq });
+      partition >= 0 && partition < this.partitions.count
+        ? await this.partitions.query<DeadLetter | undefined>({
+            kind: "dead-letter",
+            partition,
+            seq,
+          })
+        : undefined;
+    if (letter !== undefined) return letter;
+    throw new CaxtonError("DEAD_LETTER_NOT_FOUND", `No dead letter has the id ${id}.`);
+  }
+
+  private async dispose(id: string, kind: "dead-letter-retry" | "dead-letter-drop"): Promise<void> {
+    const { partition } = await this.get(id);
+    await this.partitions.control(partition, { kind, seq: Number(id.split("-")[1]) });
   }
 }

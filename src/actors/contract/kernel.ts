@@ -363,6 +363,11 @@ export interface PageRequest {
   readonly pageToken?: string;
 }
 
+export interface FilteredPageRequest<T> extends PageRequest {
+  /** Selects the items. The page is full nonetheless, and its token names no other item. */
+  readonly shows?: ((item: T) => boolean) | undefined;
+}
+
 export interface PartitionStatus {
   readonly partition: number;
   readonly worker: number;
@@ -510,7 +515,7 @@ export interface ActorFilter extends AgentFilter {
 }
 
 export interface ActorOperations {
-  list(filter: ActorFilter, page: PageRequest): Promise<Page<ActorInfo>>;
+  list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>>;
   get(address: string): Promise<ActorInfo>;
   release(address: string): Promise<ActorInfo>;
   reset(address: string): Promise<ActorInfo>;
@@ -519,7 +524,8 @@ export interface ActorOperations {
 }
 
 export interface DeadLetterOperations {
-  list(filter: AgentFilter, page: PageRequest): Promise<Page<DeadLetter>>;
+  list(filter: AgentFilter, page: FilteredPageRequest<DeadLetter>): Promise<Page<DeadLetter>>;
+  get(id: string): Promise<DeadLetter>;
   /** Puts the message of a dead letter into its receiver's mailbox again. */
   retry(id: string): Promise<void>;
   drop(id: string): Promise<void>;

@@ -12,6 +12,7 @@ import {
 } from "@a2a-js/sdk/errors";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import {
+  allowLookup,
   answerRpc,
   INVALID_REQUEST,
   METHOD_NOT_FOUND,
@@ -33,13 +34,20 @@ export function a2aEndpoint({ pathname }: URL): RpcEndpoint | undefined {
   if (name === "") return undefined;
   if (card === undefined) {
     const agent = `${namespace}/${name}`;
-    return { name: "A2a", verb: "POST", answer: (exchange) => answerA2a(agent, exchange) };
+    return {
+      name: "A2a",
+      protocol: "a2a",
+      verb: "POST",
+      answer: (exchange) => answerA2a(agent, exchange),
+    };
   }
-  const answer = async ({ api, request, response }: RpcExchange): Promise<void> => {
+  const answer = async (exchange: RpcExchange): Promise<void> => {
+    const { api, request, response } = exchange;
+    await allowLookup(exchange, { namespace, agent: name });
     const found = await agentCardOf(api, { namespace, name }, request);
     response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(found));
   };
-  return { name: "A2a", verb: "GET", answer };
+  return { name: "A2a", protocol: "a2a", verb: "GET", answer };
 }
 
 async function answerA2a(agent: string, exchange: RpcExchange): Promise<void> {

@@ -7,6 +7,7 @@ import type { AskInput } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json-object.ts";
 import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import { actorAt } from "../auth/scope.ts";
 import type { RpcExchange } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
 import { encodeMessage } from "../service/encode.ts";
@@ -114,9 +115,14 @@ export class Task {
 
   async #ask(how: Pick<AskInput, "timeoutMs" | "isLookup" | "isImpatient">): Promise<Message> {
     const { api, call } = this.#exchange;
-    const input = sendInput(api, this.#message, "request", call);
-    const usual = { timeoutMs: CALL_TIMEOUT_MS, isLookup: this.#isKnown };
-    const asking = api.kernel.messages.ask({ ...input, ...usual, ...how });
+    const ask = { timeoutMs: CALL_TIMEOUT_MS, isLookup: this.#isKnown, ...how };
+    const [kind, resource] = [
+      ask.isLookup ? "read" : "message",
+      actorAt(this.#message.receiver),
+    ] as const;
+    const asking = api.pipeline.run({ kind, permission: "messages.send", resource }, call, () =>
+      api.kernel.messages.ask({ ...sendInput(api, this.#message, "request", call), ...ask }),
+    );
     const { reply, duplicate } = await api.openCalls.untilStopped(asking);
     if (!duplicate) api.metrics.messageAccepted();
     return encodeMessage(reply);
@@ -140,12 +146,15 @@ export class Task {
     const { code, message } = error;
     const { grpc, retryable } = ERRORS[code];
     if (code === "ASK_TIMEOUT") return this.#working();
+    // A2A reports these in HTTP. Once a stream has begun, only an event can.
+    const isRefused = grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
+    if (isRefused && !this.#exchange.response.headersSent) throw error;
     const details = { message, metadata: { code, retryable: String(retryable) } };
     if (code === "MESSAGE_NOT_FOUND") throw new TaskNotFoundError(details);
     if (grpc === "INVALID_ARGUMENT" || grpc === "NOT_FOUND" || grpc === "ALREADY_EXISTS") {
       throw new RequestMalformedError(details);
     }
-    if (retryable) throw new A2AError(details);
+    if (retryable || isRefused) throw new A2AError(details);
     const state = code === "AGENT_REFUSED" ? "TASK_STATE_REJECTED" : "TASK_STATE_FAILED";
     const content = Buffer.from(`${code}: ${message}`);
     return this.#state(this.#statusOf(state, { id: code, contentType: "text/plain", content }));

@@ -1,14 +1,15 @@
 /**
- * Decides which calls the node accepts. Calls over gRPC, REST and NATS pass this gate before their requests are read, and
- * so do requests for metrics. Health checks and the descriptions of the API need no token.
+ * Authenticates callers, and knows their rights. The pipeline asks this gate before it reads a request. Health checks and the
+ * descriptions of the API need no token.
  *
- * Owns the tokens that are valid now.
+ * Owns the tokens that are valid now, and the policy.
  * 1. Without any token, every call is accepted. Once there is a token, every call needs one. This is also true if all
  *    tokens have expired. Otherwise, the node would accept every call from that moment on.
- * 2. A token that was revoked on any node of the storage is refused after a few seconds, and its streams end.
+ * 2. A token or a grant that was revoked on any node of the storage stops working after a few seconds.
  * 3. The node stores only the hashes of tokens, and compares hashes. So the duration of a comparison reveals nothing about
  *    a token.
  */
+import { ADMIN, EVERYTHING } from "../../base/access/permissions.ts";
 import { reachableFromOutside } from "../../base/config/config.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
@@ -16,46 +17,56 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import type { Storage } from "../../storage/index.ts";
-import type { Caller } from "./caller.ts";
+import { ANONYMOUS, type Caller } from "./caller.ts";
 import { openOperatorToken, type OperatorToken } from "./operator-token.ts";
+import { adminGrant, Policy } from "./policy.ts";
+import { type Grant, Rights } from "./rights.ts";
 import { faultOf, revealsToken, sha256Of } from "./token.ts";
-import { type StoredToken, tokenList, type TokenList } from "./token-list.ts";
-
-type TokenHolder = Pick<StoredToken, "name" | "expiresAtMs">;
+import { grantOf, hasExpired, type TokenHolder, tokenList, type TokenList } from "./token-list.ts";
 
 /** Holder of the operator's token. */
 export const OPERATOR: TokenHolder = { name: "operator" };
 const CHECK_MS = 1000;
-const ANONYMOUS: Caller = { kind: "anonymous" };
+/** Matches the names of tokens that could pass for a login by a suffix, as in `user:alice`. */
+const LOGIN_KIND = /^(?:user|cert)$/;
 
-interface OpenStreams {
-  /** Ends each stream for whose caller `refusalOf` returns an error. */
-  endStreams(refusalOf: (caller: Caller) => CaxtonError | undefined): void;
+export interface Credentials {
+  /** Value of the request's header with that name. */
+  readonly authorization: string | undefined;
 }
 
 export interface GateOptions {
   readonly records: Storage["records"];
-  readonly openCalls: OpenStreams;
   readonly config: LiveConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly log: Logger;
 }
 
+/** Tokens or grants as they would be after a change. */
+interface Changed {
+  readonly tokens?: readonly TokenHolder[];
+  readonly grants?: readonly Grant[];
+}
+
 export class Gate extends PeriodicCheck {
   readonly tokens: TokenList;
+  readonly policy: Policy;
   readonly #operatorToken: OperatorToken | undefined;
-  readonly #openCalls: OpenStreams;
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
+  readonly #listeners: (() => void)[] = [];
+  /** Callers of valid tokens by their hashes, and the rights of callers. Both hold for one `version`. */
+  #known = {
+    version: -1,
+    callers: new Map<string, Caller>(),
+    rights: new WeakMap<Caller, Rights>(),
+  };
 
-  private constructor(
-    { records, openCalls, config }: GateOptions,
-    operatorToken: OperatorToken | undefined,
-  ) {
+  private constructor({ records, config }: GateOptions, operatorToken: OperatorToken | undefined) {
     super(CHECK_MS);
     this.tokens = tokenList(records);
+    this.policy = new Policy(records, config);
     this.#operatorToken = operatorToken;
-    this.#openCalls = openCalls;
     const { insecure } = config.current;
     this.#isExposed = !insecure && reachableFromOutside(config.current).length > 0;
   }
@@ -64,9 +75,8 @@ export class Gate extends PeriodicCheck {
   static async open(options: GateOptions): Promise<Gate> {
     const { config, env, log } = options;
     const gate = new Gate(options, await openOperatorToken(config, env, log));
-    await gate.tokens.refresh();
-    const hasToken = gate.hasOperatorToken || !gate.tokens.isEmpty;
-    checkListeners(config.current, hasToken, log);
+    await gate.refresh();
+    checkListeners(config.current, gate.hasOtherLogins || !gate.tokens.isEmpty, log);
     gate.start();
     return gate;
   }
@@ -76,31 +86,122 @@ export class Gate extends PeriodicCheck {
     this.#operatorToken?.stop();
   }
 
-  get hasOperatorToken(): boolean {
-    return this.#operatorToken !== undefined;
+  /** True if the configuration names an issuer or an authority for the certificates of clients. */
+  get hasLogins(): boolean {
+    return false;
+  }
+
+  /** True if callers can log in without a stored token. */
+  get hasOtherLogins(): boolean {
+    return this.#operatorToken !== undefined || this.hasLogins;
   }
 
   get needsToken(): boolean {
-    return this.hasOperatorToken || !this.tokens.isEmpty || this.#isExposed;
+    return this.hasOtherLogins || !this.tokens.isEmpty || this.#isExposed;
   }
 
-  /**
-   * Returns the caller of a request. `authorization` is the value of the request's header with that name. Throws
-   * UNAUTHENTICATED if the node does not accept the call.
-   */
-  admit(authorization: string | undefined): Caller {
+  /** Rises whenever the rights of a caller may have changed. */
+  get version(): number {
+    return this.tokens.revision + this.policy.version;
+  }
+
+  /** Returns the caller of a request. Throws or rejects with UNAUTHENTICATED if the node does not accept the call. */
+  admit({ authorization }: Credentials): Caller | Promise<Caller> {
     if (!this.needsToken) return ANONYMOUS;
     const token = tokenIn(authorization);
     const sha256 = sha256Of(token);
     const holder = this.#holderOf(sha256);
     if (holder === undefined) throw new CaxtonError("UNAUTHENTICATED", faultOf(token));
     if (hasExpired(holder)) throw expired(holder);
-    return { kind: "token", name: holder.name, sha256 };
+    const { callers } = this.#current;
+    if (!callers.has(sha256)) callers.set(sha256, this.#callerOf(holder, sha256));
+    return callers.get(sha256)!;
+  }
+
+  #callerOf({ name: sub, expiresAtMs }: TokenHolder, sha256: string): Caller {
+    const name = this.hasLogins && LOGIN_KIND.test(sub) ? `token@${sub}` : sub;
+    return { kind: "token", name, subject: `token:${sub}`, memberOf: [], sub, expiresAtMs, sha256 };
   }
 
   /** Returns the caller for all clients of a NATS account. They have logged in at the NATS servers. */
   admitNats(account: string): Caller {
-    return { kind: "nats", name: `nats:${account}` };
+    const name = `nats:${account}`;
+    return { kind: "nats", name, subject: name, memberOf: [], sub: "" };
+  }
+
+  /** Returns what a caller may do now. A revoked token may do nothing. */
+  rightsOf(caller: Caller): Rights {
+    const { rights } = this.#current;
+    if (!rights.has(caller)) {
+      const subject = caller.subject || "A caller without login";
+      rights.set(caller, this.#rights(subject, caller.sub, this.#grantsOf(caller)));
+    }
+    return rights.get(caller)!;
+  }
+
+  /** Returns the rights that a caller with these subjects would have. The name in the first one replaces `{sub}`. */
+  rightsOfSubjects(subjects: readonly string[]): Rights {
+    const [first = ""] = subjects;
+    const everybody = subjects.flatMap((each) => {
+      const [kind, issuer = ""] = /^(?:user|group)(@[^:]+)?:/.exec(each) ?? [];
+      return kind === undefined ? [] : [`users${issuer}`];
+    });
+    const ofTokens = this.#validTokens().map(grantOf);
+    const grants = [
+      ...ofTokens.filter(({ subject }) => subjects.includes(subject)),
+      ...this.policy.grantsTo([...subjects, ...everybody]),
+    ];
+    return this.#rights(first, /^(?:user|token|cert)[^:]*:(.*)/.exec(first)?.[1] ?? "", grants);
+  }
+
+  #rights(subject: string, sub: string, grants: readonly Grant[]): Rights {
+    return new Rights({ subject, sub, grants, permissionsOf: this.policy.permissionsOf });
+  }
+
+  #grantsOf(caller: Caller): Grant[] {
+    if (!this.needsToken) return [adminGrant("")];
+    const granted = this.policy.grantsTo([caller.subject, ...caller.memberOf]);
+    if (caller.kind !== "token") return granted;
+    const holder = this.#holderOf(caller.sha256);
+    return holder === undefined ? [] : [grantOf(holder), ...granted];
+  }
+
+  get #current(): { callers: Map<string, Caller>; rights: WeakMap<Caller, Rights> } {
+    const { version } = this;
+    if (version !== this.#known.version) {
+      this.#known = { version, callers: new Map(), rights: new WeakMap() };
+    }
+    return this.#known;
+  }
+
+  /** Whether anybody could log in as a subject. */
+  canLogIn(subject: string, tokens: readonly TokenHolder[] = this.tokens.all): boolean {
+    if (subject.startsWith("nats:")) return true;
+    if (!subject.startsWith("token:")) return this.hasLogins;
+    return this.#validTokens(tokens).some(({ name }) => subject === `token:${name}`);
+  }
+
+  #validTokens(stored: readonly TokenHolder[] = this.tokens.all): TokenHolder[] {
+    const valid = stored.filter((token) => !hasExpired(token));
+    return this.#operatorToken === undefined ? valid : [OPERATOR, ...valid];
+  }
+
+  /** Throws LAST_ADMIN if a change would leave the server without an admin of everything. */
+  requireAdminLeft(changed: Changed): void {
+    const hasAdminNow = !this.needsToken || this.#hasAdmin({});
+    if (hasAdminNow && !this.#hasAdmin(changed)) throw new CaxtonError("LAST_ADMIN");
+  }
+
+  #hasAdmin({ tokens = this.tokens.all, grants = this.policy.grants.all }: Changed): boolean {
+    const all = [...this.#validTokens(tokens).map(grantOf), ...grants, ...this.policy.configured];
+    return all.some(
+      ({ subject, role, scope }) =>
+        role === ADMIN &&
+        scope === EVERYTHING &&
+        // NATS clients can't change grants.
+        !subject.startsWith("nats:") &&
+        this.canLogIn(subject, tokens),
+    );
   }
 
   /** Returns true if a text contains a token, valid or not. Such a text must not reach an agent or a log. */
@@ -108,19 +209,33 @@ export class Gate extends PeriodicCheck {
     return revealsToken(text, this.#operatorToken?.current.text);
   }
 
-  /** Reads the changes of other nodes, and ends the streams of callers that are no longer admitted. */
-  override async check(): Promise<void> {
-    // Keeps the known tokens while the storage is unavailable. The node reports the outage elsewhere.
-    await this.tokens.refresh().catch(() => undefined);
-    this.#openCalls.endStreams((caller) => this.#refusalOf(caller));
+  /** Reads the changes of other nodes. */
+  async refresh(): Promise<void> {
+    await Promise.all([this.tokens.refresh(), this.policy.refresh()]);
   }
 
-  #refusalOf(caller: Caller): CaxtonError | undefined {
+  /** Calls the listener every second, and after each change of tokens or grants through this node. */
+  onCheck(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  override async check(): Promise<void> {
+    // Keeps the known tokens while the storage is unavailable. The node reports the outage elsewhere.
+    await this.refresh().catch(() => undefined);
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Returns the reason why a caller that was admitted no longer is. */
+  refusalOf(caller: Caller): CaxtonError | undefined {
     if (caller.kind === "nats" || !this.needsToken) return undefined;
     if (caller.kind === "anonymous") return new CaxtonError("UNAUTHENTICATED");
+    if (caller.kind !== "token") {
+      const text = `The login of ${caller.subject} has expired.`;
+      return hasExpired(caller) ? new CaxtonError("UNAUTHENTICATED", text) : undefined;
+    }
     const holder = this.#holderOf(caller.sha256);
     if (holder !== undefined) return hasExpired(holder) ? expired(holder) : undefined;
-    return new CaxtonError("UNAUTHENTICATED", `The token "${caller.name}" was revoked.`);
+    return new CaxtonError("UNAUTHENTICATED", `The token "${caller.sub}" was revoked.`);
   }
 
   #holderOf(sha256: string): TokenHolder | undefined {
@@ -139,10 +254,6 @@ function checkListeners({ api, insecure }: Config, hasToken: boolean, log: Logge
   const hasTls = api.tls.cert !== undefined || api.tls.proxy;
   if (!hasToken) log.warn({ listeners }, "listening for other machines without authentication");
   else if (!hasTls) log.warn({ listeners }, "listening for other machines without TLS");
-}
-
-export function hasExpired({ expiresAtMs = Infinity }: TokenHolder): boolean {
-  return expiresAtMs <= Date.now();
 }
 
 function expired({ name, expiresAtMs = 0 }: TokenHolder): CaxtonError {

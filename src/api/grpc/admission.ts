@@ -1,5 +1,5 @@
 /**
- * Lets each gRPC call pass the gate when its headers arrive. The request of a refused call is not read, so that clients
+ * Authenticates each gRPC call when its headers arrive. The request of a refused call is not read, so that clients
  * without a token can't fill the node's memory.
  */
 import {
@@ -9,15 +9,27 @@ import {
   type ServerInterceptor,
 } from "@grpc/grpc-js";
 import { asCaxtonError } from "../../base/errors.ts";
-import type { Caller } from "../auth/caller.ts";
+import type { CallOrigin } from "../audit/port.ts";
+import { ANONYMOUS, type Caller } from "../auth/caller.ts";
+import { clientAddress } from "../http/origin.ts";
 import { type ApiContext, RequestRecord } from "../request.ts";
 import { toServiceError } from "./errors.ts";
 
 /** Services that need no token. They tell whether the node is ready, and describe the API. */
 const OPEN = /^\/grpc\.(health|reflection)\./;
 
-/** Callers of the admitted calls, by the metadata of the call. */
-const callers = new WeakMap<Metadata, Caller>();
+export interface Admission {
+  readonly caller: Caller;
+  readonly origin: CallOrigin;
+  readonly record: RequestRecord;
+}
+
+interface Peer {
+  getPeer(): string;
+}
+
+/** The admitted calls, by their metadata. */
+const admitted = new WeakMap<Metadata, Admission>();
 
 export function admission(api: ApiContext): ServerInterceptor {
   const intercept = (
@@ -26,18 +38,11 @@ export function admission(api: ApiContext): ServerInterceptor {
   ): ServerInterceptingCallInterface => {
     // An interceptor makes a call slower, so calls that need no token get none.
     if (OPEN.test(path) || !api.gate.needsToken) return call;
+    const method = path.slice(path.lastIndexOf("/") + 1);
     return new ServerInterceptingCall(call, {
       start: (next) => {
         next({
-          onReceiveMetadata: (metadata, proceed) => {
-            try {
-              callers.set(metadata, admit(api, metadata));
-            } catch (error) {
-              refuse(api, path, call, metadata, error);
-              return;
-            }
-            proceed(metadata);
-          },
+          onReceiveMetadata: (metadata, proceed) => admit(api, method, call, metadata, proceed),
         });
       },
     });
@@ -46,25 +51,46 @@ export function admission(api: ApiContext): ServerInterceptor {
   return intercept as unknown as ServerInterceptor;
 }
 
-/** Returns the caller of a call. Throws UNAUTHENTICATED if the call has not passed the gate. */
-export function callerOf(api: ApiContext, metadata: Metadata): Caller {
-  return callers.get(metadata) ?? admit(api, metadata);
-}
-
-function admit({ gate }: ApiContext, metadata: Metadata): Caller {
-  return gate.admit(metadata.get("authorization")[0]?.toString());
-}
-
-function refuse(
+/** A call that began while the node needed no token is anonymous. It has no rights if the node needs one by now. */
+export function admissionOf(
   api: ApiContext,
-  path: string,
+  method: string,
+  call: Peer & { readonly metadata: Metadata },
+): Admission {
+  return admitted.get(call.metadata) ?? begin(api, method, call, call.metadata);
+}
+
+function begin(api: ApiContext, method: string, call: Peer, metadata: Metadata): Admission {
+  const record = new RequestRecord(api, method, metadata.get("traceparent")[0]);
+  const peer = call.getPeer();
+  const host = peer.slice(0, Math.max(0, peer.lastIndexOf(":")));
+  const { current } = api.config;
+  const forwarded = current.api.tls.proxy ? metadata.get("x-forwarded-for").at(-1) : undefined;
+  const origin = record.originAt("grpc", clientAddress(host, forwarded, current));
+  return { caller: ANONYMOUS, origin, record };
+}
+
+function admit(
+  api: ApiContext,
+  method: string,
   call: ServerInterceptingCallInterface,
   metadata: Metadata,
-  thrown: unknown,
+  proceed: (metadata: Metadata) => void,
 ): void {
-  const error = asCaxtonError(thrown);
-  const method = path.split("/").at(-1)!;
-  const record = new RequestRecord(api, method, metadata.get("traceparent")[0]);
-  record.failed(error);
-  call.sendStatus(toServiceError(error, record.traceId));
+  const { origin, record } = begin(api, method, call, metadata);
+  const accept = (caller: Caller): void => {
+    admitted.set(metadata, { caller, origin, record });
+    proceed(metadata);
+  };
+  const authorization = metadata.get("authorization")[0]?.toString();
+  const caller = api.pipeline.admit({ authorization }, origin);
+  if (!(caller instanceof Promise)) {
+    accept(caller);
+    return;
+  }
+  caller.then(accept, (thrown: unknown) => {
+    const error = asCaxtonError(thrown);
+    record.failed(error);
+    call.sendStatus(toServiceError(error, record.traceId));
+  });
 }

@@ -11,10 +11,10 @@ import { type Deprecation, deprecationOf } from "../../base/deprecations.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { announceDeprecations } from "../http/deprecation-headers.ts";
 import type { OpenCall } from "../open-calls.ts";
-import { type ApiContext, type CallInfo, RequestRecord } from "../request.ts";
-import type { StreamMethod, UnaryMethod } from "../service/method.ts";
+import type { ApiContext, IncomingCall, RequestRecord } from "../request.ts";
+import type { GuardedStream, GuardedUnary } from "../service/guard.ts";
 import type { ApiService } from "../service/services.ts";
-import { callerOf } from "./admission.ts";
+import { type Admission, admissionOf } from "./admission.ts";
 import { requestOf } from "./decode.ts";
 import { toServiceError } from "./errors.ts";
 
@@ -25,8 +25,8 @@ export function handlersOf(
   const handlers = Object.entries(definition).map(([name, { path, responseStream }]) => {
     const method = path.split("/").at(-1)!;
     const handler = responseStream
-      ? streaming(api, method, methods[name] as StreamMethod<unknown, unknown>)
-      : unary(api, method, methods[name] as UnaryMethod<unknown, unknown>);
+      ? streaming(api, method, methods[name] as GuardedStream<unknown, unknown>)
+      : unary(api, method, methods[name] as GuardedUnary<unknown, unknown>);
     return [name, handler];
   });
   return Object.fromEntries(handlers) as UntypedServiceImplementation;
@@ -35,12 +35,13 @@ export function handlersOf(
 function unary<Q, A>(
   api: ApiContext,
   method: string,
-  run: UnaryMethod<Q, A>,
+  run: GuardedUnary<Q, A>,
 ): handleUnaryCall<Q | CaxtonError, A> {
   const deprecation = deprecationOf("method", method);
   return (call, callback) => {
     if (deprecation !== undefined) call.sendMetadata(firstMetadata(api, deprecation));
-    const record = new RequestRecord(api, method, call.metadata.get("traceparent")[0]);
+    const admission = admissionOf(api, method, call);
+    const { record } = admission;
     const fail = (error: CaxtonError): void => {
       api.openCalls.remove(open);
       callback(toServiceError(error, record.traceId));
@@ -56,7 +57,7 @@ function unary<Q, A>(
     };
     api.openCalls.add(open);
     const answering = async (): Promise<A> =>
-      run(requestOf(call.request), callInfo(api, record, call));
+      run(requestOf(call.request), callInfo(admission, call));
     answering().then(
       (answer) => {
         if (isEnded) return;
@@ -83,31 +84,33 @@ function firstMetadata({ log }: ApiContext, deprecation: Deprecation | undefined
 const RESUME_TOKEN = "caxton-resume-token";
 
 function callInfo(
-  api: ApiContext,
-  { traceparent }: RequestRecord,
-  call: { readonly metadata: Metadata; getDeadline(): Deadline },
-): CallInfo {
+  { caller, origin, record: { traceparent } }: Admission,
+  call: { getDeadline(): Deadline },
+): IncomingCall {
   const deadline = call.getDeadline();
   const remainingMs = deadline === Infinity ? Infinity : Number(deadline) - Date.now();
-  return { caller: callerOf(api, call.metadata), traceparent, remainingMs };
+  return { caller, origin, traceparent, remainingMs };
 }
 
 function streaming<Q, A>(
   api: ApiContext,
   method: string,
-  run: StreamMethod<Q, A>,
+  run: GuardedStream<Q, A>,
 ): handleServerStreamingCall<Q | CaxtonError, A> {
   const deprecation = deprecationOf("method", method);
-  return (stream) => {
-    const record = new RequestRecord(api, method, stream.metadata.get("traceparent")[0]);
-    const end = endOnce(stream, record);
+  const serve = async (stream: ServerWritableStream<Q | CaxtonError, A>): Promise<void> => {
+    const admission = admissionOf(api, method, stream);
+    const end = endOnce(stream, admission.record);
     try {
       const write = (answer: A, sent: () => void): void => {
         stream.write(answer, sent);
       };
-      const info = callInfo(api, record, stream);
-      const sink = { write, ended: end };
-      const { earlier, leave, resumeToken } = run(requestOf(stream.request), sink, info);
+      const start = await run(requestOf(stream.request), callInfo(admission, stream));
+      if (stream.cancelled) {
+        end(undefined);
+        return;
+      }
+      const { earlier, leave, resumeToken } = start({ write, ended: end });
       // Sends the metadata at once. This tells the client that the subscription has started and gets all later events.
       const metadata = firstMetadata(api, deprecation);
       if (resumeToken !== undefined) metadata.set(RESUME_TOKEN, resumeToken);
@@ -122,13 +125,14 @@ function streaming<Q, A>(
         leave();
         end(error);
       };
-      const open: OpenCall = { isStream: true, caller: info.caller, end: close };
+      const open: OpenCall = { isStream: true, end: close };
       api.openCalls.add(open);
       stream.once("close", () => close(undefined));
     } catch (error) {
       end(asCaxtonError(error));
     }
   };
+  return (stream) => void serve(stream);
 }
 
 /** Returns a function. Its first call ends the stream and writes the log line of the request. */

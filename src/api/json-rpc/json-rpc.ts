@@ -4,10 +4,11 @@ import { depthOf, type ExactNumber, isExactNumber, parseExactly } from "../../ba
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import { withoutMark } from "../../base/read-text.ts";
 import type { MessageServiceService } from "../../gen/caxton/v1/message.ts";
-import type { ApiContext, CallInfo } from "../request.ts";
+import type { Resource } from "../auth/scope.ts";
+import type { ApiContext, IncomingCall } from "../request.ts";
 import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import { DEPTH_MAX } from "../json/json-encoder.ts";
-import type { Methods } from "../service/method.ts";
+import type { GuardedMethods } from "../service/guard.ts";
 
 const PARSE_ERROR = -32_700;
 export const INVALID_REQUEST = -32_600;
@@ -20,17 +21,29 @@ export type RpcId = string | number | ExactNumber;
 /** A request whose caller the node has admitted. */
 export interface RpcExchange {
   readonly api: ApiContext;
-  readonly messages: Methods<MessageServiceService>;
-  readonly call: CallInfo;
+  readonly messages: GuardedMethods<MessageServiceService>;
+  readonly call: IncomingCall;
   readonly body: Buffer;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
+}
+
+/** Rejects unless the caller may send to an actor of the resource. Such a caller may learn what the agent offers. */
+export function allowLookup({ api, call }: RpcExchange, resource: Resource): Promise<void> {
+  const access = {
+    kind: "read",
+    permission: "messages.send",
+    resource,
+    isPartEnough: true,
+  } as const;
+  return api.pipeline.run(access, call, () => Promise.resolve());
 }
 
 /** Answers the requests to one path. */
 export interface RpcEndpoint {
   /** Name of the protocol, for metrics. */
   readonly name: string;
+  readonly protocol: "mcp" | "a2a";
   readonly verb: "GET" | "POST";
   readonly answer: (exchange: RpcExchange) => Promise<void>;
 }

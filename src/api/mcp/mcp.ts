@@ -52,7 +52,7 @@ export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {
       if (!isCurrent) return result;
       return { resultType: "complete", ...result, _meta: { [`${META}serverInfo`]: SERVER } };
     });
-  return { name: "Mcp", verb: "POST", answer };
+  return { name: "Mcp", protocol: "mcp", verb: "POST", answer };
 }
 
 async function resultOf(
@@ -74,7 +74,7 @@ async function resultOf(
     case "ping":
       return {};
     case "tools/list":
-      return { ...listTools(exchange.api, namespace, params), ...NOT_CACHED };
+      return { ...(await listTools(exchange, namespace, params)), ...NOT_CACHED };
     case "tools/call":
       return callTool({ ...exchange, namespace, params, onPart: progressOf(params, answer) });
     default:
@@ -102,10 +102,11 @@ function progressOf({ _meta: meta }: JsonObject, answer: RpcAnswer): OnPart | un
  * differ from its body.
  */
 function checkRequest(
-  { api, request: { headers } }: RpcExchange,
+  exchange: RpcExchange,
   namespace: string,
   { method, params, isInBatch }: RpcRequest,
 ): boolean {
+  const { headers } = exchange.request;
   const meta = isObject(params["_meta"]) ? params["_meta"] : {};
   const version = meta[`${META}protocolVersion`];
   const requested = version ?? headers["mcp-protocol-version"] ?? BATCH_VERSION;
@@ -127,7 +128,7 @@ function checkRequest(
     ["mcp-method", method],
   ];
   if (method === "tools/call") {
-    const schema = findTool(api, namespace, params["name"])?.tool.input;
+    const schema = findTool(exchange, namespace, params["name"])?.tool.input;
     values.push(["mcp-name", params["name"]], ...mirroredArguments(schema, params["arguments"]));
   }
   checkHeaders(headers, values, isCurrent);

@@ -3,10 +3,9 @@ import { randomUUID } from "node:crypto";
 import { type AgentManifest, type Tool, toolMessage } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
 import { type AskResponse, type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
-import type { ApiContext } from "../request.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
-import { INVALID_PARAMS, RpcError, type RpcExchange } from "../json-rpc/json-rpc.ts";
+import { allowLookup, INVALID_PARAMS, RpcError, type RpcExchange } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
 import { jsonTextOf } from "../json/json-encoder.ts";
 
@@ -21,31 +20,35 @@ interface OfferedTool {
   readonly tool: Tool;
 }
 
-function toolsOf(api: ApiContext, namespace: string): OfferedTool[] {
+/** Returns the tools of the agents for which the caller may send to at least one actor. */
+function toolsOf({ api, call }: RpcExchange, namespace: string): OfferedTool[] {
+  const rights = api.gate.rightsOf(call.caller);
   return api.kernel.agents
     .manifests()
     .filter((agent) => agent.namespace === namespace)
+    .filter(({ name }) => rights.grantWithin("messages.send", { namespace, agent: name }))
     .flatMap((agent) =>
       (agent.tools ?? []).map((tool) => ({ name: `${agent.name}_${tool.name}`, agent, tool })),
     );
 }
 
 export function findTool(
-  api: ApiContext,
+  exchange: RpcExchange,
   namespace: string,
   name: unknown,
 ): OfferedTool | undefined {
-  return toolsOf(api, namespace).find((each) => each.name === name);
+  return toolsOf(exchange, namespace).find((each) => each.name === name);
 }
 
 /** Returns a page of the tools. The cursor is the name of the last tool on the page before. */
-export function listTools(
-  api: ApiContext,
+export async function listTools(
+  exchange: RpcExchange,
   namespace: string,
   { cursor = "" }: JsonObject,
-): JsonObject {
+): Promise<JsonObject> {
+  await allowLookup(exchange, { namespace });
   if (typeof cursor !== "string") throw new RpcError(INVALID_PARAMS, "The cursor is no text.");
-  const following = toolsOf(api, namespace)
+  const following = toolsOf(exchange, namespace)
     .filter(({ name }) => name > cursor)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const page = following.slice(0, PAGE_SIZE);
@@ -73,8 +76,11 @@ export interface ToolCall extends RpcExchange {
 export async function callTool(options: ToolCall): Promise<JsonObject> {
   const { api, namespace, params, call, messages, onPart } = options;
   const { name, arguments: given = {}, _meta: meta } = params;
-  const offered = findTool(api, namespace, name);
-  if (offered === undefined) throw new RpcError(INVALID_PARAMS, `Unknown tool: ${String(name)}`);
+  const offered = findTool(options, namespace, name);
+  if (offered === undefined) {
+    await allowLookup(options, { namespace, agent: String(name).split("_")[0] });
+    throw new RpcError(INVALID_PARAMS, `Unknown tool: ${String(name)}`);
+  }
   if (!isObject(given)) throw new RpcError(INVALID_PARAMS, "The arguments are no object.");
   const { agent, tool } = offered;
   const chosenId = isObject(meta) ? meta[MESSAGE_ID] : undefined;

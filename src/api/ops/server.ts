@@ -1,9 +1,11 @@
 /** The HTTP listener for operators: liveness, readiness and metrics. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Config } from "../../base/config/config-schema.ts";
 import { asCaxtonError, ERRORS } from "../../base/errors.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
-import type { Gate } from "../auth/gate.ts";
+import { newTraceId } from "../../base/tracing/trace.ts";
+import { SERVER } from "../auth/scope.ts";
+import { addressOfRequest, credentialsIn } from "../http/origin.ts";
+import type { Access, Pipeline } from "../pipeline.ts";
 import { closeHttp, createHttpServer, listenHttp } from "../http/listen.ts";
 import type { ApiMetrics } from "../metrics/api-metrics.ts";
 import type { ReadinessProbe } from "../readiness.ts";
@@ -23,13 +25,14 @@ interface TextResponse {
 
 const STOP_TIMEOUT_MS = 500;
 const TEXT = "text/plain; charset=utf-8";
+const METRICS: Access = { kind: "read", permission: "server.view", resource: SERVER };
 
 export interface HttpOptions {
   readonly config: LiveConfig;
   readonly metrics: ApiMetrics;
   readonly readiness: ReadinessProbe;
   /** Resolves when the storage is open. Requests for metrics wait until then. */
-  readonly gate: Promise<Gate>;
+  readonly pipeline: Promise<Pipeline>;
   readonly certificate: ServerCertificate | undefined;
 }
 
@@ -44,10 +47,8 @@ export async function startHttp(options: HttpOptions): Promise<HttpListener> {
   return { port, stop: () => closeHttp(server, STOP_TIMEOUT_MS) };
 }
 
-async function answer(
-  request: IncomingMessage,
-  { config, metrics, readiness, gate }: HttpOptions,
-): Promise<TextResponse> {
+async function answer(request: IncomingMessage, options: HttpOptions): Promise<TextResponse> {
+  const { readiness } = options;
   if (request.method !== "GET" && request.method !== "HEAD") {
     return { status: 405, contentType: TEXT, body: "Method not allowed; use GET or HEAD\n" };
   }
@@ -59,17 +60,12 @@ async function answer(
       const body = ready ? "ready\n" : `not ready\n${reasons.map((r) => `- ${r}\n`).join("")}`;
       return { status: ready ? 200 : 503, contentType: TEXT, body };
     }
-    case "/metrics": {
-      const refusal = refusalOf(request, config.current, await gate);
-      if (refusal !== undefined) return refusal;
-      const { kernel } = readiness;
-      const [status, agents] = await Promise.all([
-        kernel?.node.status().catch(() => undefined),
-        kernel?.node.agentCounts().catch(() => undefined),
-      ]);
-      const body = await metrics.render(status, agents);
-      return { status: 200, contentType: metrics.contentType, body };
-    }
+    case "/metrics":
+      return answerMetrics(request, options).catch((thrown: unknown) => {
+        const { code, message } = asCaxtonError(thrown);
+        const { http: status, hint } = ERRORS[code];
+        return { status, contentType: TEXT, body: `${message} ${hint}\n` };
+      });
     default:
       return {
         status: 404,
@@ -79,20 +75,34 @@ async function answer(
   }
 }
 
-/**
- * Returns a refusal if the request has no valid token or comes from a foreign web page. Only metrics are protected:
- * health checks reveal nothing, and load balancers use any host name for them.
- */
-function refusalOf(request: IncomingMessage, config: Config, gate: Gate): TextResponse | undefined {
-  try {
-    refuseForeignPages(request, config, gate.needsToken);
-    gate.admit(request.headers.authorization);
-    return undefined;
-  } catch (thrown) {
-    const { code, message } = asCaxtonError(thrown);
-    const { http: status, hint } = ERRORS[code];
-    return { status, contentType: TEXT, body: `${message} ${hint}\n` };
-  }
+/** Only metrics pass the pipeline: health checks reveal nothing, and load balancers use any host name for them. */
+async function answerMetrics(
+  request: IncomingMessage,
+  options: HttpOptions,
+): Promise<TextResponse> {
+  const { config, metrics, readiness } = options;
+  const pipeline = await options.pipeline;
+  refuseForeignPages(request, config.current, pipeline.gate.needsToken);
+  const address = addressOfRequest(request, config.current);
+  const origin = {
+    protocol: "metrics",
+    method: "Metrics",
+    address,
+    traceId: newTraceId(),
+  } as const;
+  const caller = await pipeline.admit(credentialsIn(request), origin);
+  return pipeline.run(METRICS, { caller, origin }, async () => {
+    const { kernel } = readiness;
+    const [status, agents] = await Promise.all([
+      kernel?.node.status().catch(() => undefined),
+      kernel?.node.agentCounts().catch(() => undefined),
+    ]);
+    return {
+      status: 200,
+      contentType: metrics.contentType,
+      body: await metrics.render(status, agents),
+    };
+  });
 }
 
 function respond(response: ServerResponse, { status, contentType, body }: TextResponse): void {

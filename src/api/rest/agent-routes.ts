@@ -16,10 +16,17 @@ import {
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { clientNameOf } from "../auth/caller.ts";
+import { actorAt, resourceAt } from "../auth/scope.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { checkSignature } from "../http/webhook-signature.ts";
-import { type ApiContext, nodeIsStopping, type RequestRecord } from "../request.ts";
+import type { Access } from "../pipeline.ts";
+import {
+  type ApiContext,
+  type IncomingCall,
+  nodeIsStopping,
+  type RequestRecord,
+} from "../request.ts";
+import { admitRequest, strangerCall } from "./admit-request.ts";
 import { type AgentAnswer, answerOf } from "./agent-answer.ts";
 import { headerOf, messageOf, type RouteTarget } from "./agent-message.ts";
 import { receive } from "./request-body.ts";
@@ -54,15 +61,23 @@ export class AgentRoutes {
   async answer(url: URL, request: IncomingMessage, record: RequestRecord): Promise<AgentAnswer> {
     const { method = "" } = request;
     const target = this.#find(url.pathname, method);
-    const client = this.#admit(target.route, request);
+    const call = await this.#admit(target.route, request, record);
     const body = await this.#receive(request, target);
     if (this.#api.openCalls.isDraining) throw nodeIsStopping({ retryAfterMs: RETRY_AFTER_MS });
-    await this.#checkSignature(target, request, body);
+    const { pipeline } = this.#api;
+    const permission = isOpen(target.route) ? undefined : "messages.send";
+    const access: Access = { kind: "message", permission, resource: resourceAt(target.agent) };
+    await this.#checkSignature(target, request, body).catch((error: unknown) =>
+      pipeline.refuse(access, call, error),
+    );
     const sent = { method, query: url.search.slice(1), headers: request.headers, body };
     const message = messageOf(target, sent, this.#api.gate);
     const { traceparent } = record;
     const headers = { ...message.headers, ...(traceparent !== undefined && { traceparent }) };
-    const reply = await this.#ask(target, { ...message, client, headers });
+    const client = call.caller.name || WEBHOOK_CLIENT;
+    const reply = await pipeline.run({ ...access, resource: actorAt(message.receiver) }, call, () =>
+      this.#ask(target, { ...message, client, headers }),
+    );
     return answerOf(reply, target);
   }
 
@@ -91,13 +106,16 @@ export class AgentRoutes {
     throw new CaxtonError("UNKNOWN_PATH", "No agent has a route for this path.");
   }
 
-  /** Returns the client name for the messages. Throws if the route needs a token and the request has none. */
-  #admit(route: HttpRoute, request: IncomingMessage): string {
-    if (isOpen(route)) return WEBHOOK_CLIENT;
+  /** Rejects if the route needs a token and the request has none. */
+  async #admit(
+    route: HttpRoute,
+    request: IncomingMessage,
+    record: RequestRecord,
+  ): Promise<IncomingCall> {
+    if (isOpen(route)) return strangerCall(this.#api, "route", request, record);
     const { gate, config } = this.#api;
     refuseForeignPages(request, config.current, gate.needsToken);
-    const name = clientNameOf(gate.admit(request.headers.authorization), "");
-    return name === "" ? WEBHOOK_CLIENT : name;
+    return admitRequest(this.#api, "route", request, record);
   }
 
   #receive(request: IncomingMessage, { route, bodyBytesMax }: RouteTarget): Promise<Buffer> {

@@ -8,9 +8,8 @@ import type { ServerResponse } from "node:http";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import type { OpenCall } from "../open-calls.ts";
-import type { CallInfo, RequestRecord } from "../request.ts";
-import type { StreamMethod } from "../service/method.ts";
-import type { RequestMessage } from "../json/json-decoder.ts";
+import type { RequestRecord } from "../request.ts";
+import type { OpenStream, StreamSink } from "../service/method.ts";
 import type { ResponseMessage } from "../json/json-encoder.ts";
 import { problemOf } from "./problem.ts";
 
@@ -20,8 +19,7 @@ const LAST_READ_MS = 5000;
 const RETRY_AFTER_MS = 1000;
 
 export interface EventStreamOptions {
-  readonly run: StreamMethod<RequestMessage, ResponseMessage>;
-  readonly info: CallInfo;
+  readonly start: (reader: StreamSink<ResponseMessage>) => OpenStream<ResponseMessage>;
   /** Encodes an answer as JSON text. */
   readonly encode: (answer: ResponseMessage) => string;
   readonly opened: (call: OpenCall) => void;
@@ -30,9 +28,8 @@ export interface EventStreamOptions {
 
 export function sendEvents(
   response: ServerResponse,
-  request: RequestMessage,
   record: RequestRecord,
-  { run, info, encode, opened, closed }: EventStreamOptions,
+  { start, encode, opened, closed }: EventStreamOptions,
 ): void {
   const write = (answer: ResponseMessage, sent: () => void): void => {
     const id = idField(answer["resumeToken"]);
@@ -61,7 +58,7 @@ export function sendEvents(
   };
   const heartbeat = setInterval(() => response.write(": still here\n\n"), HEARTBEAT_MS);
   try {
-    const { earlier, leave, resumeToken } = run(request, { write, ended }, info);
+    const { earlier, leave, resumeToken } = start({ write, ended });
     response.writeHead(200, { ...EVENT_HEADERS, "caxton-trace-id": record.traceId });
     // Sends a comment at once. It tells the client that the stream has started and gets all later events.
     response.write(": open\n\n");
@@ -74,7 +71,6 @@ export function sendEvents(
     }
     const call: OpenCall = {
       isStream: true,
-      caller: info.caller,
       end: (error) => {
         leave();
         ended(error);

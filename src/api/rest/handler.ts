@@ -8,19 +8,16 @@ import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import {
   AGENT_ROUTE,
   type ApiContext,
-  type CallInfo,
   nodeIsStopping,
   RequestRecord,
+  SETTLE_EVENT,
 } from "../request.ts";
 import { announceDeprecations } from "../http/deprecation-headers.ts";
 import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
-import {
-  type Methods,
-  rememberLast,
-  type StreamMethod,
-  type UnaryMethod,
-} from "../service/method.ts";
+import type { GuardedMethods, GuardedStream, GuardedUnary } from "../service/guard.ts";
+import { rememberLast } from "../service/method.ts";
+import { admitRequest } from "./admit-request.ts";
 import type { ApiService } from "../service/services.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { allowOrigin } from "./cors.ts";
@@ -32,7 +29,7 @@ import { a2aEndpoint } from "../a2a/a2a.ts";
 import type { RpcEndpoint } from "../json-rpc/json-rpc.ts";
 import { mcpEndpoint } from "../mcp/mcp.ts";
 import { EVENT_HEADERS } from "../http/server-sent-events.ts";
-import { postponeEvents, sendEvents } from "./events.ts";
+import { type EventStreamOptions, postponeEvents, sendEvents } from "./events.ts";
 import type { RequestMessage } from "../json/json-decoder.ts";
 import { encodeJsonMessage, type ResponseMessage } from "../json/json-encoder.ts";
 import { problemOf, PROBLEM_TYPE } from "./problem.ts";
@@ -69,7 +66,7 @@ export class RestHandler {
   readonly #router: Router;
   readonly #agentRoutes: AgentRoutes;
   readonly #methods = new Map<string, unknown>();
-  readonly #messages: Methods<MessageServiceService>;
+  readonly #messages: GuardedMethods<MessageServiceService>;
   readonly #pages: ReadonlyMap<string, StaticPage>;
   /**
    * Encoders for the events of each stream method. An encoder remembers its last result, because most readers of a
@@ -94,7 +91,7 @@ export class RestHandler {
       }
     }
     const messages = services.find(({ definition }) => definition === MessageServiceService);
-    this.#messages = messages!.methods as unknown as Methods<MessageServiceService>;
+    this.#messages = messages!.methods as unknown as GuardedMethods<MessageServiceService>;
     this.#pages = new Map([
       [`${BASE}/openapi.json`, { type: JSON_TYPE, body: readFileSync(OPENAPI) }],
       [`${BASE}/docs`, { type: "text/html; charset=utf-8", body: readFileSync(DOCS_PAGE) }],
@@ -104,13 +101,13 @@ export class RestHandler {
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { gate, config } = this.#api;
     if (allowOrigin(request, response, config.current)) return;
-    const { traceparent, authorization } = request.headers;
+    const { traceparent } = request.headers;
     let url: URL;
     let match: Match;
     try {
       url = targetOf(request);
       if (isEventPath(url)) {
-        await settleEvent(this.#api, url, request, response);
+        await this.#answerEvent(url, request, response);
         return;
       }
       if (isAgentPath(url)) {
@@ -137,9 +134,8 @@ export class RestHandler {
     }
     const record = new RequestRecord(this.#api, match.rule.method.name, traceparent);
     try {
-      const caller = gate.admit(authorization);
+      const info = await admitRequest(this.#api, "rest", request, record);
       response.setHeaders(announceDeprecations(deprecationsIn(match.rule, url), this.#api.log));
-      const info = { caller, traceparent: record.traceparent, remainingMs: Infinity };
       if (this.#api.openCalls.isDraining) {
         // Reads the body first, because a client that is still sending might not see the answer.
         await this.#readBody(request, match.rule);
@@ -147,16 +143,17 @@ export class RestHandler {
       }
       const decoding = this.#decode(match, url, request);
       if (match.rule.method.methodKind === "unary") {
-        const run = this.#methodOf(match.rule) as UnaryMethod<RequestMessage, ResponseMessage>;
+        const run = this.#methodOf(match.rule) as GuardedUnary<RequestMessage, ResponseMessage>;
         const answering = decoding.then((decoded) => run(decoded, info));
         await this.#answer(match.rule, answering, request, response, record);
         return;
       }
-      const decoded = await decoding;
-      if (request.method === "HEAD") {
+      const open = this.#methodOf(match.rule) as GuardedStream<RequestMessage, ResponseMessage>;
+      const start = await open(await decoding, info);
+      if (request.method === "HEAD" || response.closed) {
         response.writeHead(200, EVENT_HEADERS).end();
         record.succeeded();
-      } else this.#stream(match.rule, decoded, response, record, info);
+      } else this.#stream(match.rule, start, response, record);
     } catch (thrown) {
       const error = asCaxtonError(thrown);
       const isStream = match.rule.method.methodKind !== "unary" && !response.headersSent;
@@ -173,24 +170,32 @@ export class RestHandler {
   }
 
   async #answerRpc(
-    { name, verb, answer }: RpcEndpoint,
+    { name, protocol, verb, answer }: RpcEndpoint,
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> {
-    const { gate, receiving, config, openCalls } = this.#api;
-    const { authorization, traceparent: sent } = request.headers;
-    const record = new RequestRecord(this.#api, name, sent);
-    const { traceparent } = record;
+    const { receiving, config, openCalls } = this.#api;
+    const record = new RequestRecord(this.#api, name, request.headers.traceparent);
     try {
       const { method = "" } = request;
       if (method !== verb) throw new MethodNotAllowed(method, request.url ?? "", [verb]);
-      const call = { caller: gate.admit(authorization), traceparent, remainingMs: Infinity };
+      const call = await admitRequest(this.#api, protocol, request, record);
       const body = await receive(request, receiving, (bytes) => {
         checkRequestBytes("Ask", "json", bytes, config);
       });
       checkJsonValues("Ask", body, config);
       if (openCalls.isDraining) throw nodeIsStopping({ retryAfterMs: RETRY_AFTER_STOP_MS });
       await answer({ api: this.#api, messages: this.#messages, call, body, request, response });
+      record.succeeded();
+    } catch (error) {
+      this.#refuse(response, record, error);
+    }
+  }
+
+  async #answerEvent(url: URL, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const record = new RequestRecord(this.#api, SETTLE_EVENT, request.headers.traceparent);
+    try {
+      await settleEvent(this.#api, url, request, response, record);
       record.succeeded();
     } catch (error) {
       this.#refuse(response, record, error);
@@ -256,15 +261,13 @@ export class RestHandler {
 
   #stream(
     rule: HttpRule,
-    decoded: RequestMessage,
+    start: EventStreamOptions["start"],
     response: ServerResponse,
     record: RequestRecord,
-    info: CallInfo,
   ): void {
     const { openCalls } = this.#api;
-    sendEvents(response, decoded, record, {
-      run: this.#methodOf(rule) as StreamMethod<RequestMessage, ResponseMessage>,
-      info,
+    sendEvents(response, record, {
+      start,
       encode: this.#eventEncoders.get(rule)!,
       opened: (call) => openCalls.add(call),
       closed: (call) => openCalls.remove(call),

@@ -5,8 +5,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { plainAddress } from "../../actors/index.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { actorAt } from "../auth/scope.ts";
 import { checkRequestBytes } from "../http/request-size.ts";
-import type { ApiContext } from "../request.ts";
+import type { ApiContext, RequestRecord } from "../request.ts";
+import { strangerCall } from "./admit-request.ts";
 import { receive } from "./request-body.ts";
 import { MethodNotAllowed } from "./router.ts";
 
@@ -22,6 +24,7 @@ export async function settleEvent(
   { pathname }: URL,
   request: IncomingMessage,
   response: ServerResponse,
+  record: RequestRecord,
 ): Promise<void> {
   const { method = "" } = request;
   if (method !== "POST") throw new MethodNotAllowed(method, "An event", ["POST"]);
@@ -32,8 +35,15 @@ export async function settleEvent(
   });
   const contentType = request.headers["content-type"] ?? "application/octet-stream";
   const message = { receiver: plainAddress(actor), id: token, settlesEvent: true };
+  const access = {
+    kind: "message",
+    permission: undefined,
+    resource: actorAt(message.receiver),
+  } as const;
   try {
-    await api.kernel.messages.send({ ...message, contentType, content });
+    await api.pipeline.run(access, strangerCall(api, "event", request, record), () =>
+      api.kernel.messages.send({ ...message, contentType, content }),
+    );
   } catch (error) {
     // The event was settled a moment ago, with another body.
     const isSettled = hasCode(error, "MESSAGE_ID_REUSED");

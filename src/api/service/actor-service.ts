@@ -9,6 +9,7 @@ import type { ApiContext } from "../request.ts";
 import { decodeActorStatus, encodeActor } from "./encode.ts";
 import type { Methods } from "./method.ts";
 import { agentFilter, checkRequired, pageRequest, refuse } from "./validate.ts";
+import { viewable } from "./visible.ts";
 
 export function actorService(api: ApiContext): Methods<ActorServiceService> {
   const { kernel } = api;
@@ -19,8 +20,10 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
       return { actor: encodeActor(await run(address)) };
     };
   return {
-    listActors: async (request: ListActorsRequest) => {
-      const page = await kernel.actors.list(actorFilter(request), pageRequest(request));
+    listActors: async (request: ListActorsRequest, { caller }) => {
+      const [rights, wanted] = [api.gate.rightsOf(caller), actorFilter(request)];
+      const { filter, shows } = viewable<ActorInfo>(rights, wanted, ({ address }) => address);
+      const page = await kernel.actors.list(filter, { ...pageRequest(request), shows });
       return { actors: page.items.map(encodeActor), nextPageToken: page.nextPageToken ?? "" };
     },
     getActor: oneActor((address) => kernel.actors.get(address)),

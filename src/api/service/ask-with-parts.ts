@@ -1,5 +1,6 @@
 /** Passes on the parts of a reply, for clients that show it while it grows. */
 import type { Writable } from "node:stream";
+import { hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import {
   type Message,
@@ -7,8 +8,8 @@ import {
   type OutgoingMessage,
   SubscribeMessagesRequest,
 } from "../../gen/caxton/v1/message.ts";
-import type { CallInfo } from "../request.ts";
-import type { Methods } from "./method.ts";
+import type { IncomingCall } from "../request.ts";
+import type { GuardedMethods } from "./guard.ts";
 
 /**
  * Time for the reply to a call over MCP or A2A. Most clients leave earlier. The node can't see that an ask has no client any
@@ -26,8 +27,8 @@ const LAST_PARTS_MS = 200;
 export type OnPart = (part: Message, sent: () => void) => void;
 
 export interface PartOptions {
-  readonly messages: Methods<MessageServiceService>;
-  readonly call: CallInfo;
+  readonly messages: GuardedMethods<MessageServiceService>;
+  readonly call: IncomingCall;
   /** Closes when the client leaves. The ask goes on, but no longer counts against limits.subscriptionsMax. */
   readonly response: Writable;
   /** The ask. Its id is also the id of its conversation. */
@@ -41,25 +42,29 @@ export async function askWithParts<T>(
   ask: () => Promise<T>,
 ): Promise<T> {
   const passed = Promise.withResolvers<undefined>();
-  const { leave } = messages.subscribeMessages(
-    SubscribeMessagesRequest.create({ repliesFrom: receiver, conversationId: id }),
-    {
-      write: ({ message }, sent) => {
-        const isAnswer = message?.inReplyTo === id;
-        if (isAnswer && message.performative === PART) {
-          onPart(message, sent);
-          return;
-        }
-        sent();
-        if (isAnswer) passed.resolve(undefined);
-      },
-      ended: () => passed.resolve(undefined),
+  const revoked = Promise.withResolvers<never>();
+  const request = SubscribeMessagesRequest.create({ repliesFrom: receiver, conversationId: id });
+  const subscribe = await messages.subscribeMessages(request, call);
+  const { leave } = subscribe({
+    write: ({ message }, sent) => {
+      const isAnswer = message?.inReplyTo === id;
+      if (isAnswer && message.performative === PART) {
+        onPart(message, sent);
+        return;
+      }
+      sent();
+      if (isAnswer) passed.resolve(undefined);
     },
-    call,
-  );
+    ended: (error) => {
+      passed.resolve(undefined);
+      // The token of a login may expire during a long call. That ends the parts, but the reply still comes.
+      const isTokenGone = hasCode(error, "UNAUTHENTICATED") && call.caller.kind === "token";
+      if (isTokenGone || hasCode(error, "PERMISSION_DENIED")) revoked.reject(error);
+    },
+  });
   response.once("close", () => leave?.());
   try {
-    const reply = await ask();
+    const reply = await Promise.race([ask(), revoked.promise]);
     await withTimeout(LAST_PARTS_MS, passed.promise);
     return reply;
   } finally {

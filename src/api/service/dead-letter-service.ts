@@ -1,3 +1,4 @@
+import type { DeadLetter } from "../../actors/index.ts";
 import type {
   DeadLetterServiceService,
   DropDeadLetterRequest,
@@ -8,12 +9,19 @@ import type { ApiContext } from "../request.ts";
 import { encodeDeadLetter } from "./encode.ts";
 import type { Methods } from "./method.ts";
 import { agentFilter, checkRequired, pageRequest } from "./validate.ts";
+import { viewable } from "./visible.ts";
 
 export function deadLetterService(api: ApiContext): Methods<DeadLetterServiceService> {
   const { kernel } = api;
   return {
-    listDeadLetters: async (request: ListDeadLettersRequest) => {
-      const page = await kernel.deadLetters.list(agentFilter(request), pageRequest(request));
+    listDeadLetters: async (request: ListDeadLettersRequest, { caller }) => {
+      const receiverOf = ({ message }: DeadLetter): string => message.receiver;
+      const { filter, shows } = viewable(
+        api.gate.rightsOf(caller),
+        agentFilter(request),
+        receiverOf,
+      );
+      const page = await kernel.deadLetters.list(filter, { ...pageRequest(request), shows });
       return {
         deadLetters: page.items.map(encodeDeadLetter),
         nextPageToken: page.nextPageToken ?? "",

@@ -30,8 +30,10 @@ export type StreamMethod<Q, A> = (
   call: CallInfo,
 ) => OpenStream<A>;
 
-type RequestOf<M> = M extends { requestDeserialize: (bytes: Buffer) => infer Q } ? Q : never;
-type ResponseOf<M> = M extends { responseDeserialize: (bytes: Buffer) => infer A } ? A : never;
+export type RequestOf<M> = M extends { requestDeserialize: (bytes: Buffer) => infer Q } ? Q : never;
+export type ResponseOf<M> = M extends { responseDeserialize: (bytes: Buffer) => infer A }
+  ? A
+  : never;
 
 /** Functions for the methods of a generated service definition. */
 export type Methods<D> = {

@@ -10,6 +10,7 @@ import { ensureError } from "../../base/errors.ts";
 import { ABI_VERSION, API_VERSION, VERSION } from "../../base/version.ts";
 import type { ApiContext } from "../request.ts";
 import { encodeNodeStatus, encodeSupervisorNode } from "./encode.ts";
+import { clusterVersionOf } from "./granting.ts";
 import type { Methods, StreamSink } from "./method.ts";
 import { pageRequest } from "./validate.ts";
 
@@ -48,6 +49,7 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
       version: VERSION,
       apiVersion: API_VERSION,
       abiVersion: ABI_VERSION,
+      clusterVersion: clusterVersionOf(api),
     }),
   };
 }

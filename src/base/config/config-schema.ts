@@ -1,6 +1,7 @@
 /** The settings of the server, and the types of the loaded configuration. */
 import * as z from "zod";
 import { type CgroupConfig, cgroupSchema } from "./config-cgroup.ts";
+import { type AuthConfig, authSchema } from "./config-auth.ts";
 import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
 import { type NatsConfig, natsSchema, type StorageEngine } from "./config-nats.ts";
@@ -362,6 +363,7 @@ export const configSchema = z.strictObject({
       ),
     })
     .prefault({}),
+  auth: authSchema,
   storage: z
     .strictObject({
       engine: z.enum(["embedded", "jetstream"]).default("embedded").meta({
@@ -517,6 +519,7 @@ export interface Config {
     readonly allowedHosts: string;
     readonly drainMs: number;
   };
+  readonly auth: AuthConfig;
   readonly storage: StorageConfig;
   readonly cluster: ClusterConfig;
   readonly egress: EgressConfig;

@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, beforeEach, expect, test } from "vitest";
-import { Gate, OpenCalls } from "../../../src/api/index.ts";
+import { Gate } from "../../../src/api/index.ts";
+import type { Caller } from "../../../src/api/auth/caller.ts";
 import { sha256Of } from "../../../src/api/auth/token.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import type { CaxtonError } from "../../../src/base/errors.ts";
@@ -36,14 +37,14 @@ interface Options {
 async function open({ sets = [], insecure = false, env = {} }: Options = {}): Promise<Gate> {
   const config = new LiveConfig({ sets, insecure });
   const log = pino({ enabled: false });
-  const gate = await Gate.open({ records, openCalls: new OpenCalls(), config, env, log });
+  const gate = await Gate.open({ records, config, env, log });
   gates.push(gate);
   return gate;
 }
 
 function answer(gate: Gate, token?: string): string {
   try {
-    const caller = gate.admit(token === undefined ? undefined : `Bearer ${token}`);
+    const caller = gate.admit({ authorization: token && `Bearer ${token}` }) as Caller;
     return caller.kind === "anonymous" ? caller.kind : caller.name;
   } catch (error) {
     return (error as CaxtonError).code;

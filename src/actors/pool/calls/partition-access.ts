@@ -2,11 +2,13 @@
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
 import type { PartitionCalls } from "../cluster-port.ts";
-import type { AgentFilter, Page, PageRequest } from "../../contract/kernel.ts";
+import type { AgentFilter, FilteredPageRequest, Page } from "../../contract/kernel.ts";
 import type { Control } from "../../partition/control.ts";
 import type { AddressFilter, Query } from "../../partition/queries.ts";
 
 const NO_PAGE_TOKEN = "";
+/** Number of items that are read at once if only some of them may be shown. */
+const FILTERED_BATCH = 1000;
 
 export class PartitionAccess {
   readonly count: number;
@@ -46,18 +48,25 @@ export class PartitionAccess {
    * the key of the last item on this page.
    */
   async page<T>(
-    page: PageRequest,
+    page: FilteredPageRequest<T>,
     read: (partition: number, after: string, max: number) => Promise<T[]>,
     keyOf: (item: T) => string,
   ): Promise<Page<T>> {
     let [partition, after] = parsePageToken(page.pageToken);
     const items: T[] = [];
-    for (; partition < this.count; partition++, after = "") {
-      const found = await read(partition, after, page.pageSize - items.length);
-      items.push(...found);
-      if (items.length < page.pageSize) continue;
-      const token = `${String(partition)}:${keyOf(items.at(-1)!)}`;
-      return { items, nextPageToken: Buffer.from(token).toString("base64url") };
+    const { pageSize, shows } = page;
+    while (partition < this.count) {
+      const max = shows === undefined ? pageSize - items.length : FILTERED_BATCH;
+      const found = await read(partition, after, max);
+      items.push(
+        ...(shows === undefined ? found : found.filter(shows)).slice(0, pageSize - items.length),
+      );
+      if (items.length === pageSize) {
+        const token = `${String(partition)}:${keyOf(items.at(-1)!)}`;
+        return { items, nextPageToken: Buffer.from(token).toString("base64url") };
+      }
+      if (found.length === max) after = keyOf(found.at(-1)!);
+      else [partition, after] = [partition + 1, ""];
     }
     return { items };
   }

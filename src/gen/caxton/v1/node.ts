@@ -208,6 +208,8 @@ export interface GetVersionResponse {
   apiVersion: string;
   /** Version of the agent ABI. */
   abiVersion: number;
+  /** The cluster version, which says what all nodes support. 0 in releases before cluster version 4. */
+  clusterVersion: number;
 }
 
 function createBaseGetStatusRequest(): GetStatusRequest {
@@ -2137,7 +2139,7 @@ export const GetVersionRequest: MessageFns<GetVersionRequest> = {
 };
 
 function createBaseGetVersionResponse(): GetVersionResponse {
-  return { version: "", apiVersion: "", abiVersion: 0 };
+  return { version: "", apiVersion: "", abiVersion: 0, clusterVersion: 0 };
 }
 
 export const GetVersionResponse: MessageFns<GetVersionResponse> = {
@@ -2150,6 +2152,9 @@ export const GetVersionResponse: MessageFns<GetVersionResponse> = {
     }
     if (message.abiVersion !== 0) {
       writer.uint32(24).uint32(message.abiVersion);
+    }
+    if (message.clusterVersion !== 0) {
+      writer.uint32(32).uint32(message.clusterVersion);
     }
     return writer;
   },
@@ -2191,6 +2196,14 @@ export const GetVersionResponse: MessageFns<GetVersionResponse> = {
             message.abiVersion = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2211,6 +2224,7 @@ export const GetVersionResponse: MessageFns<GetVersionResponse> = {
     message.version = object.version ?? "";
     message.apiVersion = object.apiVersion ?? "";
     message.abiVersion = object.abiVersion ?? 0;
+    message.clusterVersion = object.clusterVersion ?? 0;
     return message;
   },
 };

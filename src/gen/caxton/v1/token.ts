@@ -25,6 +25,9 @@ export interface Token {
   createdAtMs: number;
   /** 0 if the token does not expire. */
   expiresAtMs: number;
+  /** A token that was made without a role has `admin` and `*`. Grants to the subject token:NAME add to its role. */
+  role: string;
+  scope: string;
 }
 
 export interface CreateTokenRequest {
@@ -32,6 +35,13 @@ export interface CreateTokenRequest {
   name: string;
   /** Time until the token expires. 0 means that it does not expire. */
   lifetimeMs: number;
+  /**
+   * Without a role, the token gets that of the newest token with its name, or else is an admin of everything. Servers with a
+   * cluster_version below 4 in GetVersion ignore or refuse this field.
+   */
+  role: string;
+  /** Required with a role. See Grant. */
+  scope: string;
 }
 
 export interface CreateTokenResponse {
@@ -42,6 +52,7 @@ export interface CreateTokenResponse {
     | undefined;
   /** Number of valid tokens with this name, including the new one. */
   validTokens: number;
+  warnings: string[];
 }
 
 export interface ListTokensRequest {
@@ -65,7 +76,7 @@ export interface RevokeTokenResponse {
 }
 
 function createBaseToken(): Token {
-  return { name: "", createdAtMs: 0, expiresAtMs: 0 };
+  return { name: "", createdAtMs: 0, expiresAtMs: 0, role: "", scope: "" };
 }
 
 export const Token: MessageFns<Token> = {
@@ -78,6 +89,12 @@ export const Token: MessageFns<Token> = {
     }
     if (message.expiresAtMs !== 0) {
       writer.uint32(24).int64(message.expiresAtMs);
+    }
+    if (message.role !== "") {
+      writer.uint32(34).string(message.role);
+    }
+    if (message.scope !== "") {
+      writer.uint32(42).string(message.scope);
     }
     return writer;
   },
@@ -119,6 +136,22 @@ export const Token: MessageFns<Token> = {
             message.expiresAtMs = longToNumber(reader.int64());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.role = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.scope = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -139,12 +172,14 @@ export const Token: MessageFns<Token> = {
     message.name = object.name ?? "";
     message.createdAtMs = object.createdAtMs ?? 0;
     message.expiresAtMs = object.expiresAtMs ?? 0;
+    message.role = object.role ?? "";
+    message.scope = object.scope ?? "";
     return message;
   },
 };
 
 function createBaseCreateTokenRequest(): CreateTokenRequest {
-  return { name: "", lifetimeMs: 0 };
+  return { name: "", lifetimeMs: 0, role: "", scope: "" };
 }
 
 export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
@@ -154,6 +189,12 @@ export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
     }
     if (message.lifetimeMs !== 0) {
       writer.uint32(16).int64(message.lifetimeMs);
+    }
+    if (message.role !== "") {
+      writer.uint32(26).string(message.role);
+    }
+    if (message.scope !== "") {
+      writer.uint32(34).string(message.scope);
     }
     return writer;
   },
@@ -187,6 +228,22 @@ export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
             message.lifetimeMs = longToNumber(reader.int64());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.role = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.scope = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -206,12 +263,14 @@ export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
     const message = createBaseCreateTokenRequest();
     message.name = object.name ?? "";
     message.lifetimeMs = object.lifetimeMs ?? 0;
+    message.role = object.role ?? "";
+    message.scope = object.scope ?? "";
     return message;
   },
 };
 
 function createBaseCreateTokenResponse(): CreateTokenResponse {
-  return { secret: "", token: undefined, validTokens: 0 };
+  return { secret: "", token: undefined, validTokens: 0, warnings: [] };
 }
 
 export const CreateTokenResponse: MessageFns<CreateTokenResponse> = {
@@ -224,6 +283,9 @@ export const CreateTokenResponse: MessageFns<CreateTokenResponse> = {
     }
     if (message.validTokens !== 0) {
       writer.uint32(24).uint32(message.validTokens);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(34).string(v!);
     }
     return writer;
   },
@@ -265,6 +327,14 @@ export const CreateTokenResponse: MessageFns<CreateTokenResponse> = {
             message.validTokens = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -285,6 +355,7 @@ export const CreateTokenResponse: MessageFns<CreateTokenResponse> = {
     message.secret = object.secret ?? "";
     message.token = (object.token !== undefined && object.token !== null) ? Token.fromPartial(object.token) : undefined;
     message.validTokens = object.validTokens ?? 0;
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };

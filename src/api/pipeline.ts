@@ -1,0 +1,169 @@
+/**
+ * The one way into the node. A call of any protocol is authenticated (`admit`) before its request is read. Then `run` or
+ * `open` authorizes it, limits it, runs it and audits it. A call that the node forwards to another node has passed here first.
+ *
+ * Owns the open streams.
+ * 1. An allowed message reaches the kernel in the same step, so messages keep their order.
+ * 2. A refusal or a change is in the audit log before it is answered.
+ * 3. A caller that loses a permission gets no more answers that need it: its streams end, and a reply is withheld.
+ */
+import type { Permission } from "../base/access/permissions.ts";
+import { asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
+import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
+import type { Caller } from "./auth/caller.ts";
+import type { Credentials, Gate } from "./auth/gate.ts";
+import type { Grant } from "./auth/rights.ts";
+import { type Resource, SERVER } from "./auth/scope.ts";
+
+/** The action of a call, and its resource. */
+export interface Access {
+  readonly kind: AccessKind;
+  /** Undefined if every admitted caller may do this. */
+  readonly permission: Permission | undefined;
+  readonly resource: Resource;
+  /** True if the permission for a part of the resource is enough. The answer must then be filtered. */
+  readonly isPartEnough?: boolean | undefined;
+  /** Words for the resource in a refusal, if the request does not name it and the caller must not learn it. */
+  readonly shownAs?: string | undefined;
+  /** See AuditedAccess. */
+  readonly detail?: string | undefined;
+  readonly repairs?: boolean | undefined;
+}
+
+export interface AdmittedCall {
+  readonly caller: Caller;
+  readonly origin: CallOrigin;
+}
+
+interface WatchedStream {
+  readonly access: Access;
+  readonly call: AdmittedCall;
+  end(error: CaxtonError): void;
+}
+
+const LOGIN: Access = { kind: "read", permission: undefined, resource: SERVER };
+
+export class Pipeline {
+  readonly gate: Gate;
+  readonly #audit: Audit;
+  readonly #streams = new Set<WatchedStream>();
+
+  constructor(gate: Gate, audit: Audit) {
+    this.gate = gate;
+    this.#audit = audit;
+    gate.onCheck(() => this.#endRefusedStreams());
+  }
+
+  /** Returns the caller, in the same step if the gate knows its credentials. A refusal is always a rejected promise. */
+  admit(credentials: Credentials, origin: CallOrigin): Caller | Promise<Caller> {
+    const refuse = (error: unknown): Promise<never> => this.refuse(LOGIN, { origin }, error);
+    try {
+      const caller = this.gate.admit(credentials);
+      return caller instanceof Promise ? caller.catch(refuse) : caller;
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  /** Runs `work` if the caller may, and resolves with its answer. */
+  async run<A>(access: Access, call: AdmittedCall, work: () => Promise<A>): Promise<A> {
+    const { version } = this.gate;
+    let grant: Grant | undefined;
+    try {
+      grant = this.#authorize(access, call.caller);
+      // RATES: limits the messages here.
+    } catch (error) {
+      return this.refuse(access, call, error);
+    }
+    const audited = auditedOf(access, call, grant);
+    if (access.kind === "change") return this.#change(audited, work);
+    try {
+      const answer = await work();
+      if (this.gate.version !== version) this.#authorize(access, call.caller);
+      this.#audit.allowed(audited, "OK");
+      return answer;
+    } catch (thrown) {
+      const error = asCaxtonError(thrown);
+      if (isRefusal(error)) await this.#audit.refused(audited, error.code);
+      else this.#audit.allowed(audited, error.code);
+      throw error;
+    }
+  }
+
+  /**
+   * Calls `end` when the caller of a stream, which `run` has allowed, may no longer read it. Returns the function to call when the
+   * stream has ended.
+   */
+  watch(access: Access, call: AdmittedCall, end: (error: CaxtonError) => void): () => void {
+    const stream = { access, call, end };
+    this.#streams.add(stream);
+    return () => void this.#streams.delete(stream);
+  }
+
+  /** Audits a refusal, and then rejects with it. Protocols call this for checks of their own, such as a signature. */
+  async refuse(access: Access, call: AuditedCall, thrown: unknown): Promise<never> {
+    const error = asCaxtonError(thrown);
+    await this.#audit.refused(auditedOf(access, call, undefined), error.code);
+    throw error;
+  }
+
+  /** Returns the grant that allows the access, or undefined if it needs none. Throws PERMISSION_DENIED. */
+  #authorize(access: Access, caller: Caller): Grant | undefined {
+    const { permission, resource } = access;
+    if (permission === undefined) return undefined;
+    const rights = this.gate.rightsOf(caller);
+    const grant =
+      access.isPartEnough === true
+        ? rights.grantWithin(permission, resource)
+        : rights.grantFor(permission, resource);
+    if (grant === undefined) throw rights.refusal(permission, access.shownAs ?? resource);
+    return grant;
+  }
+
+  async #change<A>(audited: AuditedAccess, work: () => Promise<A>): Promise<A> {
+    const finish = await this.#audit.beginChange(audited);
+    let answer: A;
+    try {
+      answer = await work();
+    } catch (error) {
+      await finish(asCaxtonError(error).code);
+      throw error;
+    }
+    await finish("OK");
+    return answer;
+  }
+
+  #endRefusedStreams(): void {
+    for (const stream of this.#streams) {
+      const { access, call } = stream;
+      try {
+        const refusal = this.gate.refusalOf(call.caller);
+        if (refusal !== undefined) throw refusal;
+        this.#authorize(access, call.caller);
+      } catch (thrown) {
+        const error = asCaxtonError(thrown);
+        this.#streams.delete(stream);
+        // Does not wait for the audit log: the stream must end even while the storage is slow.
+        void this.#audit.refused(auditedOf(access, call, undefined), error.code);
+        stream.end(error);
+      }
+    }
+  }
+}
+
+/** A call without a caller was refused by the gate. */
+type AuditedCall = Pick<AdmittedCall, "origin"> & Partial<AdmittedCall>;
+
+function auditedOf(
+  { kind, permission, resource, detail, repairs = false }: Access,
+  { origin, caller }: AuditedCall,
+  grant: Grant | undefined,
+): AuditedAccess {
+  const subject = caller?.subject ?? "";
+  return { origin, caller: subject, kind, permission, resource, detail, grant, repairs };
+}
+
+function isRefusal({ code }: CaxtonError): boolean {
+  const { grpc } = ERRORS[code];
+  return grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
+}

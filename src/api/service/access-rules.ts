@@ -1,0 +1,263 @@
+/** The permission and the resource of each method of the API. A method without a rule does not compile. */
+import { compileManifest, compileNamespace } from "../../actors/index.ts";
+import type { Permission } from "../../base/access/permissions.ts";
+import type { AccessServiceService } from "../../gen/caxton/v1/access.ts";
+import type { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
+import type { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
+import type { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
+import type { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
+import type { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
+import type { MessageServiceService, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import type { NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
+import type { NodeServiceService } from "../../gen/caxton/v1/node.ts";
+import type { ReleaseServiceService } from "../../gen/caxton/v1/release.ts";
+import type { ScheduleServiceService } from "../../gen/caxton/v1/schedule.ts";
+import type { SecretServiceService } from "../../gen/caxton/v1/secret.ts";
+import type { StateServiceService } from "../../gen/caxton/v1/state.ts";
+import type { SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
+import type { TokenServiceService } from "../../gen/caxton/v1/token.ts";
+import type { Grant } from "../auth/rights.ts";
+import { actorAt, type Resource, resourceAt, SERVER } from "../auth/scope.ts";
+import type { ApiContext } from "../request.ts";
+import type { AccessRule, AccessRules } from "./guard.ts";
+import * as visible from "./visible.ts";
+
+type Needed = Permission | "none";
+type On<Q> = AccessRule<Q, unknown>["on"];
+type PlainRule<Q> = Omit<AccessRule<Q, unknown>, "filter">;
+
+const read = <Q>(permission: Needed, on: On<Q>): PlainRule<Q> => ({ kind: "read", permission, on });
+const change = <Q>(permission: Needed, on: On<Q>): PlainRule<Q> => ({
+  kind: "change",
+  permission,
+  on,
+});
+/** A list or a stream of what the caller may see of the resource. */
+const list = <Q>(permission: Needed, on: On<Q>): PlainRule<Q> => ({
+  ...read(permission, on),
+  isPartEnough: true,
+});
+
+const server = (): Resource => SERVER;
+const inNamespace = ({ namespace }: { namespace: string }): Resource => ({ namespace });
+const agent = ({ namespace, name }: { namespace: string; name: string }): Resource => ({
+  namespace,
+  agent: name,
+});
+const ofAgent = ({ namespace, agent: name }: { namespace: string; agent: string }): Resource =>
+  agent({ namespace, name });
+const actor = ({ address }: { address: string }): Resource => actorAt(address);
+/** The resource of a request whose empty names select all. */
+const selected = ({ namespace, agent: name }: { namespace: string; agent?: string }): Resource =>
+  namespace === "" ? SERVER : { namespace, agent: name === "" ? undefined : name };
+const named = ({ name }: { name: string }): string => name;
+
+const agentAnswer = { filter: visible.agentAnswer };
+const actorAnswer = { filter: visible.actorAnswer };
+const rolloutAnswer = { filter: visible.rolloutAnswer };
+
+export const AGENT_RULES: AccessRules<AgentServiceService> = {
+  deployAgent: {
+    ...change("agents.deploy", async ({ manifest }, { config }) =>
+      agent(compileManifest(manifest, config.current.limits)),
+    ),
+    detail: ({ dryRun, resetMemory }) => (dryRun ? "dry run" : resetMemory ? "reset memory" : ""),
+  },
+  listAgents: { ...list("agents.view", selected), filter: visible.agents },
+  getAgent: { ...read("agents.view", agent), ...agentAnswer },
+  deleteAgent: change("agents.deploy", agent),
+  suspendAgent: { ...change("agents.operate", agent), ...agentAnswer },
+  resumeAgent: { ...change("agents.operate", agent), ...agentAnswer },
+  streamAgentLog: {
+    ...list("contents.read", (request) => ({ ...agent(request), key: request.key || undefined })),
+    filter: visible.logLine,
+  },
+};
+
+export const RELEASE_RULES: AccessRules<ReleaseServiceService> = {
+  listVersions: { ...read("agents.view", agent), filter: visible.versions },
+  rollBackAgent: change("agents.deploy", agent),
+  getRollout: { ...read("agents.view", agent), ...rolloutAnswer },
+  pauseRollout: { ...change("agents.operate", agent), ...rolloutAnswer },
+  resumeRollout: change("agents.deploy", agent),
+  promoteRollout: change("agents.deploy", agent),
+  abortRollout: { ...change("agents.operate", agent), ...rolloutAnswer },
+  pinActor: { ...change("agents.deploy", actor), ...actorAnswer },
+  unpinActor: { ...change("agents.deploy", actor), ...actorAnswer },
+};
+
+const sending: PlainRule<{ message?: OutgoingMessage | undefined }> = {
+  kind: "message",
+  permission: "messages.send",
+  on: ({ message }) => actorAt(message?.receiver ?? ""),
+};
+
+export const MESSAGE_RULES: AccessRules<MessageServiceService> = {
+  sendMessage: sending,
+  ask: sending,
+  subscribeMessages: {
+    ...list("contents.read", ({ address, repliesFrom }) =>
+      repliesFrom === "" ? resourceAt(address.replace(/\/$/, "")) : actorAt(repliesFrom),
+    ),
+    // With `repliesFrom`, the subscription has only the messages of one actor to the caller itself.
+    permission: ({ repliesFrom }) => (repliesFrom === "" ? "contents.read" : "messages.send"),
+    filter: (event, rights, { repliesFrom }) =>
+      repliesFrom !== "" || visible.showsMessage(event.message, rights) ? event : undefined,
+  },
+  traceMessage: { ...list("contents.read", server), filter: visible.trace },
+};
+
+export const ACTOR_RULES: AccessRules<ActorServiceService> = {
+  // The method leaves out foreign actors itself, so that pages are full and their tokens name none.
+  listActors: { ...list("agents.view", selected), filter: visible.actors },
+  getActor: { ...read("agents.view", actor), ...actorAnswer },
+  releaseActor: { ...change("agents.operate", actor), ...actorAnswer },
+  resetActor: { ...change("agents.operate", actor), ...actorAnswer },
+};
+
+export const STATE_RULES: AccessRules<StateServiceService> = {
+  getState: read("contents.read", actor),
+  listState: read("contents.read", actor),
+  listStateChanges: read("contents.read", actor),
+};
+
+const disposing: PlainRule<{ id: string }> = {
+  ...change("agents.operate", async ({ id }: { id: string }, { kernel }: ApiContext) =>
+    visible.partyAt((await kernel.deadLetters.get(id)).message.receiver),
+  ),
+  shownAs: "the receiver of this dead letter",
+  detail: ({ id }) => id,
+};
+
+export const DEAD_LETTER_RULES: AccessRules<DeadLetterServiceService> = {
+  // As with actors, the method leaves out foreign dead letters itself.
+  listDeadLetters: { ...list("agents.view", selected), filter: visible.deadLetters },
+  retryDeadLetter: disposing,
+  dropDeadLetter: disposing,
+};
+
+const scheduling = { ...change("agents.operate", ofAgent), detail: named };
+
+export const SCHEDULE_RULES: AccessRules<ScheduleServiceService> = {
+  listSchedules: {
+    ...list("agents.view", selected),
+    filter: ({ schedules }, rights) => ({
+      schedules: schedules.filter((each) => rights.allows("agents.view", ofAgent(each))),
+    }),
+  },
+  pauseSchedule: scheduling,
+  resumeSchedule: scheduling,
+  triggerSchedule: scheduling,
+};
+
+export const FLAG_RULES: AccessRules<FlagServiceService> = {
+  listFlags: {
+    ...list("agents.view", selected),
+    filter: ({ flags }, rights) => ({
+      flags: flags.filter((each) => rights.allows("agents.view", ofAgent(each))),
+    }),
+  },
+  setFlag: { ...change("agents.deploy", ofAgent), detail: named },
+  removeFlag: { ...change("agents.deploy", ofAgent), detail: named },
+  getFlagReport: read("agents.view", ofAgent),
+};
+
+export const SUPERVISOR_RULES: AccessRules<SupervisorServiceService> = {
+  getTree: { ...list("agents.view", server), filter: visible.tree },
+};
+
+export const NODE_RULES: AccessRules<NodeServiceService> = {
+  getStatus: { ...read("none", server), filter: visible.status },
+  listNodes: read("server.view", server),
+  getConfig: read("server.view", server),
+  reloadConfig: { ...change("server.operate", server), repairs: true },
+  getDiagnostics: read("server.operate", server),
+  createBackup: change("server.backup", server),
+  getVersion: read("none", server),
+};
+
+const steering: PlainRule<{ node: string }> = {
+  ...change("server.operate", server),
+  detail: ({ node }) => node,
+  repairs: true,
+};
+
+export const CLUSTER_RULES: AccessRules<ClusterServiceService> = {
+  getCluster: read("server.view", server),
+  drainNode: steering,
+  undrainNode: steering,
+  removeNode: steering,
+  transferLeadership: steering,
+};
+
+export const NAMESPACE_RULES: AccessRules<NamespaceServiceService> = {
+  // The resource only names the target for the audit log: server.configure counts for everything, or not at all.
+  setNamespace: {
+    ...change("server.configure", async ({ manifest }) => ({
+      namespace: compileNamespace(manifest).name,
+    })),
+    detail: ({ dryRun }) => (dryRun ? "dry run" : ""),
+  },
+  getNamespace: read("agents.view", ({ name }) => ({ namespace: name })),
+  listNamespaces: {
+    ...list("agents.view", server),
+    filter: ({ namespaces }, rights) => ({
+      namespaces: namespaces.filter(({ name }) =>
+        rights.allows("agents.view", { namespace: name }),
+      ),
+    }),
+  },
+  deleteNamespace: change("server.configure", ({ name }) => ({ namespace: name })),
+};
+
+export const SECRET_RULES: AccessRules<SecretServiceService> = {
+  setSecret: { ...change("secrets.change", inNamespace), detail: named },
+  listSecrets: {
+    ...list("agents.view", server),
+    filter: ({ secrets }, rights) => ({
+      secrets: secrets.filter((each) => rights.allows("agents.view", inNamespace(each))),
+    }),
+  },
+  removeSecret: { ...change("secrets.change", inNamespace), detail: named },
+};
+
+/** The methods check that the caller has all that it gives or takes away. A scope with `*` or `{sub}` is a part of its agent. */
+const scoped = ({ scope }: { scope: string }): Resource => {
+  const { namespace, agent: name } = resourceAt(scope);
+  return { namespace, agent: name === "*" ? undefined : name };
+};
+const granting = { ...change("access.grant", scoped), isPartEnough: true };
+const described = ({ subject, role, scope, dryRun }: Grant & { dryRun?: boolean }): string =>
+  `${subject} ${role} ${scope}${dryRun === true ? " (dry run)" : ""}`;
+
+export const TOKEN_RULES: AccessRules<TokenServiceService> = {
+  createToken: {
+    ...granting,
+    detail: ({ name, role, scope }) => described({ subject: `token:${name}`, role, scope }).trim(),
+  },
+  listTokens: { ...list("access.grant", server), filter: visible.tokens },
+  revokeToken: {
+    ...change("access.grant", ({ name }, { gate }) =>
+      scoped({ scope: gate.tokens.all.findLast((each) => each.name === name)?.scope ?? "" }),
+    ),
+    isPartEnough: true,
+    shownAs: "the scope of this token",
+    detail: ({ name }) => `token:${name}`,
+  },
+};
+
+export const ACCESS_RULES: AccessRules<AccessServiceService> = {
+  getCaller: read("none", server),
+  // The method needs access.grant if it checks for somebody else.
+  checkPermission: read("none", ({ resource }) => resourceAt(resource)),
+  createGrant: { ...granting, detail: described },
+  listGrants: { ...list("access.grant", server), filter: visible.grants },
+  revokeGrant: { ...granting, detail: described },
+  setRole: {
+    ...change("server.configure", server),
+    detail: ({ name, permissions, dryRun }) =>
+      `${name}: ${permissions.join(" ")}${dryRun ? " (dry run)" : ""}`,
+  },
+  listRoles: read("none", server),
+  deleteRole: { ...change("server.configure", server), detail: named },
+};
