@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 
 	"caxton/client/caxtonv1"
 )
@@ -50,13 +49,6 @@ func (ch *channel) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 	return started, err
 }
 
-func (ch *channel) authorized(ctx context.Context) context.Context {
-	if ch.token == "" {
-		return ctx
-	}
-	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+ch.token)
-}
-
 func (ch *channel) close() {
 	ch.closeOnce.Do(func() {
 		close(ch.closed)
@@ -83,7 +75,11 @@ func endOf(ctx context.Context, timeout time.Duration) time.Time {
 
 // stream makes one attempt to start a stream.
 func (c *call) stream(ctx context.Context, target *node, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	started, err := target.conn.NewStream(c.authorized(ctx), desc, method, options...)
+	authorized, err := c.authorized(ctx)
+	if err != nil {
+		return nil, err
+	}
+	started, err := target.conn.NewStream(authorized, desc, method, options...)
 	if err != nil {
 		return nil, c.failure(ctx, target, err, nil)
 	}

@@ -6,10 +6,9 @@ package client
 
 import (
 	"bytes"
-	"errors"
+	"context"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"caxton/client/caxtonv1"
@@ -39,6 +38,8 @@ type Client struct {
 
 type settings struct {
 	token       string
+	tokenSource func(context.Context) (string, error)
+	cert, key   []byte
 	ca          []byte
 	tlsName     string
 	name        string
@@ -52,7 +53,7 @@ type Option func(*settings)
 
 // WithToken sets the token that the server has created for this program. It is needed if the server has any tokens.
 func WithToken(token string) Option {
-	return func(s *settings) { s.token = strings.TrimSpace(strings.TrimPrefix(token, byteOrderMark)) }
+	return func(s *settings) { s.token = trimToken(token) }
 }
 
 // WithCA sets the certificates to trust, in PEM. They are needed if the server's is not from a public authority.
@@ -129,8 +130,8 @@ func (s settings) check() error {
 		return fmt.Errorf("WithTimeout needs more than 0, found %s", s.timeout)
 	case s.attemptsMax < 1:
 		return fmt.Errorf("WithAttemptsMax needs 1 or more, found %d", s.attemptsMax)
-	case strings.ContainsFunc(s.token, func(r rune) bool { return r < ' ' || r > '~' }):
-		return errors.New("the token has a character that no token has: pass it as the server printed it")
+	case !isTokenText(s.token):
+		return errTokenText
 	}
 	return nil
 }

@@ -76,9 +76,17 @@ func newNodes(endpoints []endpoint, s settings) (*nodes, error) {
 
 func transportOf(target endpoint, s settings) (credentials.TransportCredentials, error) {
 	if !target.usesTLS {
+		if s.hasCertificate() {
+			return nil, fmt.Errorf("a client certificate needs TLS: begin %s with https://", target.text)
+		}
 		return insecure.NewCredentials(), nil
 	}
 	config := &tls.Config{ServerName: s.tlsName}
+	if s.hasCertificate() {
+		if err := s.showCertificate(config); err != nil {
+			return nil, err
+		}
+	}
 	if s.ca != nil {
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(s.ca) {

@@ -115,8 +115,11 @@ func (s *Subscription) next() (*caxtonv1.SubscribeMessagesResponse, error) {
 			s.call.end = s.call.end.Add(open)
 		}
 		s.recovered = false
-		if err := s.call.awaitRetry(s.ctx, err); err != nil {
-			return nil, err
+		// A node ends a stream when its token expires. If the next token is refused too, the stream does not open.
+		if s.call.tokenSource == nil || !errors.Is(err, Code("UNAUTHENTICATED")) {
+			if err := s.call.awaitRetry(s.ctx, err); err != nil {
+				return nil, err
+			}
 		}
 		if err := s.call.run(s.ctx, s.open); err != nil {
 			return nil, err

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from ._async_calls import Stream
 from ._async_transport import AsyncTransport
-from ._connection import Connection
+from ._connection import Connection, Token
 from ._endpoints import nodes_of
 from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
 from ._streams import Events, Parts
@@ -43,8 +43,10 @@ class AsyncClient(Services):
         self,
         endpoint: str | Iterable[str],
         *,
-        token: str | None = None,
+        token: Token = None,
         ca: str | bytes | None = None,
+        cert: str | bytes | None = None,
+        key: str | bytes | None = None,
         tls_name: str | None = None,
         client: str = "",
         timeout: float = 30,
@@ -52,7 +54,7 @@ class AsyncClient(Services):
         in_order: bool = False,
     ) -> None:
         self._transport = AsyncTransport()
-        nodes = nodes_of(endpoint, ca, tls_name)
+        nodes = nodes_of(endpoint, ca, cert, key, tls_name)
         self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
         self._client = client
         super().__init__(self._connection)

@@ -21,6 +21,8 @@ from ._errors import CaxtonError
 from ._failures import failure, unreachable
 from ._transport import Metadata, Scope, Transport
 
+Token = str | Callable[[], str] | None
+
 BACKOFF_FIRST = 0.05
 BACKOFF_MAX = 2.0
 # Largest random extension of a delay, as a fraction of it. Keeps many clients from repeating at once.
@@ -53,13 +55,15 @@ class Connection:
         self,
         transport: Transport,
         nodes: list[Node],
-        token: str | None,
+        token: Token,
         timeout: float,
         attempts_max: int | None,
         in_order: bool,
     ) -> None:
         self.transport = transport
-        self.metadata = _metadata_of(token)
+        self.renews_token = callable(token)
+        self._token = token
+        self._metadata = () if callable(token) else _metadata_of(token)
         self.timeout = _checked(timeout)
         self.scope = Scope()
         self._attempts_max = attempts_max
@@ -67,6 +71,10 @@ class Connection:
         self._lock = threading.Lock()
         self._current = 0 if in_order else random.randrange(len(self._nodes))
         self._is_reachable = False
+
+    @property
+    def metadata(self) -> Metadata:
+        return _metadata_of(self._token()) if callable(self._token) else self._metadata
 
     def attempts(self, timeout: float | None = None) -> Attempts:
         return Attempts(time.monotonic() + (self.timeout if timeout is None else _checked(timeout)))

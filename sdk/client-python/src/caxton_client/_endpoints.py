@@ -40,23 +40,35 @@ class Node:
     options: tuple[tuple[str, int | str], ...]
 
 
-def nodes_of(endpoint: str | Iterable[str], ca: str | bytes | None, tls_name: str | None) -> list[Node]:
+Pem = str | bytes | None
+
+
+def nodes_of(endpoint: str | Iterable[str], ca: Pem, cert: Pem, key: Pem, tls_name: str | None) -> list[Node]:
     texts = [endpoint] if isinstance(endpoint, str) else endpoint
     endpoints = dict.fromkeys(each.strip() for text in texts for each in text.split(","))
     if not endpoints:
         raise ValueError("The list of endpoints is empty.")
-    trusted = ca.encode() if isinstance(ca, str) else ca
-    if trusted is not None and not (isinstance(trusted, bytes) and b"-----BEGIN" in trusted):
-        raise ValueError("'ca' has no certificate in PEM. Pass the content of the file, not its name.")
-    nodes = [_node_of(each, trusted, tls_name) for each in endpoints]
+    if (cert is None) != (key is None):
+        raise ValueError("A client certificate needs both 'cert' and 'key'.")
+    pems = _pem("ca", "certificate", ca), _pem("key", "key", key), _pem("cert", "certificate", cert)
+    nodes = [_node_of(each, grpc.ssl_channel_credentials(*pems), tls_name) for each in endpoints]
     secure = [node.endpoint for node in nodes if node.credentials]
     plain = [node.endpoint for node in nodes if not node.credentials]
     if secure and plain:
         raise ValueError(f"{secure[0]} uses TLS, but {plain[0]} does not: begin all endpoints with https://, or none.")
+    if plain and cert is not None:
+        raise ValueError(f"A client certificate needs TLS: begin {plain[0]} with https://.")
     return nodes
 
 
-def _node_of(endpoint: str, trusted: bytes | None, tls_name: str | None) -> Node:
+def _pem(name: str, content: str, given: Pem) -> bytes | None:
+    pem = given.encode() if isinstance(given, str) else given
+    if pem is not None and not (isinstance(pem, bytes) and b"-----BEGIN" in pem):
+        raise ValueError(f"'{name}' has no {content} in PEM. Pass the content of the file, not its name.")
+    return pem
+
+
+def _node_of(endpoint: str, credentials: grpc.ChannelCredentials, tls_name: str | None) -> Node:
     match = ENDPOINT.fullmatch(endpoint)
     if match is None or not (match["scheme"] or match["port"]) or int(match["port"] or 0) > 65535:
         example = "127.0.0.1:50051, or https://example.org:50051 for TLS"
@@ -68,4 +80,4 @@ def _node_of(endpoint: str, trusted: bytes | None, tls_name: str | None) -> Node
     if scheme == "http":
         return Node(endpoint, target, None, options)
     name = [("grpc.ssl_target_name_override", tls_name)] if tls_name else []
-    return Node(endpoint, target, grpc.ssl_channel_credentials(trusted), (*options, *name))
+    return Node(endpoint, target, credentials, (*options, *name))

@@ -116,7 +116,10 @@ class Events:
             except CaxtonError as error:
                 self.silent_since = None
                 self._drop()
-                if not await self._connection.may_repeat(error, self._interrupted(), self.scope):
+                # A node ends a stream when its token expires. If the next token is refused too, `open` fails.
+                attempts = self._interrupted()
+                is_renewable = self._connection.renews_token and error.status == "UNAUTHENTICATED"
+                if not is_renewable and not await self._connection.may_repeat(error, attempts, self.scope):
                     raise
             finally:
                 self.silent_since = None

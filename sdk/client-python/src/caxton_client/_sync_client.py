@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
-from ._connection import Connection
+from ._connection import Connection, Token
 from ._endpoints import nodes_of
 from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
 from ._streams import Events, Parts
@@ -56,8 +56,11 @@ class Client(Services):
 
     Args:
         endpoint: host:port, or https://host:port for TLS. Several nodes as a list, or with commas between them.
-        token: Needed if the server has any tokens.
+        token: Needed if the server asks for a login. For tokens that expire, a function. It is called before each
+            attempt, so it should keep its token while that is valid.
         ca: Certificates to trust, in PEM. Needed if the server's certificate is not from a public authority.
+        cert: Client certificate with which this program logs in, in PEM. A token wins over it.
+        key: Key of the client certificate, in PEM.
         tls_name: Name for which the certificate must be valid, if not the host: for a forwarded port, for example.
         client: Name of this program, shown as the sender. With a token it can only add a suffix: shop:worker-1.
         timeout: Default for the seconds that a call may take, with its repeats.
@@ -69,8 +72,10 @@ class Client(Services):
         self,
         endpoint: str | Iterable[str],
         *,
-        token: str | None = None,
+        token: Token = None,
         ca: str | bytes | None = None,
+        cert: str | bytes | None = None,
+        key: str | bytes | None = None,
         tls_name: str | None = None,
         client: str = "",
         timeout: float = 30,
@@ -78,7 +83,7 @@ class Client(Services):
         in_order: bool = False,
     ) -> None:
         self._transport = SyncTransport()
-        nodes = nodes_of(endpoint, ca, tls_name)
+        nodes = nodes_of(endpoint, ca, cert, key, tls_name)
         self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
         self._client = client
         _OPEN[self._connection] = self._transport, os.getpid()

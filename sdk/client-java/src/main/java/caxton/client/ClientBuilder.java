@@ -5,17 +5,22 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.TlsChannelCredentials;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Supplier;
 
 /** The options of a {@link CaxtonClient}. Bad values cause an {@link IllegalArgumentException}. */
 public final class ClientBuilder {
   private final List<Endpoint> endpoints;
-  private String token = "";
+  private Supplier<String> tokens = () -> "";
+  private boolean renewsToken;
+  private String cert;
+  private String key;
   private String ca;
   private String tlsName;
   private String name = "";
@@ -29,12 +34,30 @@ public final class ClientBuilder {
 
   /** Sets the token that the server has created for this program. Null means no token. */
   public ClientBuilder token(String token) {
-    String text = withoutMark(Objects.toString(token, "")).strip();
-    if (!text.matches("[ -~]*")) {
-      throw new IllegalArgumentException(
-          "The token has a character that no token has: pass it as the server printed it.");
-    }
-    this.token = text;
+    String text = checked(token);
+    tokens = () -> text;
+    renewsToken = false;
+    return this;
+  }
+
+  /**
+   * Sets a function that gives the token, for tokens that expire. It is called before each attempt,
+   * by any thread, so it should keep its token while that is valid.
+   */
+  public ClientBuilder tokenSource(Supplier<String> source) {
+    Objects.requireNonNull(source, "source");
+    tokens = () -> checked(source.get());
+    renewsToken = true;
+    return this;
+  }
+
+  /**
+   * Sets the client certificate with which this program logs in, and its key, in PEM. The key has
+   * the form PKCS #8. A token wins over them.
+   */
+  public ClientBuilder certificate(String cert, String key) {
+    this.cert = withoutMark(Objects.requireNonNull(cert, "cert"));
+    this.key = withoutMark(Objects.requireNonNull(key, "key"));
     return this;
   }
 
@@ -98,7 +121,16 @@ public final class ClientBuilder {
   /** Returns a client, which connects at its first call. */
   public CaxtonClient build() {
     Nodes nodes = new Nodes(endpoints, credentials(), tlsName, inOrder);
-    return new CaxtonClient(new Connection(nodes, timeout, attemptsMax, token), name);
+    return new CaxtonClient(new Connection(nodes, timeout, attemptsMax, tokens, renewsToken), name);
+  }
+
+  private static String checked(String token) {
+    String text = withoutMark(Objects.toString(token, "")).strip();
+    if (!text.matches("[ -~]*")) {
+      throw new IllegalArgumentException(
+          "The token has a character that no token has: pass it as the server printed it.");
+    }
+    return text;
   }
 
   /** Removes the byte order mark that some editors put at the start of a file. */
@@ -108,19 +140,37 @@ public final class ClientBuilder {
 
   private ChannelCredentials credentials() {
     if (!endpoints.get(0).usesTls()) {
+      if (cert != null) {
+        throw new IllegalArgumentException(
+            "A client certificate needs TLS: begin the endpoints with https://.");
+      }
       return InsecureChannelCredentials.create();
     }
-    if (ca == null) {
-      return TlsChannelCredentials.create();
-    }
-    ByteArrayInputStream pem = new ByteArrayInputStream(ca.getBytes(StandardCharsets.UTF_8));
+    TlsChannelCredentials.Builder tls = TlsChannelCredentials.newBuilder();
     try {
-      CertificateFactory.getInstance("X.509").generateCertificate(pem);
-      pem.reset();
-      return TlsChannelCredentials.newBuilder().trustManager(pem).build();
-    } catch (CertificateException | IOException unreadable) {
-      throw new IllegalArgumentException(
-          "ca() got no certificate: pass the content of a PEM file.", unreadable);
+      if (ca != null) {
+        tls.trustManager(certificates("ca()", ca));
+      }
+      if (cert != null) {
+        tls.keyManager(certificates("certificate()", cert), bytesOf(key));
+      }
+    } catch (IOException impossible) {
+      throw new UncheckedIOException(impossible);
     }
+    return tls.build();
+  }
+
+  private static ByteArrayInputStream certificates(String method, String pem) {
+    try {
+      CertificateFactory.getInstance("X.509").generateCertificate(bytesOf(pem));
+      return bytesOf(pem);
+    } catch (CertificateException unreadable) {
+      throw new IllegalArgumentException(
+          method + " got no certificate: pass the content of a PEM file.", unreadable);
+    }
+  }
+
+  private static ByteArrayInputStream bytesOf(String text) {
+    return new ByteArrayInputStream(text.getBytes(StandardCharsets.UTF_8));
   }
 }

@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 
 /** The state that the calls of a client share. Owns the calls in flight, and ends them on close. */
 final class Connection {
@@ -14,19 +15,30 @@ final class Connection {
   final Nodes nodes;
   final Duration timeout;
   final int attemptsMax;
-  private final String token;
+
+  /** True if a later call may have another token. */
+  final boolean renewsToken;
+
+  private final Supplier<String> tokens;
   private final Set<Runnable> inFlight = ConcurrentHashMap.newKeySet();
   private volatile boolean isClosed;
 
-  Connection(Nodes nodes, Duration timeout, int attemptsMax, String token) {
+  Connection(
+      Nodes nodes,
+      Duration timeout,
+      int attemptsMax,
+      Supplier<String> tokens,
+      boolean renewsToken) {
     this.nodes = nodes;
     this.timeout = timeout;
     this.attemptsMax = attemptsMax;
-    this.token = token;
+    this.tokens = tokens;
+    this.renewsToken = renewsToken;
   }
 
   Metadata headers() {
     Metadata headers = new Metadata();
+    String token = tokens.get();
     if (!token.isEmpty()) {
       headers.put(AUTHORIZATION, "Bearer " + token);
     }

@@ -78,7 +78,10 @@ public final class Subscription extends EventStream<SubscribeMessagesResponse> {
     } else {
       recovery.extend(source.age());
     }
-    reopening = open(recovery, filter.toBuilder().setResumeToken(resumeToken).build(), failure);
+    // A node ends a stream when its token expires. If the next token is refused, opening fails.
+    boolean isRenewable = connection.renewsToken && failure.code().equals("UNAUTHENTICATED");
+    SubscribeMessagesRequest request = filter.toBuilder().setResumeToken(resumeToken).build();
+    reopening = open(recovery, request, isRenewable ? null : failure);
     try {
       if (!isClosed()) {
         source = Futures.await(reopening);
