@@ -5,7 +5,7 @@
  */
 import { mailboxLevelsBytes } from "../../src/actors/partition/state/mailbox-levels.ts";
 import { createHash } from "node:crypto";
-import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
+import { hashAddressText, partitionOf, splitAgent } from "../../src/actors/message/address.ts";
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
@@ -32,7 +32,7 @@ import { loadConfig } from "../../src/base/config/config.ts";
 const INCARNATION = 7;
 
 export interface DrivenAgent {
-  /** Name of the agent in the namespace `default`. */
+  /** Name of the agent in the namespace `default`, or `namespace/name`. */
   readonly name: string;
   /** Code of the agent: the bytes of an upload, or a loaded module. */
   readonly wasm: Uint8Array | LoadedModule;
@@ -122,7 +122,7 @@ export class ShardDriver {
     agents.forEach(({ name }, i) => {
       this.control({
         kind: "deploy",
-        agent: `default/${name}`,
+        agent: fullName(name),
         revision: i + 1,
         resetMemory: false,
       });
@@ -214,7 +214,8 @@ export class ShardDriver {
 
   private announceAs(id: number, agent: DrivenAgent): void {
     const { name, wasm, spec, carriesTrace = true } = agent;
-    const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: {name: ${name}}\nspec: {${spec ?? ""}}`;
+    const metadata = JSON.stringify(splitAgent(fullName(name)));
+    const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: ${metadata}\nspec: {${spec ?? ""}}`;
     const manifest = compileManifest(text, this.limits);
     const module = wasm instanceof Uint8Array ? rewritten(wasm, manifest) : wasm;
     const { replayOnly = false } = module;
@@ -224,7 +225,7 @@ export class ShardDriver {
       .update(`${String(code)} ${JSON.stringify(manifest.limits)}`)
       .digest("hex");
     this.handle({ kind: "module", sha256: start, module });
-    const revision = { id, agent: `default/${name}`, version: String(id), manifest, replayOnly };
+    const revision = { id, agent: fullName(name), version: String(id), manifest, replayOnly };
     const hooks = { exportsState: true, importsState: true };
     const starts = { ...hooks, moduleSha256: start, templateSha256: undefined };
     this.handle({ kind: "revision", revision: { ...revision, ...starts, carriesTrace } });
@@ -443,6 +444,10 @@ export class ShardDriver {
     const lengths = pieces.map(({ length }) => length);
     this.handle({ kind: "ranges", requestId, bytes: Buffer.concat(pieces), lengths });
   }
+}
+
+function fullName(name: string): string {
+  return name.includes("/") ? name : `default/${name}`;
 }
 
 function rewritten(wasm: Uint8Array, { limits }: AgentManifest): LoadedModule {
