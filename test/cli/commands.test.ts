@@ -487,6 +487,19 @@ test("sets a secret from standard input, lists and removes it", async () => {
   expect(removed.stdout).toBe("Removed bank from shop.\n");
 });
 
+test("declares, shows and deletes a namespace", async () => {
+  const create = ["namespace", "create", "pay", "--caller", "shop/cart", "--caller", "support"];
+  expect((await caxton(...create)).stdout).toBe("pay is declared\n");
+  expect((await caxton(...create)).stdout).toBe("pay was declared already\n");
+  expect((await caxton("namespace", "create", "pay")).stderr).toContain("NAMESPACE_EXISTS");
+  expect((await caxton("namespace", "list")).stdout).toMatch(/\npay +yes +0 +shop\/cart,support/);
+  expect((await caxton("namespace", "inspect", "pay")).stdout).toMatch(/publish:? +pay\.>\n/i);
+  const { stdout } = await caxton("namespace", "inspect", "pay", "--manifest");
+  expect(parse(stdout)).toMatchObject({ spec: { callers: ["shop/cart", "support"] } });
+  expect(await caxton("namespace", "delete", "pay")).toMatchObject({ code: EXIT.ok });
+  expect(await caxton("namespace", "inspect", "pay")).toMatchObject({ code: EXIT.notFound });
+});
+
 test("these tests run every command that calls a server", () => {
   const backups = ["backup create", "backup verify", "backup restore"];
   const cluster = [

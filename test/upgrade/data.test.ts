@@ -8,7 +8,14 @@ import { LAUNCHER } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
-import { CHECKPOINT_4, launcherOf, OLDEST, PREVIOUS, RELEASES } from "./versions.ts";
+import {
+  CHECKPOINT_4,
+  launcherOf,
+  MISREAD_COMMENTS,
+  OLDEST,
+  PREVIOUS,
+  RELEASES,
+} from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
@@ -22,7 +29,8 @@ const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes
 
 /** The releases between the first and the last one get one signal for each engine, so that a release adds only two cases. */
 const CASES = [
-  ...RELEASES.flatMap((commit) => [
+  // That release has the same formats as the next one, and deployments.test.ts opens its data.
+  ...RELEASES.filter((commit) => commit !== MISREAD_COMMENTS).flatMap((commit) => [
     { commit, engine: "embedded", signal: "SIGKILL" as const },
     { commit, engine: "jetstream", signal: "SIGTERM" as const },
   ]),

@@ -12,10 +12,18 @@ const CLUSTER_VERSION_1 = "c83afb19";
 export const CLUSTER_VERSION_2 = "acbafe35";
 /** The release that took variables of zod and similar packages for those of the agent. */
 export const MISREAD_COMMENTS = "e302d90c";
+/** The last release without roles and namespaces. */
+export const WITHOUT_ROLES = "82791748";
 /** The last release: frames of version 5, checkpoints of version 9, cluster version 3. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "e302d90c";
+export const PREVIOUS = "82791748";
 export const PREVIOUS_CLUSTER_VERSION = 3;
-export const RELEASES = [OLDEST, CLUSTER_VERSION_1, CLUSTER_VERSION_2, PREVIOUS] as const;
+export const RELEASES = [
+  OLDEST,
+  CLUSTER_VERSION_1,
+  CLUSTER_VERSION_2,
+  MISREAD_COMMENTS,
+  PREVIOUS,
+] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
 export function launcherOf(commit: string): string {
