@@ -7,6 +7,7 @@ import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
 import { agentCommand } from "./commands/agent.ts";
 import { applyCommand } from "./commands/apply.ts";
+import { auditCommand } from "./commands/audit.ts";
 import { authCommand } from "./commands/auth.ts";
 import { backupCommand } from "./commands/backup.ts";
 import { clusterCommand } from "./commands/cluster.ts";
@@ -81,6 +82,7 @@ export function createProgram(showGlobalOptions = true): Command {
     clusterCommand(),
     namespaceCommand(),
     authCommand(),
+    auditCommand(),
     secretCommand(),
     backupCommand(),
     configCommand(),

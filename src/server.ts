@@ -5,10 +5,10 @@ import {
   ApiMetrics,
   type ApiContext,
   apiServices,
+  AuditLog,
   EVENT_CONSUMER,
   Gate,
   limitConnections,
-  NO_AUDIT,
   OpenCalls,
   Pipeline,
   ReadinessProbe,
@@ -77,7 +77,9 @@ export async function startServer(
   const { storage, nats } = opened;
   const openCalls = new OpenCalls();
   const gate = await startGate(storage, live, log, lifecycle);
-  const pipeline = new Pipeline(gate, NO_AUDIT);
+  const audit = await startAudit(storage, gate, live, log, lifecycle);
+  metrics.audit.source = audit;
+  const pipeline = new Pipeline(gate, audit);
   openedPipeline.resolve(pipeline);
   const spans = await startTracing(config, log, metrics, lifecycle);
   const watchers = { log, watcher: metrics, spans };
@@ -91,28 +93,11 @@ export async function startServer(
     servers,
     gate,
     pipeline,
+    audit: audit.reader,
     certificate,
     ...shared,
   };
-  const services = apiServices(api);
-  // Starts gRPC and REST in one stage, so that both also stop together. Calls of both then have the same api.drainMs to
-  // finish.
-  const { grpc, rest } = await lifecycle.start(
-    "grpc and rest",
-    async () => {
-      const listener = await startGrpc(config.api.grpc, api, services, readiness);
-      try {
-        return { grpc: listener, rest: await startRest(config.api.rest, api, services) };
-      } catch (error) {
-        await listener.stop();
-        throw error;
-      }
-    },
-    async (listeners) => {
-      const drained = openCalls.drain(live.current.api.drainMs);
-      await Promise.all([listeners.grpc.stop(), listeners.rest.stop(drained)]);
-    },
-  );
+  const { grpc, rest } = await startListeners(api, readiness, lifecycle);
   if (nats !== undefined) await startNats(nats, api, lifecycle);
   readiness.serving(kernel);
   return {
@@ -125,6 +110,32 @@ export async function startServer(
       return lifecycle.stop();
     },
   };
+}
+
+/** Starts gRPC and REST in one stage, so that both also stop together. Calls of both then have the same api.drainMs to finish. */
+function startListeners(
+  api: ApiContext,
+  readiness: ReadinessProbe,
+  lifecycle: Lifecycle,
+): Promise<Record<"grpc" | "rest", { readonly port: number }>> {
+  const { config, openCalls } = api;
+  const services = apiServices(api);
+  return lifecycle.start(
+    "grpc and rest",
+    async () => {
+      const listener = await startGrpc(config.current.api.grpc, api, services, readiness);
+      try {
+        return { grpc: listener, rest: await startRest(config.current.api.rest, api, services) };
+      } catch (error) {
+        await listener.stop();
+        throw error;
+      }
+    },
+    async (listeners) => {
+      const drained = openCalls.drain(config.current.api.drainMs);
+      await Promise.all([listeners.grpc.stop(), listeners.rest.stop(drained)]);
+    },
+  );
 }
 
 function startStorage(config: Config, log: Logger, lifecycle: Lifecycle): Promise<OpenedStorage> {
@@ -285,6 +296,22 @@ function startGate(
     "tokens",
     () => Gate.open({ records, config, env: process.env, log }),
     (gate) => gate.stop(),
+  );
+}
+
+/** Starts the audit log. It stops after the listeners and before the storage, so it can store its last records. */
+function startAudit(
+  { records }: OpenedStorage["storage"],
+  gate: Gate,
+  config: LiveConfig,
+  log: Logger,
+  lifecycle: Lifecycle,
+): Promise<AuditLog> {
+  const revealsToken = (text: string): boolean => gate.revealsToken(text);
+  return lifecycle.start(
+    "audit",
+    () => new AuditLog({ records, config, log, revealsToken, now: () => Date.now() }).start(),
+    (audit) => audit.stop(),
   );
 }
 

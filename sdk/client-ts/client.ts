@@ -7,6 +7,7 @@ import {
   type DeployAgentRequest,
   type DeployAgentResponse,
 } from "../../src/gen/caxton/v1/agent.ts";
+import { AuditServiceService } from "../../src/gen/caxton/v1/audit.ts";
 import { ClusterServiceService } from "../../src/gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../src/gen/caxton/v1/dead_letter.ts";
 import {
@@ -119,6 +120,7 @@ export class CaxtonClient {
   readonly cluster;
   readonly tokens;
   readonly access;
+  readonly audit;
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
@@ -148,6 +150,7 @@ export class CaxtonClient {
     this.cluster = callsOf(channel, ClusterServiceService);
     this.tokens = callsOf(channel, TokenServiceService);
     this.access = callsOf(channel, AccessServiceService);
+    this.audit = callsOf(channel, AuditServiceService);
     this.secrets = callsOf(channel, SecretServiceService);
     this.namespaces = callsOf(channel, NamespaceServiceService);
   }

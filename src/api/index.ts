@@ -1,7 +1,7 @@
 /** The public interface of this folder: the listeners of a node. */
 export type { ApiContext } from "./request.ts";
 export { Gate } from "./auth/gate.ts";
-export { NO_AUDIT } from "./audit/port.ts";
+export { AuditLog } from "./audit/audit-log.ts";
 export { Pipeline } from "./pipeline.ts";
 export { startGrpc } from "./grpc/server.ts";
 export { startHttp } from "./ops/server.ts";

@@ -16,6 +16,7 @@ import {
   type SpanSink,
 } from "../base/tracing/trace.ts";
 import type { CallOrigin } from "./audit/port.ts";
+import type { AuditReader } from "./audit/reading.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
 import type { ApiMetrics } from "./metrics/api-metrics.ts";
@@ -38,6 +39,7 @@ export interface ApiContext {
   readonly openCalls: OpenCalls;
   readonly gate: Gate;
   readonly pipeline: Pipeline;
+  readonly audit: AuditReader;
   /** Undefined if TLS is off. */
   readonly certificate: ServerCertificate | undefined;
   /** Receives finished spans. Undefined if tracing is off. */

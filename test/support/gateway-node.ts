@@ -8,8 +8,8 @@ import { type RunningKernel, startKernel } from "../../src/actors/index.ts";
 import {
   type ApiContext,
   ApiMetrics,
+  AuditLog,
   Gate,
-  NO_AUDIT,
   OpenCalls,
   Pipeline,
   Receiving,
@@ -114,12 +114,15 @@ export async function startDoorNode(options: DoorNodeOptions): Promise<DoorNode>
   const openCalls = new OpenCalls();
   const gateOptions = { records: storage.records, config: live, env: {}, log };
   const gate = await Gate.open(gateOptions);
+  const revealsToken = (text: string): boolean => gate.revealsToken(text);
+  const audit = new AuditLog({ ...gateOptions, revealsToken, now: () => Date.now() }).start();
   const api: ApiContext = {
     kernel,
     cluster: undefined,
     servers: storage,
     gate,
-    pipeline: new Pipeline(gate, NO_AUDIT),
+    pipeline: new Pipeline(gate, audit),
+    audit: audit.reader,
     certificate: undefined,
     config: live,
     log,
@@ -132,6 +135,7 @@ export async function startDoorNode(options: DoorNodeOptions): Promise<DoorNode>
   const connection = await connectAs(server, "node");
   const stopKernel = async (): Promise<void> => {
     await connection.close();
+    await audit.stop();
     gate.stop();
     await kernel.stop();
     await storage.close();

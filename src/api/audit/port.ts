@@ -36,16 +36,10 @@ export interface AuditedAccess {
 
 /** `result` is "OK" or an error code. */
 export interface Audit {
-  /** Called before a change. The change is answered when the returned function has resolved. */
+  /** Called before a change, which must not run if this rejects. The change is answered when the returned function has resolved. */
   beginChange(access: AuditedAccess): Promise<(result: string) => Promise<void>>;
   /** Called before a refusal is answered. Never rejects. */
   refused(access: AuditedAccess, result: string): Promise<void>;
   /** Called after a read or a message. */
   allowed(access: AuditedAccess, result: string): void;
 }
-
-export const NO_AUDIT: Audit = {
-  beginChange: () => Promise.resolve(() => Promise.resolve()),
-  refused: () => Promise.resolve(),
-  allowed: () => undefined,
-};

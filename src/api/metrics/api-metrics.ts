@@ -12,6 +12,7 @@ import {
 import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
 import { registerCgroupMetrics } from "./cgroup-metrics.ts";
+import { AuditMetrics } from "./audit-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
@@ -27,6 +28,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly #registry = new Registry();
   readonly cluster = new ClusterMetrics(this.#registry);
   readonly rates = new RateMetrics(this.#registry);
+  readonly audit = new AuditMetrics(this.#registry);
   readonly #requests = new Histogram({
     name: "caxton_request_duration_seconds",
     help: "Time from a request's arrival to its answer. For a send this includes the commit.",

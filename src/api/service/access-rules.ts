@@ -4,6 +4,7 @@ import type { Permission } from "../../base/access/permissions.ts";
 import type { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import type { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
 import type { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
+import type { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import type { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import type { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import type { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
@@ -260,4 +261,11 @@ export const ACCESS_RULES: AccessRules<AccessServiceService> = {
   },
   listRoles: read("none", server),
   deleteRole: { ...change("server.configure", server), detail: named },
+};
+
+/** The methods leave out foreign records themselves, so that pages are full. */
+export const AUDIT_RULES: AccessRules<AuditServiceService> = {
+  listAuditRecords: list("audit.read", selected),
+  streamAuditRecords: list("audit.read", selected),
+  verifyAudit: read("audit.read", server),
 };

@@ -3,6 +3,7 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
 import { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
+import { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
@@ -20,6 +21,7 @@ import * as rules from "./access-rules.ts";
 import { accessService } from "./access-service.ts";
 import { actorService } from "./actor-service.ts";
 import { agentService } from "./agent-service.ts";
+import { auditService } from "./audit-service.ts";
 import { clusterService } from "./cluster-service.ts";
 import { deadLetterService } from "./dead-letter-service.ts";
 import { flagService } from "./flag-service.ts";
@@ -62,5 +64,6 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(SecretServiceService, secretService(api), rules.SECRET_RULES),
     serviceOf(AccessServiceService, accessService(api), rules.ACCESS_RULES),
     serviceOf(NamespaceServiceService, namespaceService(api), rules.NAMESPACE_RULES),
+    serviceOf(AuditServiceService, auditService(api), rules.AUDIT_RULES),
   ];
 }

@@ -1,6 +1,7 @@
 /** The settings of the server, and the types of the loaded configuration. */
 import * as z from "zod";
 import { type CgroupConfig, cgroupSchema } from "./config-cgroup.ts";
+import { type AuditConfig, auditSchema } from "./config-audit.ts";
 import { type AuthConfig, authSchema } from "./config-auth.ts";
 import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
@@ -364,6 +365,7 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   auth: authSchema,
+  audit: auditSchema,
   storage: z
     .strictObject({
       engine: z.enum(["embedded", "jetstream"]).default("embedded").meta({
@@ -520,6 +522,7 @@ export interface Config {
     readonly drainMs: number;
   };
   readonly auth: AuthConfig;
+  readonly audit: AuditConfig;
   readonly storage: StorageConfig;
   readonly cluster: ClusterConfig;
   readonly egress: EgressConfig;

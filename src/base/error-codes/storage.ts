@@ -62,6 +62,13 @@ export const STORAGE_ERRORS = define({
     text: "A node of a cluster can't back up the partitions of other nodes.",
     hint: "Stop all nodes. Then copy their data directories, or the streams if you run the NATS servers yourself. docs/cluster-operations.md has the steps.",
   },
+  AUDIT_DAMAGED: {
+    grpc: "DATA_LOSS",
+    http: 500,
+    retryable: false,
+    text: "Records of the audit log were changed, removed or reordered.",
+    hint: "Keep a copy of the data as it is, and compare the records with an earlier export or a backup. See docs/audit.md.",
+  },
   STORAGE_LOCKED: {
     grpc: "FAILED_PRECONDITION",
     http: 409,

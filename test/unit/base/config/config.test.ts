@@ -67,6 +67,7 @@ function besides(path: string): Record<string, string> {
 /** A text that the setting takes if it takes texts. */
 function textFor(path: string): string {
   if (path === "cluster.peers") return "a,b,localhost";
+  if (path === "audit.include") return "reads";
   if (path === "egress.allowedAddresses") return "127.0.0.1";
   if (path === "egress.vaultUrl") return "http://localhost/v1/secret/data/caxton";
   return /^tracing\.endpoint$|^egress\.proxy$|Origins$/.test(path)
