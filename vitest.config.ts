@@ -4,6 +4,9 @@ import { defineConfig } from "vitest/config";
 // Worker threads and servers that tests start load compiled sources from here, in half the time.
 process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, ".cache/node-compile");
 
+// Keeps the contexts and logins of the developer away from the commands that tests run.
+process.env["CAXTON_CONTEXTS_FILE"] = join(import.meta.dirname, ".cache/no-contexts.json");
+
 /** Folders of test/ whose tests need more than a process of their own; all others are unit tests. */
 const SPECIAL = {
   contract: ["contract"],

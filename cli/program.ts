@@ -13,8 +13,10 @@ import { backupCommand } from "./commands/backup.ts";
 import { clusterCommand } from "./commands/cluster.ts";
 import { configCommand } from "./commands/config.ts";
 import { completeCommand, completionCommand } from "./commands/completion.ts";
+import { contextCommand } from "./commands/context.ts";
 import { deadLetterCommand } from "./commands/dead-letter.ts";
 import { flagCommand } from "./commands/flag.ts";
+import { loginCommand, logoutCommand } from "./commands/login.ts";
 import { messageCommand } from "./commands/message.ts";
 import { migrateCommand } from "./commands/migrate.ts";
 import { namespaceCommand } from "./commands/namespace.ts";
@@ -25,6 +27,7 @@ import { secretCommand } from "./commands/secret.ts";
 import { stateCommand } from "./commands/state.ts";
 import { supervisorCommand } from "./commands/supervisor.ts";
 import { supportCommand } from "./commands/support.ts";
+import { tlsCommand } from "./commands/tls.ts";
 import { topCommand } from "./commands/top.ts";
 import { versionCommand } from "./commands/version.ts";
 import { withConnection } from "./connection.ts";
@@ -81,7 +84,11 @@ export function createProgram(showGlobalOptions = true): Command {
     nodeCommand(),
     clusterCommand(),
     namespaceCommand(),
+    loginCommand(),
+    logoutCommand(),
+    contextCommand(),
     authCommand(),
+    tlsCommand(),
     auditCommand(),
     secretCommand(),
     backupCommand(),

@@ -29,7 +29,17 @@ export function inSession(
   command: Command,
   work: (session: Session) => Promise<void> | void,
 ): Promise<void> {
-  return ending(command, (session) => work({ ...session, printer: new Printer(session.output) }));
+  return ending(command, async ({ output, ...connection }) =>
+    work({ client: await connectTo(connection, CALL_TIMEOUT_MS), printer: new Printer(output) }),
+  );
+}
+
+/** Runs a command that must work whatever the options and the context say about a server, and ends the process. */
+export function withoutServer(
+  command: Command,
+  work: (printer: Printer) => Promise<void> | void,
+): Promise<void> {
+  return ending(command, ({ output }) => work(new Printer(output)));
 }
 
 /** Adds the options `--watch` and `--interval`, which `inWatchedSession` reads. */
@@ -50,7 +60,8 @@ export function inWatchedSession(
 ): Promise<void> {
   const { watch, interval } = command.opts<WatchOptions>();
   if (!watch) return inSession(command, work);
-  return ending(command, async ({ client, output }) => {
+  return ending(command, async ({ output, ...connection }) => {
+    const client = await connectTo(connection, CALL_TIMEOUT_MS);
     const { watchAnswer } = await import("./live-answer.ts");
     await watchAnswer(output, interval, (printer) => work({ client, printer }));
   });
@@ -58,15 +69,15 @@ export function inWatchedSession(
 
 async function ending(
   command: Command,
-  work: (session: { client: CaxtonClient; output: Output }) => Promise<void> | void,
+  work: (options: CommonOptions) => Promise<void> | void,
 ): Promise<void> {
-  const { output, color, ...connection } = command.optsWithGlobals<CommonOptions>();
-  if (!color) {
+  const options = command.optsWithGlobals<CommonOptions>();
+  if (!options.color) {
     process.env["NO_COLOR"] = "1";
     delete process.env["FORCE_COLOR"];
   }
   try {
-    await work({ client: await connectTo(connection, CALL_TIMEOUT_MS), output });
+    await work(options);
   } catch (thrown) {
     const { reportFailure } = await import("./failure.ts");
     process.exitCode = reportFailure(thrown);

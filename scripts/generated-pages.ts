@@ -44,7 +44,7 @@ function configurationPage(): string {
     code(setting.path),
     valueText(setting),
     setting.defaultText ?? "",
-    code(variableName(setting.path)),
+    setting.path.includes("[]") ? "" : code(variableName(setting.path)),
     setting.isReloadable ? "reload" : "restart",
     setting.description,
   ]);

@@ -76,7 +76,7 @@ export async function startServer(
   const opened = await startStorage(config, log, lifecycle);
   const { storage, nats } = opened;
   const openCalls = new OpenCalls();
-  const gate = await startGate(storage, live, log, lifecycle);
+  const gate = await startGate(storage, { config: live, certificate, log }, lifecycle);
   const audit = await startAudit(storage, gate, live, log, lifecycle);
   metrics.audit.source = audit;
   const pipeline = new Pipeline(gate, audit);
@@ -276,11 +276,13 @@ async function startTls(
   log: Logger,
   lifecycle: Lifecycle,
 ): Promise<ServerCertificate | undefined> {
-  const { cert, key } = live.current.api.tls;
+  const { cert, key, clientCa: ca } = live.current.api.tls;
   if (cert === undefined || key === undefined) return undefined;
+  const files = { cert, key, ...(ca !== undefined && { ca }) };
+  const names = { section: "api.tls", caSetting: "api.tls.clientCa" };
   return lifecycle.start(
     "certificate",
-    () => ServerCertificate.open({ section: "api.tls", files: { cert, key }, config: live, log }),
+    () => ServerCertificate.open({ ...names, files, config: live, log }),
     (opened) => opened.stop(),
   );
 }
@@ -288,13 +290,12 @@ async function startTls(
 /** Reads the tokens of clients. From then on, the node can decide which calls it accepts. */
 function startGate(
   { records }: OpenedStorage["storage"],
-  config: LiveConfig,
-  log: Logger,
+  options: { config: LiveConfig; certificate: ServerCertificate | undefined; log: Logger },
   lifecycle: Lifecycle,
 ): Promise<Gate> {
   return lifecycle.start(
     "tokens",
-    () => Gate.open({ records, config, env: process.env, log }),
+    () => Gate.open({ ...options, records, env: process.env }),
     (gate) => gate.stop(),
   );
 }

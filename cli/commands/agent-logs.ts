@@ -1,10 +1,10 @@
 import { Command, Option } from "commander";
+import type { CaxtonError } from "../../sdk/client-ts/index.ts";
 import type { LogLevel, StreamAgentLogResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { agentName, wholeNumber } from "../arguments.ts";
 import { exactTimeText } from "../output.ts";
 import { enumName } from "../plain.ts";
 import { inSession, type Session } from "../session.ts";
-import { printEvents } from "../stream.ts";
 
 const LEVELS = {
   debug: "LOG_LEVEL_DEBUG",
@@ -37,13 +37,35 @@ export function logsCommand(): Command {
     );
 }
 
-function printLog(session: Session, agent: string, options: LogsOptions): Promise<void> {
+/** The server ends a stream when its token expires. The log then continues with the next token, if there is one. */
+async function printLog(
+  { client, printer }: Session,
+  agent: string,
+  options: LogsOptions,
+): Promise<void> {
   const { actor: key, level, tail, follow } = options;
-  const request = { ...agentName(agent), key, level: LEVELS[level], tail, follow };
-  const { isWide } = session.printer;
-  return printEvents(session, session.client.agents.streamAgentLog(request), (line) =>
-    lineText(line, isWide),
-  );
+  const request = { ...agentName(agent), key, level: LEVELS[level], follow };
+  let stream = client.agents.streamAgentLog({ ...request, tail });
+  /** Time of the last printed line of each node. */
+  const printedMs = new Map<string, number>();
+  const startedMs = Date.now();
+  let seenMs: (node: string) => number = () => -Infinity;
+  for (;;) {
+    await stream.opened;
+    try {
+      for await (const line of stream) {
+        if (line.timeMs <= seenMs(line.node)) continue;
+        printedMs.set(line.node, Math.max(line.timeMs, printedMs.get(line.node) ?? 0));
+        printer.event(lineText(line, printer.isWide), line);
+      }
+      return;
+    } catch (error) {
+      if (!follow || (error as Partial<CaxtonError>).code !== "UNAUTHENTICATED") throw error;
+    }
+    const before = new Map(printedMs);
+    seenMs = (node) => before.get(node) ?? startedMs;
+    stream = client.agents.streamAgentLog(request);
+  }
 }
 
 function lineText(line: StreamAgentLogResponse, hasNode: boolean): string {

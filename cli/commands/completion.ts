@@ -53,9 +53,10 @@ export function completeCommand(program: Command): Command {
   });
 }
 
-async function namesFrom(options: ConnectionOptions, source: NameSource): Promise<Candidate[]> {
-  const client = await connectTo(options, NAMES_TIMEOUT_MS);
-  return NAMES[source](client).catch(() => []);
+function namesFrom(options: ConnectionOptions, source: NameSource): Promise<Candidate[]> {
+  return connectTo(options, NAMES_TIMEOUT_MS)
+    .then(NAMES[source])
+    .catch(() => []);
 }
 
 const NAMES: Readonly<Record<NameSource, (client: CaxtonClient) => Promise<Candidate[]>>> = {

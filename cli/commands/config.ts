@@ -67,7 +67,7 @@ export function configCommand(): Command {
         const wanted = loadConfig(sourcesOf(file));
         const { settings } = await client.node.getConfig({});
         const differences = settings.flatMap(({ key, value, reloadable }) => {
-          const inFile = settingText(valueAt(wanted, key));
+          const inFile = settingText(valueAt(wanted, key), key);
           return inFile === value ? [] : [{ key, running: value, file: inFile, reloadable }];
         });
         printer.rows(differences, DIFFERENCES);

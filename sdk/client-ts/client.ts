@@ -19,6 +19,7 @@ import {
   type SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
 import { NamespaceServiceService } from "../../src/gen/caxton/v1/namespace.ts";
+import { LoginServiceService } from "../../src/gen/caxton/v1/login.ts";
 import { NodeServiceService } from "../../src/gen/caxton/v1/node.ts";
 import { ReleaseServiceService } from "../../src/gen/caxton/v1/release.ts";
 import { FlagServiceService } from "../../src/gen/caxton/v1/flag.ts";
@@ -119,6 +120,7 @@ export class CaxtonClient {
   readonly node;
   readonly cluster;
   readonly tokens;
+  readonly logins;
   readonly access;
   readonly audit;
   readonly secrets;
@@ -151,6 +153,7 @@ export class CaxtonClient {
     this.tokens = callsOf(channel, TokenServiceService);
     this.access = callsOf(channel, AccessServiceService);
     this.audit = callsOf(channel, AuditServiceService);
+    this.logins = callsOf(channel, LoginServiceService);
     this.secrets = callsOf(channel, SecretServiceService);
     this.namespaces = callsOf(channel, NamespaceServiceService);
   }

@@ -11,7 +11,8 @@ import type { Permission } from "../base/access/permissions.ts";
 import { asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
 import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
-import type { Credentials, Gate } from "./auth/gate.ts";
+import type { Gate } from "./auth/gate.ts";
+import type { Credentials } from "./auth/logins.ts";
 import type { Grant } from "./auth/rights.ts";
 import { type Resource, SERVER } from "./auth/scope.ts";
 

@@ -23,7 +23,9 @@ export function withoutUrlKeys(text: string): string {
 }
 
 /** Returns a setting's value as JSON, without the keys in its URLs. JSON has no undefined, so that becomes null. */
-export function settingText(value: unknown): string {
+export function settingText(value: unknown, path = ""): string {
+  // The node tells these URLs to everybody, and their long segments name tenants.
+  if (path === "auth.issuers") return JSON.stringify(value);
   return JSON.stringify(value ?? null, (_, inner: unknown) =>
     typeof inner === "string" ? withoutUrlKeys(inner) : inner,
   );

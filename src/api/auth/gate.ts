@@ -3,8 +3,8 @@
  * descriptions of the API need no token.
  *
  * Owns the tokens that are valid now, and the policy.
- * 1. Without any token, every call is accepted. Once there is a token, every call needs one. This is also true if all
- *    tokens have expired. Otherwise, the node would accept every call from that moment on.
+ * 1. Without any token, issuer or authority of clients, every call is accepted. Once there is one, every call needs a login.
+ *    This is also true if all tokens have expired. Otherwise, the node would accept every call from that moment on.
  * 2. A token or a grant that was revoked on any node of the storage stops working after a few seconds.
  * 3. The node stores only the hashes of tokens, and compares hashes. So the duration of a comparison reveals nothing about
  *    a token.
@@ -16,8 +16,10 @@ import type { LiveConfig } from "../../base/config/live-config.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 import type { Storage } from "../../storage/index.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
+import { type Credentials, Logins } from "./logins.ts";
 import { openOperatorToken, type OperatorToken } from "./operator-token.ts";
 import { adminGrant, Policy } from "./policy.ts";
 import { type Grant, Rights } from "./rights.ts";
@@ -30,14 +32,11 @@ const CHECK_MS = 1000;
 /** Matches the names of tokens that could pass for a login by a suffix, as in `user:alice`. */
 const LOGIN_KIND = /^(?:user|cert)$/;
 
-export interface Credentials {
-  /** Value of the request's header with that name. */
-  readonly authorization: string | undefined;
-}
-
 export interface GateOptions {
   readonly records: Storage["records"];
   readonly config: LiveConfig;
+  /** Certificate of the listeners, with the authorities of clients. */
+  readonly certificate?: ServerCertificate | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly log: Logger;
 }
@@ -52,6 +51,7 @@ export class Gate extends PeriodicCheck {
   readonly tokens: TokenList;
   readonly policy: Policy;
   readonly #operatorToken: OperatorToken | undefined;
+  readonly #logins: Logins;
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
   readonly #listeners: (() => void)[] = [];
@@ -62,19 +62,29 @@ export class Gate extends PeriodicCheck {
     rights: new WeakMap<Caller, Rights>(),
   };
 
-  private constructor({ records, config }: GateOptions, operatorToken: OperatorToken | undefined) {
+  private constructor(
+    { records, config }: GateOptions,
+    operatorToken: OperatorToken | undefined,
+    logins: Logins,
+  ) {
     super(CHECK_MS);
     this.tokens = tokenList(records);
     this.policy = new Policy(records, config);
     this.#operatorToken = operatorToken;
+    this.#logins = logins;
     const { insecure } = config.current;
     this.#isExposed = !insecure && reachableFromOutside(config.current).length > 0;
   }
 
   /** Reads the tokens. Rejects with INSECURE_BIND if other machines could call a node that has no token. */
   static async open(options: GateOptions): Promise<Gate> {
-    const { config, env, log } = options;
-    const gate = new Gate(options, await openOperatorToken(config, env, log));
+    const { config, certificate, env, log } = options;
+    const operatorToken = await openOperatorToken(config, env, log);
+    const gate = new Gate(
+      options,
+      operatorToken,
+      await Logins.open(config.current, certificate, log),
+    );
     await gate.refresh();
     checkListeners(config.current, gate.hasOtherLogins || !gate.tokens.isEmpty, log);
     gate.start();
@@ -84,11 +94,12 @@ export class Gate extends PeriodicCheck {
   override stop(): void {
     super.stop();
     this.#operatorToken?.stop();
+    this.#logins.stop();
   }
 
   /** True if the configuration names an issuer or an authority for the certificates of clients. */
   get hasLogins(): boolean {
-    return false;
+    return !this.#logins.isEmpty;
   }
 
   /** True if callers can log in without a stored token. */
@@ -105,13 +116,18 @@ export class Gate extends PeriodicCheck {
     return this.tokens.revision + this.policy.version;
   }
 
-  /** Returns the caller of a request. Throws or rejects with UNAUTHENTICATED if the node does not accept the call. */
-  admit({ authorization }: Credentials): Caller | Promise<Caller> {
+  /** Returns the caller of a request. Fails with UNAUTHENTICATED or ISSUER_UNAVAILABLE if the node does not accept the call. */
+  admit(credentials: Credentials): Caller | Promise<Caller> {
     if (!this.needsToken) return ANONYMOUS;
-    const token = tokenIn(authorization);
+    if (credentials.authorization === undefined) return this.#logins.admitConnection(credentials);
+    const token = tokenIn(credentials.authorization);
     const sha256 = sha256Of(token);
     const holder = this.#holderOf(sha256);
-    if (holder === undefined) throw new CaxtonError("UNAUTHENTICATED", faultOf(token));
+    if (holder === undefined) {
+      const caller = this.#logins.admitToken(token, sha256);
+      if (caller !== undefined) return caller;
+      throw new CaxtonError("UNAUTHENTICATED", faultOf(token));
+    }
     if (hasExpired(holder)) throw expired(holder);
     const { callers } = this.#current;
     if (!callers.has(sha256)) callers.set(sha256, this.#callerOf(holder, sha256));
@@ -177,7 +193,7 @@ export class Gate extends PeriodicCheck {
   /** Whether anybody could log in as a subject. */
   canLogIn(subject: string, tokens: readonly TokenHolder[] = this.tokens.all): boolean {
     if (subject.startsWith("nats:")) return true;
-    if (!subject.startsWith("token:")) return this.hasLogins;
+    if (!subject.startsWith("token:")) return this.#logins.offers(subject);
     return this.#validTokens(tokens).some(({ name }) => subject === `token:${name}`);
   }
 
@@ -206,7 +222,9 @@ export class Gate extends PeriodicCheck {
 
   /** Returns true if a text contains a token, valid or not. Such a text must not reach an agent or a log. */
   revealsToken(text: string): boolean {
-    return revealsToken(text, this.#operatorToken?.current.text);
+    return revealsToken(text, this.#operatorToken?.current.text, (form) =>
+      this.#logins.isTokenIn(form),
+    );
   }
 
   /** Reads the changes of other nodes. */
@@ -220,6 +238,7 @@ export class Gate extends PeriodicCheck {
   }
 
   override async check(): Promise<void> {
+    this.#logins.check();
     // Keeps the known tokens while the storage is unavailable. The node reports the outage elsewhere.
     await this.refresh().catch(() => undefined);
     for (const listener of this.#listeners) listener();
@@ -229,10 +248,7 @@ export class Gate extends PeriodicCheck {
   refusalOf(caller: Caller): CaxtonError | undefined {
     if (caller.kind === "nats" || !this.needsToken) return undefined;
     if (caller.kind === "anonymous") return new CaxtonError("UNAUTHENTICATED");
-    if (caller.kind !== "token") {
-      const text = `The login of ${caller.subject} has expired.`;
-      return hasExpired(caller) ? new CaxtonError("UNAUTHENTICATED", text) : undefined;
-    }
+    if (caller.kind !== "token") return this.#logins.refusalOf(caller);
     const holder = this.#holderOf(caller.sha256);
     if (holder !== undefined) return hasExpired(holder) ? expired(holder) : undefined;
     return new CaxtonError("UNAUTHENTICATED", `The token "${caller.sub}" was revoked.`);
@@ -261,9 +277,7 @@ function expired({ name, expiresAtMs = 0 }: TokenHolder): CaxtonError {
   return new CaxtonError("UNAUTHENTICATED", `The token "${name}" expired at ${at}.`);
 }
 
-function tokenIn(authorization: string | undefined): string {
-  if (authorization === undefined)
-    throw new CaxtonError("UNAUTHENTICATED", "The call has no token.");
+function tokenIn(authorization: string): string {
   const [, token] = /^Bearer +(\S+) *$/i.exec(authorization) ?? [];
   if (token !== undefined) return token;
   const text = "The authorization header does not have the form 'Bearer TOKEN'.";

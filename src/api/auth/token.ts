@@ -42,13 +42,20 @@ export function faultOf(token: string): string {
 
 /**
  * Returns true if a text contains a token: as it is, percent-encoded, or in the credentials of the scheme Basic. The
- * operator's token can have any form, so the caller has to name it.
+ * operator's token can have any form, so the caller has to name it. `hasLogin` finds the tokens of issuers.
  */
-export function revealsToken(text: string, operatorToken: string | undefined): boolean {
+export function revealsToken(
+  text: string,
+  operatorToken: string | undefined,
+  hasLogin: (form: string) => boolean = () => false,
+): boolean {
   const [, credentials = ""] = /\bbasic +([\w+/=-]+)/i.exec(text) ?? [];
   const forms = new Set([text, unescape(text), Buffer.from(credentials, "base64").toString()]);
   return [...forms].some(
-    (form) => TOKEN_LIKE.test(form) || (operatorToken !== undefined && has(form, operatorToken)),
+    (form) =>
+      TOKEN_LIKE.test(form) ||
+      hasLogin(form) ||
+      (operatorToken !== undefined && has(form, operatorToken)),
   );
 }
 

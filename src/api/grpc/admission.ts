@@ -2,6 +2,7 @@
  * Authenticates each gRPC call when its headers arrive. The request of a refused call is not read, so that clients
  * without a token can't fill the node's memory.
  */
+import type { ServerHttp2Stream } from "node:http2";
 import {
   type Metadata,
   type ServerInterceptingCallInterface,
@@ -13,6 +14,7 @@ import type { CallOrigin } from "../audit/port.ts";
 import { ANONYMOUS, type Caller } from "../auth/caller.ts";
 import { clientAddress } from "../http/origin.ts";
 import { type ApiContext, RequestRecord } from "../request.ts";
+import { needsNoLogin } from "../service/login-service.ts";
 import { toServiceError } from "./errors.ts";
 
 /** Services that need no token. They tell whether the node is ready, and describe the API. */
@@ -37,7 +39,7 @@ export function admission(api: ApiContext): ServerInterceptor {
     call: ServerInterceptingCallInterface,
   ): ServerInterceptingCallInterface => {
     // An interceptor makes a call slower, so calls that need no token get none.
-    if (OPEN.test(path) || !api.gate.needsToken) return call;
+    if (OPEN.test(path) || needsNoLogin(path) || !api.gate.needsToken) return call;
     const method = path.slice(path.lastIndexOf("/") + 1);
     return new ServerInterceptingCall(call, {
       start: (next) => {
@@ -83,7 +85,10 @@ function admit(
     proceed(metadata);
   };
   const authorization = metadata.get("authorization")[0]?.toString();
-  const caller = api.pipeline.admit({ authorization }, origin);
+  // The public `getAuthContext` hides a certificate that is not valid, so a refusal could not say why.
+  const { stream } = call as unknown as { stream: ServerHttp2Stream };
+  const socket = authorization === undefined ? stream.session?.socket : undefined;
+  const caller = api.pipeline.admit({ authorization, socket }, origin);
   if (!(caller instanceof Promise)) {
     accept(caller);
     return;

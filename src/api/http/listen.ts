@@ -1,3 +1,4 @@
+import { constants } from "node:crypto";
 import {
   createServer,
   type RequestListener,
@@ -7,10 +8,11 @@ import {
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import type { ListenerConfig } from "../../base/config/config-schema.ts";
+import type { TlsOptions } from "node:tls";
+import type { Config, ListenerConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { hostPort } from "../../base/host-port.ts";
-import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
+import type { CertificateAndKey, ServerCertificate } from "../../base/tls/server-certificate.ts";
 
 /** Common causes by a part of their error text, with the setting to change. */
 const LISTEN_PROBLEMS = [
@@ -31,6 +33,19 @@ export function listenFailed(section: string, address: string, cause: Error): Ca
   return new CaxtonError("LISTEN_FAILED", text, { cause });
 }
 
+/** With authorities, a listener asks clients for a certificate, but accepts each connection. The gate refuses the calls. */
+export function tlsOptionsOf(pem: CertificateAndKey): TlsOptions {
+  if (pem.ca === undefined) return pem;
+  // A resumed session would lack the client's intermediate certificates.
+  const secureOptions = constants.SSL_OP_NO_TICKET;
+  return { ...pem, requestCert: true, rejectUnauthorized: false, secureOptions };
+}
+
+/** Makes space for a token of 64 KiB, which is about the most that HTTP/2 carries. Tokens with many groups are large. */
+export function headerOptionsOf({ auth }: Config): ServerOptions {
+  return auth.issuers.length > 0 ? { maxHeaderSize: 80 * 1024 } : {};
+}
+
 /** Creates an HTTP server, which uses TLS if the node has a certificate. */
 export function createHttpServer(
   certificate: ServerCertificate | undefined,
@@ -38,8 +53,8 @@ export function createHttpServer(
   answer: RequestListener,
 ): Server {
   if (certificate === undefined) return createServer(options, answer);
-  const server = createTlsServer({ ...options, ...certificate.current }, answer);
-  certificate.onChange((changed) => server.setSecureContext(changed));
+  const server = createTlsServer({ ...options, ...tlsOptionsOf(certificate.current) }, answer);
+  certificate.onChange((changed) => server.setSecureContext(tlsOptionsOf(changed)));
   return server;
 }
 

@@ -1,7 +1,8 @@
 /** Reads from an HTTP request who sends it. */
 import type { IncomingMessage } from "node:http";
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import type { Config } from "../../base/config/config-schema.ts";
+import { isFromBrowser } from "./web-pages.ts";
 
 /**
  * Returns the address of a client. Behind a proxy, it is the last address of X-Forwarded-For, which the proxy has added. Clients can
@@ -16,6 +17,10 @@ export function addressOfRequest({ socket, headers }: IncomingMessage, config: C
   return clientAddress(socket.remoteAddress ?? "", headers["x-forwarded-for"], config);
 }
 
-export function credentialsIn({ headers }: IncomingMessage): { authorization: string | undefined } {
-  return { authorization: headers.authorization };
+export function credentialsIn({ headers, socket }: IncomingMessage): {
+  authorization: string | undefined;
+  socket: Socket;
+  isFromBrowser: boolean;
+} {
+  return { authorization: headers.authorization, socket, isFromBrowser: isFromBrowser(headers) };
 }

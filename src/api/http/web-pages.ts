@@ -8,6 +8,8 @@
  *    then has the same origin as the node. Therefore the header Host must contain a name of this node. IP addresses are
  *    always allowed, because they can't be redirected. If calls need a token, every name is allowed, because the browser
  *    does not send a token by itself.
+ * 3. A browser does send its client certificate by itself, also for the pages that agents serve from the node's own origin.
+ *    So a certificate does not count in any request of a browser.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
@@ -51,6 +53,10 @@ export function refuseForeignPages(
       "Requests from pages of other origins are not allowed.",
     );
   }
+}
+
+export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
+  return headers.origin !== undefined || headers["sec-fetch-site"] !== undefined;
 }
 
 export function allowsOrigin(origin: string, { api }: Config): boolean {

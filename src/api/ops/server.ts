@@ -6,7 +6,7 @@ import { newTraceId } from "../../base/tracing/trace.ts";
 import { SERVER } from "../auth/scope.ts";
 import { addressOfRequest, credentialsIn } from "../http/origin.ts";
 import type { Access, Pipeline } from "../pipeline.ts";
-import { closeHttp, createHttpServer, listenHttp } from "../http/listen.ts";
+import { closeHttp, createHttpServer, headerOptionsOf, listenHttp } from "../http/listen.ts";
 import type { ApiMetrics } from "../metrics/api-metrics.ts";
 import type { ReadinessProbe } from "../readiness.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
@@ -37,7 +37,8 @@ export interface HttpOptions {
 }
 
 export async function startHttp(options: HttpOptions): Promise<HttpListener> {
-  const server = createHttpServer(options.certificate, {}, (request, response) => {
+  const sizes = headerOptionsOf(options.config.current);
+  const server = createHttpServer(options.certificate, sizes, (request, response) => {
     answer(request, options).then(
       (answered) => respond(response, answered),
       () => respond(response, { status: 500, contentType: TEXT, body: "internal error\n" }),

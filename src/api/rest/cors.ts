@@ -3,7 +3,8 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Config } from "../../base/config/config-schema.ts";
 import { allowsOrigin, ANY } from "../http/web-pages.ts";
 
-const EXPOSED_HEADERS = "caxton-trace-id, etag, retry-after, deprecation, sunset, caxton-warning";
+const EXPOSED_HEADERS =
+  "caxton-trace-id, etag, retry-after, deprecation, sunset, caxton-warning, www-authenticate";
 const PREFLIGHT_SECONDS = "600";
 
 /**

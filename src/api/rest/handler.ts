@@ -17,8 +17,10 @@ import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import type { GuardedMethods, GuardedStream, GuardedUnary } from "../service/guard.ts";
 import { rememberLast } from "../service/method.ts";
-import { admitRequest } from "./admit-request.ts";
+import { admitRequest, strangerCall } from "./admit-request.ts";
+import { needsNoLogin } from "../service/login-service.ts";
 import type { ApiService } from "../service/services.ts";
+import { challengeFor, resourceMetadata } from "../http/protected-resource.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { allowOrigin } from "./cors.ts";
 import { decodeRequest } from "./decode-request.ts";
@@ -54,6 +56,7 @@ const REFUSED_EARLY: ReadonlySet<string> = new Set([
   "MESSAGE_TOO_LARGE",
   "OVERLOADED",
   "UNAUTHENTICATED",
+  "ISSUER_UNAVAILABLE",
 ]);
 
 interface StaticPage {
@@ -122,7 +125,8 @@ export class RestHandler {
       }
       // Treats HEAD like GET, because Node.js omits the body of an answer to HEAD.
       const verb = request.method === "HEAD" ? "GET" : (request.method ?? "");
-      const page = this.#pages.get(url.pathname);
+      const page =
+        this.#pages.get(url.pathname) ?? resourceMetadata(url.pathname, request, config.current);
       if (page !== undefined && verb === "GET") {
         response.writeHead(200, { "content-type": page.type }).end(page.body);
         return;
@@ -134,7 +138,8 @@ export class RestHandler {
     }
     const record = new RequestRecord(this.#api, match.rule.method.name, traceparent);
     try {
-      const info = await admitRequest(this.#api, "rest", request, record);
+      const isOpen = needsNoLogin(`/${match.rule.service}/${match.rule.method.name}`);
+      const info = await (isOpen ? strangerCall : admitRequest)(this.#api, "rest", request, record);
       response.setHeaders(announceDeprecations(deprecationsIn(match.rule, url), this.#api.log));
       if (this.#api.openCalls.isDraining) {
         // Reads the body first, because a client that is still sending might not see the answer.
@@ -291,7 +296,7 @@ export class RestHandler {
       "content-type": PROBLEM_TYPE,
       "content-length": json.length,
       ...this.#headersOf(record),
-      ...headersOf(error, response.req.complete),
+      ...headersOf(error, response.req, this.#api),
     });
     if (response.req.complete) response.end(json);
     else endAfterRequest(response, json);
@@ -319,12 +324,18 @@ function targetOf({ url = "/" }: IncomingMessage): URL {
   throw new CaxtonError("UNKNOWN_PATH", `There is nothing at ${url.slice(0, PATH_LENGTH_MAX)}.`);
 }
 
-function headersOf(error: CaxtonError, isComplete: boolean): Record<string, string> {
+function headersOf(
+  error: CaxtonError,
+  request: IncomingMessage,
+  { config }: ApiContext,
+): Record<string, string> {
   return {
     // Closes the connection. Otherwise the rest of the body would be read as the next request.
-    ...(!isComplete && REFUSED_EARLY.has(error.code) && { connection: "close" }),
+    ...(!request.complete && REFUSED_EARLY.has(error.code) && { connection: "close" }),
     ...(error instanceof MethodNotAllowed && { allow: error.allowed.join(", ") }),
-    ...(error.code === "UNAUTHENTICATED" && { "www-authenticate": "Bearer" }),
+    ...(error.code === "UNAUTHENTICATED" && {
+      "www-authenticate": challengeFor(request, config.current),
+    }),
     ...(error.retryAfterMs !== undefined && {
       "retry-after": String(Math.ceil(error.retryAfterMs / 1000)),
     }),

@@ -1,6 +1,6 @@
 /** Starts and stops the REST listener. */
 import type { ListenerConfig } from "../../base/config/config-schema.ts";
-import { closeHttp, createHttpServer, listenHttp } from "../http/listen.ts";
+import { closeHttp, createHttpServer, headerOptionsOf, listenHttp } from "../http/listen.ts";
 import type { ApiContext } from "../request.ts";
 import type { ApiService } from "../service/services.ts";
 import { RestHandler } from "./handler.ts";
@@ -29,7 +29,11 @@ export async function startRest(
   let handler: RestHandler | undefined;
   const server = createHttpServer(
     api.certificate,
-    { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: HEADERS_TIMEOUT_MS },
+    {
+      requestTimeout: REQUEST_TIMEOUT_MS,
+      headersTimeout: HEADERS_TIMEOUT_MS,
+      ...headerOptionsOf(api.config.current),
+    },
     (request, response) => {
       handler ??= new RestHandler(api, services);
       void handler.handle(request, response);

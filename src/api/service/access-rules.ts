@@ -8,6 +8,7 @@ import type { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import type { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import type { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import type { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
+import type { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import type { MessageServiceService, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import type { NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
 import type { NodeServiceService } from "../../gen/caxton/v1/node.ts";
@@ -245,6 +246,10 @@ export const TOKEN_RULES: AccessRules<TokenServiceService> = {
     shownAs: "the scope of this token",
     detail: ({ name }) => `token:${name}`,
   },
+};
+
+export const LOGIN_RULES: AccessRules<LoginServiceService> = {
+  listIssuers: read("none", server),
 };
 
 export const ACCESS_RULES: AccessRules<AccessServiceService> = {

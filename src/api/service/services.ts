@@ -7,6 +7,7 @@ import { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
+import { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import { NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
 import { NodeServiceService } from "../../gen/caxton/v1/node.ts";
@@ -26,6 +27,7 @@ import { clusterService } from "./cluster-service.ts";
 import { deadLetterService } from "./dead-letter-service.ts";
 import { flagService } from "./flag-service.ts";
 import { type AccessRules, guard } from "./guard.ts";
+import { loginService } from "./login-service.ts";
 import { messageService } from "./message-service.ts";
 import type { Methods } from "./method.ts";
 import { namespaceService } from "./namespace-service.ts";
@@ -61,6 +63,7 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(NodeServiceService, nodeService(api), rules.NODE_RULES),
     serviceOf(ClusterServiceService, clusterService(api), rules.CLUSTER_RULES),
     serviceOf(TokenServiceService, tokenService(api), rules.TOKEN_RULES),
+    serviceOf(LoginServiceService, loginService(api), rules.LOGIN_RULES),
     serviceOf(SecretServiceService, secretService(api), rules.SECRET_RULES),
     serviceOf(AccessServiceService, accessService(api), rules.ACCESS_RULES),
     serviceOf(NamespaceServiceService, namespaceService(api), rules.NAMESPACE_RULES),

@@ -1,6 +1,7 @@
 /** The settings below auth: who can log in, besides the holders of tokens. */
 import * as z from "zod";
 import { canonicalSubject, SUBJECT_FORMS } from "../access/subject.ts";
+import { issuersSchema } from "./config-issuers.ts";
 import { itemsOf } from "./setting-types.ts";
 
 export const authSchema = z
@@ -16,6 +17,7 @@ export const authSchema = z
           "Subjects that are admins of everything without a stored grant, separated by commas, such as group:platform.",
         reloadable: true,
       }),
+    issuers: issuersSchema,
   })
   .prefault({});
 

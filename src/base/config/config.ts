@@ -54,7 +54,8 @@ export function loadConfig(sources: ConfigSources): Config {
 /** Loads the configuration like `loadConfig`, but does not warn, and returns the source of each value. */
 export function readConfig(given: ConfigSources): LoadedConfig {
   const raw = given.file === undefined ? {} : readConfigFile(given.file);
-  const settings = settingsOf(configSchema);
+  // The keys in the items of a list are set with their list.
+  const settings = settingsOf(configSchema).filter(({ path }) => !path.includes("[]"));
   const { sources: named, used: renamed } = withCurrentNames(raw, given, variableName);
   const sources = { ...named, env: withoutUnset(named.env ?? {}, settings) };
   const origins = originsOf(settings, raw, sources);
@@ -123,9 +124,13 @@ const COMMON_VARIABLES: Readonly<Record<string, string>> = {
 const OTHER_VARIABLES: ReadonlySet<string> = new Set([
   "CAXTON_CLUSTER_SECRET",
   "CAXTON_CA_FILE",
+  "CAXTON_CERT_FILE",
   "CAXTON_CERTIFICATE_NAMES",
+  "CAXTON_CONTEXT",
+  "CAXTON_CONTEXTS_FILE",
   "CAXTON_ENCRYPTION_KEY",
   "CAXTON_ENDPOINT",
+  "CAXTON_KEY_FILE",
   "CAXTON_NATS_PASSWORD",
   "CAXTON_NATS_SERVER",
   "CAXTON_NATS_TOKEN",
@@ -375,6 +380,10 @@ function typed(setting: Setting, text: string): unknown {
       return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text;
     case "boolean":
       return text === "true" ? true : text === "false" ? false : text;
+    case "list": {
+      const parsed = parseMapping(`list:\n${text.replaceAll(/^/gm, "  ")}`);
+      return (parsed.ok ? parsed.value["list"] : undefined) ?? text;
+    }
     default:
       return text;
   }

@@ -72,7 +72,7 @@ export class LiveConfig {
     const { config, settings, origins } = this.#loaded;
     return settings.map(({ path, isReloadable }) => ({
       key: path,
-      value: settingText(valueAt(config, path)),
+      value: settingText(valueAt(config, path), path),
       source: origins.get(path) ?? "default",
       reloadable: isReloadable,
     }));
@@ -87,7 +87,11 @@ export class LiveConfig {
     const origins = new Map(this.#loaded.origins);
     for (const { path, isReloadable } of next.settings) {
       const [before, after] = [valueAt(this.current, path), valueAt(next.config, path)];
-      const change = { key: path, before: settingText(before), after: settingText(after) };
+      const change = {
+        key: path,
+        before: settingText(before, path),
+        after: settingText(after, path),
+      };
       if (isReloadable) {
         put(config, path, after);
         origins.set(path, next.origins.get(path) ?? "default");

@@ -49,7 +49,21 @@ export const REQUEST_ERRORS = define({
     http: 401,
     retryable: false,
     text: "The call has no valid token.",
-    hint: "Name a file with your token in CAXTON_TOKEN_FILE or --token-file; in a program, pass it to the client library as 'token'; over HTTP send the header 'Authorization: Bearer TOKEN'. An operator makes a token with 'caxton auth token create'.",
+    hint: "Log in with 'caxton login' if the server has an issuer, or name a file with your token in CAXTON_TOKEN_FILE or --token-file; in a program, pass it to the client library as 'token'; over HTTP send the header 'Authorization: Bearer TOKEN'. An operator makes a token with 'caxton auth token create'.",
+  },
+  ISSUER_UNAVAILABLE: {
+    grpc: "UNAVAILABLE",
+    http: 503,
+    retryable: true,
+    text: "The OpenID provider can't be reached, or its answer can't be used.",
+    hint: "Retry later. If it lasts, check the provider, its url and caFile in auth.issuers, and egress.proxy. For 'caxton login', check https_proxy and --issuer-ca-file.",
+  },
+  LOGIN_FAILED: {
+    grpc: "UNAUTHENTICATED",
+    http: 401,
+    retryable: false,
+    text: "The command line got no token from the OpenID provider.",
+    hint: "Run 'caxton login' again. If that fails too, check the client at the provider: docs/logins.md says what it needs.",
   },
   SIGNATURE_INVALID: {
     grpc: "UNAUTHENTICATED",

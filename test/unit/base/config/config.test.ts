@@ -9,9 +9,7 @@ import {
   variableName,
 } from "../../../../src/base/config/config.ts";
 import { itemsOf } from "../../../../src/base/config/setting-types.ts";
-import { configSchema } from "../../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
-import { settingsOf } from "../../../../src/base/config/schema.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-config-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -45,6 +43,7 @@ function findings(sources: ConfigSources): string[] {
 /** What a setting needs beside it, so that it contradicts nothing. */
 function besides(path: string): Record<string, string> {
   if (path === "api.tls.cert") return { CAXTON_API_TLS_KEY: "key.pem" };
+  if (path === "api.tls.clientCa") return { CAXTON_API_TLS_CERT: "a", CAXTON_API_TLS_KEY: "b" };
   if (path === "api.tls.key") return { CAXTON_API_TLS_CERT: "cert.pem" };
   const engine = { CAXTON_STORAGE_ENGINE: "jetstream" };
   const peers = { ...engine, CAXTON_CLUSTER_PEERS: "a,b,c" };
@@ -166,7 +165,7 @@ describe("values", () => {
     expect(Object.isFrozen(config.limits)).toBe(true);
   });
 
-  test.each(settingsOf(configSchema))("$path can be set from the environment", (setting) => {
+  test.each(readConfig({}).settings)("$path can be set from the environment", (setting) => {
     const text = textFor(setting.path);
     const env = { ...besides(setting.path), [variableName(setting.path)]: text };
     if (setting.type === "string" && setting.choices.length === 0) {

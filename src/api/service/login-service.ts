@@ -1,0 +1,24 @@
+import { LoginServiceService } from "../../gen/caxton/v1/login.ts";
+import type { ApiContext } from "../request.ts";
+import type { Methods } from "./method.ts";
+
+/** Returns true for the gRPC path of a method whose callers are not authenticated: they have no login yet, or a stale one. */
+export function needsNoLogin(path: string): boolean {
+  return path === LoginServiceService.listIssuers.path;
+}
+
+export function loginService({ config }: ApiContext): Methods<LoginServiceService> {
+  return {
+    listIssuers: async () => ({
+      issuers: config.current.auth.issuers.map(
+        ({ name, url, audience, clientId = "", scopes }) => ({
+          name,
+          url,
+          audience,
+          clientId,
+          scopes,
+        }),
+      ),
+    }),
+  };
+}
