@@ -98,7 +98,7 @@ export async function startServer(
     ...shared,
   };
   const { grpc, rest } = await startListeners(api, readiness, lifecycle);
-  if (nats !== undefined) await startNats(nats, api, lifecycle);
+  if (nats !== undefined) await startNats(nats, storage, api, lifecycle);
   readiness.serving(kernel);
   return {
     grpcPort: grpc.port,
@@ -242,12 +242,18 @@ function startCluster(cluster: ClusterNode, lifecycle: Lifecycle): Promise<void>
 }
 
 /** Starts the gateway for NATS clients. Called only if the storage engine is JetStream. */
-async function startNats(nats: OpenedNats, api: ApiContext, lifecycle: Lifecycle): Promise<void> {
-  const { connection, whenReady } = nats;
+async function startNats(
+  nats: OpenedNats,
+  { records }: OpenedStorage["storage"],
+  api: ApiContext,
+  lifecycle: Lifecycle,
+): Promise<void> {
+  const { connection, clients, whenReady } = nats;
   const { cluster, replicas } = api.config.current.storage.nats;
   await lifecycle.start(
     "nats",
-    () => whenReady(() => startNatsGateway({ connection, api, cluster, replicas })),
+    () =>
+      whenReady(() => startNatsGateway({ connection, api, records, clients, cluster, replicas })),
     (gateway) => gateway.stop(),
   );
 }

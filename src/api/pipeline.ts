@@ -71,8 +71,7 @@ export class Pipeline {
     const { version } = this.gate;
     let grant: Grant | undefined;
     try {
-      grant = this.#authorize(access, call.caller);
-      // RATES: limits the messages here.
+      grant = this.#allow(access, call.caller);
     } catch (error) {
       return this.refuse(access, call, error);
     }
@@ -92,6 +91,21 @@ export class Pipeline {
   }
 
   /**
+   * Passes a message that can wait and has no answer: a send or a topic message over NATS. Returns 0 if it may go on now, and
+   * otherwise the time until a rate allows it. Throws a refusal, which the caller gives to `refuse`.
+   */
+  pass(access: Access, call: AdmittedCall): number {
+    try {
+      this.#audit.allowed(auditedOf(access, call, this.#allow(access, call.caller)), "OK");
+      return 0;
+    } catch (error) {
+      const { retryAfterMs } = asCaxtonError(error);
+      if (retryAfterMs === undefined) throw error;
+      return Math.max(1, retryAfterMs);
+    }
+  }
+
+  /**
    * Calls `end` when the caller of a stream, which `run` has allowed, may no longer read it. Returns the function to call when the
    * stream has ended.
    */
@@ -106,6 +120,13 @@ export class Pipeline {
     const error = asCaxtonError(thrown);
     await this.#audit.refused(auditedOf(access, call, undefined), error.code);
     throw error;
+  }
+
+  /** Authorizes an access, and counts it against the rates. */
+  #allow(access: Access, caller: Caller): Grant | undefined {
+    const grant = this.#authorize(access, caller);
+    // RATES: limits the messages here.
+    return grant;
   }
 
   /** Returns the grant that allows the access, or undefined if it needs none. Throws PERMISSION_DENIED. */

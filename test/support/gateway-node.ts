@@ -141,7 +141,14 @@ export async function startDoorNode(options: DoorNodeOptions): Promise<DoorNode>
     await storage.close();
     metrics.close();
   };
-  const gatewayOptions = { connection, api, cluster: "test", replicas: 1, sizes };
+  const gatewayOptions = {
+    connection,
+    api,
+    records: storage.records,
+    cluster: "test",
+    replicas: 1,
+    sizes,
+  };
   const guestKind = await startNatsGateway(gatewayOptions).catch(async (error: unknown) => {
     await stopKernel();
     throw error;

@@ -12,9 +12,10 @@ import { addressOf, ASK_SUBJECTS, isClientSubject } from "../../base/nats/subjec
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { AskRequest, AskResponse } from "../../gen/caxton/v1/message.ts";
-import type { Caller } from "../auth/caller.ts";
+import { actorAt } from "../auth/scope.ts";
 import { type ApiContext, type CallInfo, nodeIsStopping, RequestRecord } from "../request.ts";
 import { refusal } from "../service/validate.ts";
+import type { ClientAccess, NatsClient } from "./client-access.ts";
 import {
   errorAnswer,
   headerOf,
@@ -32,8 +33,7 @@ export interface AskServicePorts {
   readonly connection: NatsConnection;
   readonly api: ApiContext;
   readonly cluster: string;
-  /** Caller that is used for all NATS clients. */
-  readonly caller: Caller;
+  readonly clients: ClientAccess;
   ask(request: AskRequest, call: CallInfo): Promise<AskResponse>;
 }
 
@@ -63,7 +63,7 @@ export class AskService {
     this.subscription = ports.connection.subscribe(ASK_SUBJECTS, {
       queue: QUEUE_GROUP,
       callback: (error, request) => {
-        if (error === null) this.received(request);
+        if (error === null) this.received(request, request.subject, ports.clients.shared);
       },
     });
     this.info.listen(ports.connection);
@@ -77,17 +77,21 @@ export class AskService {
     await withTimeout(timeoutMs, Promise.all(this.inFlight));
   }
 
-  private received(request: Msg): void {
-    const answering = this.answer(request).catch((error: unknown) => {
+  /** `subject` is the one that the client has used. A request of an unknown client gets the error in its place. */
+  received(request: Msg, subject: string, client: NatsClient | CaxtonError): void {
+    const answering = this.answer(request, subject, client).catch((error: unknown) => {
       // An error here must not end the process. The connection may be closed, for example.
-      const { subject } = request;
       this.ports.api.log.warn({ subject, err: ensureError(error) }, "ask not answered");
     });
     this.inFlight.add(answering);
     void answering.then(() => this.inFlight.delete(answering));
   }
 
-  private async answer(request: Msg): Promise<void> {
+  private async answer(
+    request: Msg,
+    subject: string,
+    client: NatsClient | CaxtonError,
+  ): Promise<void> {
     const startedAt = performance.now();
     const { api } = this.ports;
     const traceparent = headerOf(headersIfValid(request), "traceparent");
@@ -96,7 +100,8 @@ export class AskService {
       if (!isClientSubject(request.reply ?? "")) {
         throw refusal({ at: "reply", message: "must be a subject that clients may subscribe to" });
       }
-      const { reply } = await this.ask(request, record.traceparent);
+      if (client instanceof CaxtonError) throw client;
+      const { reply } = await this.ask(request, client, record);
       if (reply === undefined) throw new CaxtonError("NO_REPLY");
       const headers = headersOf(reply);
       this.checkSize(reply.content.length);
@@ -107,11 +112,11 @@ export class AskService {
       const error = asCaxtonError(thrown);
       this.info.answered(performance.now() - startedAt, `${error.code}: ${error.message}`);
       record.failed(error);
-      this.refuse(request, error);
+      this.refuse(request, subject, error);
     }
   }
 
-  private ask(request: Msg, traceparent: string | undefined): Promise<AskResponse> {
+  private ask(request: Msg, client: NatsClient, record: RequestRecord): Promise<AskResponse> {
     const headers = headersIn(request);
     if (this.stopped) throw nodeIsStopping();
     if (this.inFlight.size >= ASKS_MAX) {
@@ -127,8 +132,19 @@ export class AskService {
       content: request.data,
       headers,
     });
-    const call = { caller: this.ports.caller, traceparent, remainingMs: Infinity };
-    return this.ports.ask({ message, timeoutMs: Number(timeout) }, call);
+    const { api, clients } = this.ports;
+    const access = clients.accessOf(client, actorAt(message.receiver));
+    const { caller, address } = client;
+    const { traceparent } = record;
+    const call = {
+      caller,
+      origin: record.originAt("nats", address),
+      traceparent,
+      remainingMs: Infinity,
+    };
+    return api.pipeline.run(access, call, () =>
+      this.ports.ask({ message, timeoutMs: Number(timeout) }, call),
+    );
   }
 
   private checkSize(bytes: number): void {
@@ -138,10 +154,10 @@ export class AskService {
     throw new CaxtonError("MESSAGE_TOO_LARGE", text);
   }
 
-  private refuse(request: Msg, error: CaxtonError): void {
+  private refuse(request: Msg, subject: string, error: CaxtonError): void {
     if (!isClientSubject(request.reply ?? "")) return;
     const id = messageIdIn(headersIfValid(request)) ?? "";
-    const { headers, body } = errorAnswer(error, { subject: request.subject, id });
+    const { headers, body } = errorAnswer(error, { subject, id });
     headers.set("Nats-Service-Error-Code", String(ERRORS[error.code].http));
     headers.set("Nats-Service-Error", oneLine(error.message).slice(0, 1000));
     request.respond(body, { headers });

@@ -6,7 +6,13 @@ import type { JetStreamClient, JsMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
 import { type CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { DEAD_LETTER_SUBJECT, isClientSubject } from "../../base/nats/subjects.ts";
+import {
+  DEAD_LETTER_SUBJECT,
+  ERROR_ROOT,
+  isClientSubject,
+  USER_ERROR_ROOT,
+} from "../../base/nats/subjects.ts";
+import { errorRootOf } from "./client-subjects.ts";
 import {
   ERROR_CODE_HEADER,
   ERROR_TO_HEADER,
@@ -16,11 +22,14 @@ import {
   oneLine,
   OWN_ID_HEADER,
 } from "./envelope-headers.ts";
+import { PROOF_HEADER } from "./sender-proofs.ts";
 
 export interface DeadLetterPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
   readonly log: Logger;
+  /** Returns true if only clients with a grant may read the dead letters of a namespace. */
+  isClosed(namespace: string): boolean;
 }
 
 export interface Refused {
@@ -33,6 +42,10 @@ export interface Refused {
   /** Unique id of the dead letter, the same at every repeat. JetStream drops a second dead letter with this id. */
   readonly letterId: string;
   readonly error: CaxtonError;
+  /** Namespace whose readers may see the message. */
+  readonly namespace: string;
+  /** Client name of the user that has sent the message. Undefined for shared clients and agents. */
+  readonly user?: string | undefined;
 }
 
 /** Space for the headers that a dead letter adds. */
@@ -53,13 +66,13 @@ export class DeadLetters {
 
   /** Stores the original message with the reason for its refusal. */
   private async store(refused: Refused): Promise<void> {
-    const { sent, headers: given, subject, id, letterId, error } = refused;
+    const { sent, headers: given, subject, id, letterId, error, namespace } = refused;
     const { connection, jetstream, log } = this.ports;
     const headers = newHeaders();
     let bytes = sent.data.length + HEADER_BYTES_MAX;
     for (const [name, values] of given ?? []) {
       const value = values.at(-1) ?? "";
-      if (!name.startsWith("Nats-")) headers.set(name, value);
+      if (!name.startsWith("Nats-") && name !== PROOF_HEADER) headers.set(name, value);
       bytes += name.length + Buffer.byteLength(value);
     }
     headers.set(ERROR_CODE_HEADER, error.code);
@@ -70,13 +83,16 @@ export class DeadLetters {
     log.warn({ subject, id, code: error.code, reason: error.message }, "dead letter");
     const fits = bytes <= (connection.info?.max_payload ?? Infinity);
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));
-    await jetstream.publish(DEAD_LETTER_SUBJECT, fits ? sent.data : "", { headers });
+    const to = DEAD_LETTER_SUBJECT + (this.ports.isClosed(namespace) ? `.${namespace}` : "");
+    await jetstream.publish(to, fits ? sent.data : "", { headers });
   }
 
-  private publishError({ headers: given, subject, id, error }: Refused): void {
+  /** Publishes an error to the subject that the message names, if any. */
+  publishError(refused: Omit<Refused, "sent" | "letterId" | "namespace">): void {
+    const { headers: given, subject, id, error, user } = refused;
     const to = headerOf(given, ERROR_TO_HEADER);
     if (to === undefined) return;
-    if (!isClientSubject(to)) {
+    if (!isClientSubject(to) || (user !== undefined && !to.startsWith(errorRootOf(user)))) {
       this.ports.log.warn(
         { subject, id, to },
         "error not published: clients may not read this subject",
@@ -84,12 +100,13 @@ export class DeadLetters {
       return;
     }
     const { body, headers } = errorAnswer(error, { subject, id });
-    this.ports.connection.publish(to, body, { headers });
+    const target = user === undefined ? to : USER_ERROR_ROOT + to.slice(ERROR_ROOT.length);
+    this.ports.connection.publish(target, body, { headers });
   }
 }
 
-/** Returns true if the message itself is invalid, so that a retry would fail again. */
+/** Returns true if the message itself is invalid or not allowed, so that a retry would fail again. */
 export function isRefusal(code: ErrorCode): boolean {
   const { grpc, retryable } = ERRORS[code];
-  return !retryable && (grpc === "INVALID_ARGUMENT" || grpc === "NOT_FOUND");
+  return !retryable && ["INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED"].includes(grpc);
 }

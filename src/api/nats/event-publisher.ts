@@ -4,10 +4,11 @@
  */
 import type { JetStreamClient } from "@nats-io/jetstream";
 import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-node";
-import type { EmittedEvent } from "../../actors/index.ts";
+import { type EmittedEvent, topicOwnerOf } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
 import { MESSAGE_ID_HEADER, oneLine } from "./envelope-headers.ts";
+import { SENDER_HEADER, type SenderProofs } from "./sender-proofs.ts";
 
 /** Space for the headers of an event without its topic. */
 const HEADER_BYTES_MAX = 4096;
@@ -17,18 +18,20 @@ export interface EventPublisherPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
   readonly log: Logger;
-  /** Returns true if the manifest of the actor's agent lists the topic in spec.publish. */
+  readonly proofs: SenderProofs;
+  isClosed(namespace: string | undefined): boolean;
+  /** Returns true if the manifest of the actor's agent lists the topic in spec.publish, and its namespace may use it. */
   publishesTopic(address: string, topic: string): boolean;
 }
 
 export async function publishEvent(
-  { connection, jetstream, log, ...ports }: EventPublisherPorts,
+  { connection, jetstream, log, proofs, ...ports }: EventPublisherPorts,
   { id, address, topic, content, atMs }: EmittedEvent,
 ): Promise<void> {
   const headers = newHeaders();
   headers.set(MESSAGE_ID_HEADER, id);
   headers.set("Caxton-Topic", oneLine(topic));
-  headers.set("Caxton-Sender", address);
+  headers.set(SENDER_HEADER, address);
   headers.set("Caxton-Time", new Date(atMs).toISOString());
   const bytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX - topic.length * 3;
   const fits = content.length <= bytesMax;
@@ -41,11 +44,15 @@ export async function publishEvent(
       "published an event without its content: it is too large",
     );
   }
-  const body = fits ? content : "";
+  const body = fits ? content : new Uint8Array();
   const options = { headers, timeout: PUBLISH_TIMEOUT_MS };
   await jetstream.publish(eventSubjectOf(address), body, options);
+  if (!ports.publishesTopic(address, topic)) return;
+  // A client of another topic could guess the id and use it first. The stream would then drop this message.
+  if (ports.isClosed(topicOwnerOf(topic)))
+    headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
+  proofs.sign(topicSubjectOf(topic), headers, body);
   // If this second publish fails, the event is published to both streams again, and each stream drops its own
   // duplicate.
-  if (ports.publishesTopic(address, topic))
-    await jetstream.publish(topicSubjectOf(topic), body, options);
+  await jetstream.publish(topicSubjectOf(topic), body, options);
 }

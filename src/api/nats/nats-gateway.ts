@@ -17,27 +17,35 @@ import {
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import type { OwnServerClients } from "../../base/nats/client-policy.ts";
 import { isOutage } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import type { Storage } from "../../storage/index.ts";
 import type { ApiContext } from "../request.ts";
 import { messageService } from "../service/message-service.ts";
 import { AskService, type AskServicePorts } from "./ask-service.ts";
+import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { publishEvent } from "./event-publisher.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
+import { SenderProofs } from "./sender-proofs.ts";
 import type { ConsumerPorts } from "./stream-consumer.ts";
 import { originOf, setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
 import { TopicConsumer } from "./topic-consumer.ts";
 import { Topics } from "./topics.ts";
+import { type UserMessagePorts, UserMessages } from "./user-messages.ts";
 
 export interface NatsGatewayOptions {
   /** Connection of a NATS user with all permissions. It stays open when the gateway stops. */
   readonly connection: NatsConnection;
   readonly api: ApiContext;
+  readonly records: Storage["records"];
+  /** Undefined if the node has no nats-server of its own. */
+  readonly clients?: OwnServerClients | undefined;
   readonly cluster: string;
   /** Number of replicas of the gateway's streams. */
   readonly replicas: number;
@@ -82,23 +90,19 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const sizes = { ...STREAM_SIZES, ...options.sizes };
   const layout = { ...sizes, subjects, partitions, replicas, hasOwnServers };
   await untilAnswered(() => setUpStreams(jsm, layout));
-  const caller = api.gate.admitNats(await accountOf(connection));
+  const clients = new ClientAccess(api, await accountOf(connection));
+  const proofs = await SenderProofs.open(options);
+  const streamIncarnation = await untilAnswered(() => incarnationOf(jsm, subjects.topicStream));
   const js = jetstream(connection, { apiPrefix });
-  const service = messageService(api);
-  const deadLetters = new DeadLetters({ connection, jetstream: js, log });
-  const ports = consumerPorts(connection, api, js);
-  const topics = new Topics({
-    deadLetters,
-    log,
-    warnings: ports.warnings,
-    caller,
-    streamIncarnation: await untilAnswered(() => incarnationOf(jsm, subjects.topicStream)),
-    topics: () => kernel.agents.topics(),
-    sendMessage: (request, call) => service.sendMessage(request, call),
-  });
+  const isClosed = clients.isClosed.bind(clients);
+  const deadLetters = new DeadLetters({ connection, jetstream: js, log, isClosed });
+  const ports = { ...consumerPorts(connection, api, js), api, clients, proofs, deadLetters };
+  const stopRequests = await serveRequests(options, ports);
+  const topics = new Topics({ ...ports, streamIncarnation });
   const publishesTopic = topics.publishes.bind(topics);
+  const publisher = { ...ports, connection, isClosed, publishesTopic };
   const stopEvents = kernel.events.consume(EVENT_CONSUMER, {
-    deliver: (event) => publishEvent({ connection, jetstream: js, log, publishesTopic }, event),
+    deliver: (event) => publishEvent(publisher, event),
   });
   const stream = sendStreamOf(jsm, subjects);
   const { sendStuckMs: stuckMs } = sizes;
@@ -106,19 +110,19 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const unwatch = kernel.messages.watchPartitions((open) => {
     topicConsumer.setActive(open.has(0));
   });
-  const consumers = [
-    new SendConsumers({ ...ports, api, stream, partitions, deadLetters, caller, stuckMs }),
-    topicConsumer,
-  ];
+  const unwatchNamespaces = kernel.namespaces.watch(() => {
+    topics.namespacesChanged();
+    void options.clients?.check();
+  });
+  const consumers = [new SendConsumers({ ...ports, stream, partitions, stuckMs }), topicConsumer];
   for (const consumer of consumers) consumer.start();
-  const ask: AskServicePorts["ask"] = (request, call) => service.ask(request, call);
-  const asks = new AskService({ connection, api, cluster, caller, ask }, nuid.next());
   void resetOnReconnect(connection, consumers);
   return {
     stop: async () => {
       unwatch();
+      unwatchNamespaces();
       await stopEvents();
-      await Promise.all([asks.stop(ASK_DRAIN_MS), ...consumers.map((each) => each.stop())]);
+      await Promise.all([stopRequests(), ...consumers.map((each) => each.stop())]);
       // Sends the buffered messages. The timeout is necessary because `flush` never resolves if no server is reachable.
       await withTimeout(
         FLUSH_MS,
@@ -126,6 +130,24 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
       );
     },
   };
+}
+
+/**
+ * Answers asks, and the messages of users. Resolves with the function that stops this, when the clients that logged in during the
+ * node's start have been checked. No event may be published before.
+ */
+async function serveRequests(
+  { connection, cluster, clients: ownServer }: NatsGatewayOptions,
+  ports: Omit<UserMessagePorts, "connection" | "asks">,
+): Promise<() => Promise<unknown>> {
+  const { api, clients } = ports;
+  const service = messageService(api);
+  const ask: AskServicePorts["ask"] = (request, call) => service.ask(request, call);
+  const asks = new AskService({ connection, api, cluster, clients, ask }, nuid.next());
+  const users = ownServer && new UserMessages({ ...ports, connection, asks }, ownServer.userRoot);
+  api.gate.onCheck(() => void ownServer?.check());
+  await ownServer?.enforce(clients);
+  return () => Promise.all([users?.stop(ASK_DRAIN_MS), asks.stop(ASK_DRAIN_MS)]);
 }
 
 /**
@@ -185,7 +207,7 @@ async function incarnationOf(jsm: JetStreamManager, stream: string): Promise<str
 }
 
 /**
- * Returns the name of the NATS account. It is part of the client name of all publishers, because a message in a stream
+ * Returns the name of the NATS account. It is part of the client name of all shared clients, because a message in a stream
  * does not contain its publisher.
  */
 async function accountOf(connection: NatsConnection): Promise<string> {

@@ -13,18 +13,13 @@
  *    after that time is new.
  */
 import type { DeliveryInfo, JsMsg } from "@nats-io/jetstream";
-import {
-  type Ingress,
-  type SendInput,
-  type StreamOffset,
-  unescapeAddress,
-} from "../../actors/index.ts";
+import { type Ingress, namespaceOf, type StreamOffset } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf, sentPartitionOf } from "../../base/nats/subjects.ts";
 import { pause } from "../../base/scheduler.ts";
-import type { OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import type { AdmittedSend } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
-import { headersIfValid, headersIn, messageIdIn, messageOf, sizeOf } from "./envelope-headers.ts";
+import { headersIfValid, messageIdIn, sizeOf } from "./envelope-headers.ts";
 import type { SendStream, SendStreamState } from "./send-stream.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 
@@ -32,13 +27,15 @@ export interface SendConsumerPorts extends ConsumerPorts {
   readonly stream: SendStream;
   readonly ingress: Ingress;
   readonly deadLetters: DeadLetters;
-  inputOf(message: OutgoingMessage): SendInput;
+  /** See `admitSend`. */
+  admit(message: JsMsg, id: string): AdmittedSend | number;
 }
 
 interface InFlight {
   readonly message: JsMsg;
   readonly partition: number;
   readonly bytes: number;
+  readonly user: string | undefined;
 }
 
 const IN_FLIGHT_MAX = 4096;
@@ -147,28 +144,34 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     return this.inFlight.size >= IN_FLIGHT_MAX || this.inFlightBytes >= IN_FLIGHT_BYTES_MAX;
   }
 
-  protected override take(message: JsMsg): void {
+  protected override take(message: JsMsg): number {
     const { seq: n, subject, info } = message;
     const partition = sentPartitionOf(subject);
-    this.markRead(n);
     const newest = this.newest.get(partition) ?? { n: 0, storedS: 0 };
-    if (n <= newest.n) return;
+    const sent = n > newest.n ? this.ports.admit(message, this.idOf(message)) : undefined;
+    if (typeof sent === "number") return sent;
+    this.markRead(n);
+    if (sent === undefined) return 0;
     const offset = { n, storedS: storedSOf(info) };
     this.newest.set(partition, { n, storedS: Math.max(newest.storedS, offset.storedS) });
     const bytes = sizeOf(message);
-    const taken = { message, partition, bytes };
+    const taken = { message, partition, bytes, user: sent.user };
     this.inFlight.set(n, taken);
     this.inFlightBytes += bytes;
     const { ingress } = this.ports;
+    const refuse = (refusal: Promise<CaxtonError>): void => {
+      ingress.refuse(partition, offset);
+      void refusal.then((error) => this.deadLetter(n, taken, error));
+    };
     try {
-      const { input, chosenId } = this.inputOf(message);
-      ingress.ingest(partition, offset, input, chosenId);
+      if ("input" in sent) ingress.ingest(partition, offset, sent.input, sent.chosenId);
+      else refuse(sent.refusal);
     } catch (thrown) {
       const error = asCaxtonError(thrown);
       if (!isRefusal(error.code)) throw error;
-      ingress.refuse(partition, offset);
-      void this.deadLetter(n, taken, error);
+      refuse(Promise.resolve(error));
     }
+    return 0;
   }
 
   private forget(partitions: readonly number[]): void {
@@ -230,14 +233,6 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     return firstNew === undefined ? Math.min(n, last) : Math.min(n, firstNew - 1);
   }
 
-  private inputOf(sent: JsMsg): { readonly input: SendInput; readonly chosenId: boolean } {
-    const receiver = unescapeAddress(addressOf(sent.subject));
-    const headers = headersIn(sent);
-    const id = this.idOf(sent);
-    const message = messageOf({ receiver, content: sent.data, headers }, id);
-    return { input: this.ports.inputOf(message), chosenId: message.id !== id };
-  }
-
   /**
    * Returns an id for a message whose client chose none. The id contains the store time, so it is unique even if the
    * stream has used a sequence number twice.
@@ -249,14 +244,15 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   /** Stores a dead letter for a refused message. Retries until the dead letter is durable. */
   private async deadLetter(n: number, refused: InFlight, error: CaxtonError): Promise<void> {
     const { deadLetters, ingress, log, scheduler, warnings } = this.ports;
-    const { message: sent, partition } = refused;
+    const { message: sent, partition, user } = refused;
     const headers = headersIfValid(sent);
     const letterId = this.idOf(sent);
     const id = messageIdIn(headers) ?? letterId;
     const subject = sendSubjectOf(sent.subject);
+    const namespace = namespaceOf(addressOf(subject));
     while (!this.hasStopped() && this.inFlight.get(n) === refused) {
       try {
-        await deadLetters.add({ sent, headers, subject, id, letterId, error });
+        await deadLetters.add({ sent, headers, subject, id, letterId, error, namespace, user });
         ingress.deadLettered(partition, n);
         return;
       } catch (thrown) {

@@ -9,15 +9,11 @@
  */
 import type { IngressListener } from "../../actors/index.ts";
 import { type CaxtonError, ensureError } from "../../base/errors.ts";
-import type { Caller } from "../auth/caller.ts";
-import type { ApiContext } from "../request.ts";
-import { sendInput } from "../service/message-service.ts";
+import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 
-export interface SendConsumersPorts extends Omit<SendConsumerPorts, "ingress" | "inputOf"> {
-  readonly api: ApiContext;
-  /** Caller that is used for all senders, because a message in a stream does not contain its publisher. */
-  readonly caller: Caller;
+export interface SendConsumersPorts
+  extends Omit<SendConsumerPorts, "ingress" | "admit">, AdmissionPorts {
   readonly partitions: number;
   readonly stuckMs: number;
 }
@@ -43,15 +39,13 @@ export class SendConsumers implements IngressListener {
 
   constructor(ports: SendConsumersPorts) {
     this.ports = ports;
-    const { api, caller, partitions } = ports;
+    const { api, partitions } = ports;
     this.ingress = api.kernel.messages.openIngress(this);
-    const call = { caller, traceparent: undefined };
-    const inputOf: SendConsumerPorts["inputOf"] = (message) =>
-      sendInput(api, message, "inform", call);
+    const admit: SendConsumerPorts["admit"] = (message, id) => admitSend(ports, message, id);
     const count = Math.min(CONSUMERS_MAX, partitions);
     this.consumers = Array.from(
       { length: count },
-      (_, i) => new SendConsumer({ ...ports, ingress: this.ingress, inputOf }, `sends-${i}`),
+      (_, i) => new SendConsumer({ ...ports, ingress: this.ingress, admit }, `sends-${i}`),
     );
     this.unwatch = api.kernel.messages.watchPartitions((open) => {
       this.open = new Set(open);

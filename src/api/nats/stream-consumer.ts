@@ -58,7 +58,8 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
 
   /** Creates a JetStream consumer. Resolves with its name. */
   protected abstract createConsumer(): Promise<string>;
-  protected abstract take(message: JsMsg): void;
+  /** Returns 0, or the time after which it has to be called again with the same message. */
+  protected abstract take(message: JsMsg): number;
   protected abstract isFull(): boolean;
   /** Whether this node has to read the stream. Subclasses call `reset` when the result has changed. */
   protected abstract isNeeded(): boolean;
@@ -149,7 +150,9 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
           this.ports.log.info({ consumer: this.name }, "restarted reading after a gap");
           break;
         }
-        this.take(message);
+        for (let waitMs; !this.isInterrupted() && (waitMs = this.take(message)) > 0;) {
+          await pause(this.ports.scheduler, Math.min(waitMs, RETRY_MS));
+        }
         while (this.isFull() && !this.isInterrupted()) {
           await new Promise<void>((resolve) => (this.wake = resolve));
         }

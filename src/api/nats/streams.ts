@@ -21,6 +21,7 @@ import {
   SUBJECTS_OVERLAP,
 } from "../../base/nats/jetstream-errors.ts";
 import {
+  CLOSED_DEAD_LETTER_SUBJECTS,
   DEAD_LETTER_SUBJECT,
   type GatewaySubjects,
   EVENT_SUBJECTS,
@@ -140,7 +141,7 @@ function wantedStreams(options: GatewayStreamOptions): Wanted[] {
     {
       ...common,
       name: subjects.deadLetterStream,
-      subjects: [DEAD_LETTER_SUBJECT],
+      subjects: [DEAD_LETTER_SUBJECT, CLOSED_DEAD_LETTER_SUBJECTS],
       retention: RetentionPolicy.Limits,
       discard: DiscardPolicy.Old,
       max_bytes: options.deadLetterBytesMax,

@@ -90,16 +90,16 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     return this.inFlight.size >= IN_FLIGHT_MAX || this.inFlightBytes >= IN_FLIGHT_BYTES_MAX;
   }
 
-  protected override take(message: JsMsg): void {
+  protected override take(message: JsMsg): number {
     const { seq } = message;
     const isNew = !this.inFlight.has(seq);
     const served = this.progress.read(seq, message.time.getTime());
     if (isNew && served === undefined) {
       message.ack();
-      return;
+      return 0;
     }
     this.inFlight.set(seq, message);
-    if (!isNew || served === undefined) return;
+    if (!isNew || served === undefined) return 0;
     const bytes = sizeOf(message);
     this.inFlightBytes += bytes;
     this.lanes.add(message.subject, { message, served }, bytes, () => {
@@ -110,6 +110,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
       this.inFlightBytes -= bytes;
       this.resume();
     });
+    return 0;
   }
 
   /**

@@ -1,93 +1,195 @@
 /**
- * Delivers each message of a topic to every agent whose manifest subscribes to that topic.
+ * Delivers each message of a topic to every agent whose manifest subscribes to that topic, and whose namespace
+ * may hear it.
  *
  * `deliver` never throws. It resolves with "settled" when, for each of these agents, the message is durably accepted or
  * durably stored as a dead letter.
  */
 import { createHash } from "node:crypto";
 import type { JsMsg } from "@nats-io/jetstream";
-import type { MsgHdrs } from "@nats-io/transport-node";
-import { agentOf, type AgentTopics, isTopic, matchesTopic } from "../../actors/index.ts";
-import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
+import {
+  agentOf,
+  isTopic,
+  matchesTopic,
+  mayUseTopic,
+  namespaceOf,
+  plainAddress,
+  topicOwnerOf,
+  type TopicUse,
+} from "../../actors/index.ts";
+import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { topicOf } from "../../base/nats/subjects.ts";
 import type { RateLimiter } from "../../base/rate-limiter.ts";
-import type { SendMessageRequest } from "../../gen/caxton/v1/message.ts";
-import type { Caller } from "../auth/caller.ts";
-import type { CallInfo } from "../request.ts";
+import { ANONYMOUS } from "../auth/caller.ts";
+import { sendInput } from "../service/message-service.ts";
+import type { AdmissionPorts } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
-import { headersIn, messageOf } from "./envelope-headers.ts";
+import { headerOf, headersIfValid, headersIn, messageOf } from "./envelope-headers.ts";
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
 
-export interface TopicPorts {
+export interface TopicPorts extends AdmissionPorts {
   readonly streamIncarnation: string;
   readonly deadLetters: DeadLetters;
   readonly log: Logger;
   readonly warnings: RateLimiter;
-  /** Caller that is used for all publishers. */
-  readonly caller: Caller;
-  topics(): AgentTopics[];
-  sendMessage(request: SendMessageRequest, call: CallInfo): Promise<unknown>;
+}
+
+interface TopicMessage {
+  readonly sent: JsMsg;
+  readonly topic: string;
+  /** Client name of a user, or the escaped address of an actor. Undefined for a shared client. */
+  readonly publisher: string | undefined;
 }
 
 /** Key of the actor that gets the messages of its agent's subscriptions. */
 const SUBSCRIBER_KEY = "default";
+/**
+ * Header with the address of the actor that has published a message. As the sender, that actor would get a reply from each
+ * subscriber. Clients can't set the header, because it begins with `caxton-`.
+ */
+const PUBLISHER_HEADER = "caxton-publisher";
 
 export class Topics {
   private readonly ports: TopicPorts;
+  /** Messages of shared clients that have passed the pipeline, so that a retry does not count again. */
+  private readonly passed = new WeakSet<JsMsg>();
+  /** Refusals of agents that have been logged and audited. */
+  private readonly reported = new Set<string>();
 
   constructor(ports: TopicPorts) {
     this.ports = ports;
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
-  async deliver(message: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
-    const topic = topicOf(message.subject);
+  async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
+    const { api, clients, proofs } = this.ports;
+    const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
+    const message = { sent, topic, publisher: proofs.senderOf(sent.subject, headers, sent.data) };
+    if (message.publisher === undefined && !this.passed.has(sent)) {
+      const traceparent = headerOf(headers, "traceparent");
+      const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
+      try {
+        if (api.pipeline.pass(access, call) > 0) return "retry";
+        this.passed.add(sent);
+      } catch (error) {
+        const refused = api.pipeline.refuse(access, call, error);
+        return refused.catch(() => this.fail(message, `${topicOwnerOf(topic)}/`, error));
+      }
+    }
     const agents = this.subscribers(topic).filter((agent) => !served.has(agent));
-    const outcomes = await Promise.all(agents.map((agent) => this.send(message, topic, agent)));
+    const outcomes = await Promise.all(agents.map((agent) => this.send(message, agent)));
     for (const [i, agent] of agents.entries()) if (outcomes[i] === "settled") served.add(agent);
     return outcomes.includes("retry") ? "retry" : "settled";
   }
 
   publishes(address: string, topic: string): boolean {
     if (!isTopic(topic)) return false;
-    const own = this.ports.topics().find(({ agent }) => agent === agentOf(address));
-    return own?.publish.some((pattern) => matchesTopic(pattern, topic)) ?? false;
+    const own = this.ports.api.kernel.agents
+      .topics()
+      .find(({ agent }) => agent === agentOf(address));
+    const isListed = own?.publish.some((pattern) => matchesTopic(pattern, topic)) ?? false;
+    return isListed && this.mayUse(agentOf(address), "publish", topic);
+  }
+
+  /** Called when a namespace has changed. Refusals are then reported again. */
+  namespacesChanged(): void {
+    this.reported.clear();
   }
 
   private subscribers(topic: string): string[] {
-    return this.ports
+    return this.ports.api.kernel.agents
       .topics()
       .filter(({ subscribe }) => subscribe.some((pattern) => matchesTopic(pattern, topic)))
-      .map(({ agent }) => agent);
+      .map(({ agent }) => agent)
+      .filter((agent) => this.mayUse(agent, "subscribe", topic));
+  }
+
+  /** Checks each message, because a manifest may have wildcards, and a namespace may be declared after the deployment. */
+  private mayUse(agent: string, use: TopicUse, topic: string): boolean {
+    const { kernel, pipeline } = this.ports.api;
+    if (mayUseTopic(kernel.namespaces, namespaceOf(agent), use, topic)) return true;
+    const owner = kernel.namespaces.find(topicOwnerOf(topic) ?? "")?.name;
+    const refusal = `${agent} ${use} ${owner}`;
+    if (this.reported.has(refusal)) return false;
+    this.reported.add(refusal);
+    this.ports.log.warn(
+      { agent, use, topic },
+      "refused a topic that the agent's namespace may not use",
+    );
+    const resource = { namespace: owner ?? namespaceOf(agent) };
+    const access = {
+      kind: "message",
+      permission: undefined,
+      resource,
+      detail: `topic ${topic}`,
+    } as const;
+    const method = use === "publish" ? "PublishTopic" : "SubscribeTopic";
+    const origin = { protocol: "nats", method, address: "", traceId: "" } as const;
+    const call = { origin, caller: { ...ANONYMOUS, subject: `agent:${agent}` } };
+    pipeline.refuse(access, call, new CaxtonError("TOPIC_NOT_ALLOWED")).catch(() => undefined);
+    return false;
+  }
+
+  private async send(published: TopicMessage, agent: string): Promise<DeliveryOutcome> {
+    const { api, clients } = this.ports;
+    const { sent, topic, publisher } = published;
+    try {
+      const receiver = `${agent}/${SUBSCRIBER_KEY}`;
+      const message = messageOf({ receiver, content: sent.data, headers: headersIn(sent) });
+      message.id = this.idOf(sent, agent);
+      message.client = userOf(published) ?? clients.shared.caller.name;
+      message.headers["topic"] = topic;
+      if (publisher?.includes("/") === true)
+        message.headers[PUBLISHER_HEADER] = plainAddress(publisher);
+      const input = sendInput(api, message, "inform", {
+        caller: ANONYMOUS,
+        traceparent: undefined,
+      });
+      const { duplicate } = await api.kernel.messages.send(input);
+      if (!duplicate) api.metrics.messageAccepted();
+      return "settled";
+    } catch (error) {
+      return this.fail(published, agent, error);
+    }
+  }
+
+  /** Stores a dead letter for the readers of the agent's namespace, unless a retry may succeed. */
+  private async fail(
+    published: TopicMessage,
+    agent: string,
+    thrown: unknown,
+  ): Promise<DeliveryOutcome> {
+    const { sent } = published;
+    const error = asCaxtonError(thrown);
+    if (!isRefusal(error.code)) return this.retry(error);
+    const id = this.idOf(sent, agent);
+    const refused = {
+      sent,
+      headers: headersIfValid(sent),
+      subject: sent.subject,
+      id,
+      letterId: id,
+      error,
+    };
+    try {
+      await this.ports.deadLetters.add({
+        ...refused,
+        namespace: namespaceOf(agent),
+        user: userOf(published),
+      });
+      return "settled";
+    } catch (failed) {
+      return this.retry(asCaxtonError(failed));
+    }
   }
 
   /**
-   * Sends a message to one agent. The receiver drops duplicates by id. The id is made from the stream sequence and the
-   * agent, because an id chosen by the client would be the same for all agents.
+   * The receiver drops duplicates by id. The id is made from the stream sequence and the agent, because an id chosen by the
+   * client would be the same for all agents.
    */
-  private async send(sent: JsMsg, topic: string, agent: string): Promise<DeliveryOutcome> {
-    const { caller, streamIncarnation } = this.ports;
-    const id = `topic-${streamIncarnation}-${sent.seq}-${shortHash(agent)}`;
-    let headers: MsgHdrs | undefined;
-    try {
-      headers = headersIn(sent);
-      const receiver = `${agent}/${SUBSCRIBER_KEY}`;
-      const message = messageOf({ receiver, content: sent.data, headers });
-      message.id = id;
-      message.headers["topic"] = topic;
-      const call = { caller, traceparent: undefined, remainingMs: Infinity };
-      await this.ports.sendMessage({ message }, call);
-      return "settled";
-    } catch (thrown) {
-      const error = asCaxtonError(thrown);
-      if (!isRefusal(error.code)) return this.retry(error);
-      const refused = { sent, headers, subject: sent.subject, id, letterId: id, error };
-      return this.ports.deadLetters.add(refused).then(
-        () => "settled",
-        (failed: unknown) => this.retry(asCaxtonError(failed)),
-      );
-    }
+  private idOf({ seq }: JsMsg, agent: string): string {
+    return `topic-${this.ports.streamIncarnation}-${seq}-${shortHash(agent)}`;
   }
 
   private retry({ code, message: reason, cause }: CaxtonError): DeliveryOutcome {
@@ -97,6 +199,11 @@ export class Topics {
     }
     return "retry";
   }
+}
+
+/** Only an address has slashes. */
+function userOf({ publisher }: TopicMessage): string | undefined {
+  return publisher?.includes("/") === false ? publisher : undefined;
 }
 
 /** Returns a hash of fixed length, because message ids have a maximum length and the name of an agent may be longer. */
