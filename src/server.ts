@@ -1,10 +1,16 @@
 /** Starts the parts of a node in order, and stops them in reverse order. */
 import { randomInt } from "node:crypto";
-import { type NodeKernel, type PartitionHost, startKernel } from "./actors/index.ts";
+import {
+  type AgentRefusal,
+  type NodeKernel,
+  type PartitionHost,
+  startKernel,
+} from "./actors/index.ts";
 import {
   ApiMetrics,
   type ApiContext,
   apiServices,
+  auditRefusal,
   AuditLog,
   EVENT_CONSUMER,
   Gate,
@@ -82,7 +88,7 @@ export async function startServer(
   const pipeline = new Pipeline(gate, audit);
   openedPipeline.resolve(pipeline);
   const spans = await startTracing(config, log, metrics, lifecycle);
-  const watchers = { log, watcher: metrics, spans };
+  const watchers = { log, watcher: metrics, spans, onRefusal: auditRefusal.bind(null, audit) };
   const { kernel, cluster } = await startKernelAndCluster(live, opened, watchers, lifecycle);
   const receiving = new Receiving(live);
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, spans };
@@ -156,6 +162,7 @@ function startStorage(config: Config, log: Logger, lifecycle: Lifecycle): Promis
 interface Watchers {
   readonly log: Logger;
   readonly watcher: ApiMetrics;
+  readonly onRefusal: (refusal: AgentRefusal) => void;
   readonly spans: SpanExporter | undefined;
 }
 

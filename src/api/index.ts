@@ -13,3 +13,4 @@ export { Receiving } from "./http/receiving.ts";
 export { apiServices } from "./service/services.ts";
 export { startRest } from "./rest/server.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
+export { auditRefusal } from "./audit/agent-refusals.ts";

@@ -142,9 +142,9 @@ export class AuditLog implements Audit {
     };
   }
 
-  async refused(access: AuditedAccess, result: string): Promise<void> {
+  async refused(access: AuditedAccess, result: string, count = 1): Promise<void> {
     const kind = access.caller === "" ? "strangers" : "refusals";
-    const written = this.#add(kind, factsOf(access), result);
+    const written = this.#add(kind, factsOf(access), result, count);
     // A message that exceeds a rate is answered at once, because the answer says how long to wait.
     if (access.kind !== "message" || REFUSALS.has(result)) await this.#stored(kind, written);
   }
@@ -202,10 +202,10 @@ export class AuditLog implements Audit {
     return new CaxtonError("STORAGE_UNAVAILABLE");
   }
 
-  #add(kind: Kind, facts: AccessFacts, result: string): Promise<unknown> {
+  #add(kind: Kind, facts: AccessFacts, result: string, count = 1): Promise<unknown> {
     const { repeats, commits, status } = this.#chains[kind];
-    status.accesses++;
-    if (!repeats.add(facts, result, this.#options.now())) status.summarized++;
+    status.accesses += count;
+    if (!repeats.add(facts, result, this.#options.now(), count)) status.summarized += count;
     return commits.request();
   }
 

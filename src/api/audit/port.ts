@@ -4,7 +4,16 @@ import type { Resource } from "../auth/scope.ts";
 
 /** Where a call comes from, and what it calls. Known before the caller is. */
 export interface CallOrigin {
-  readonly protocol: "grpc" | "rest" | "mcp" | "a2a" | "route" | "event" | "metrics" | "nats";
+  readonly protocol:
+    | "grpc"
+    | "rest"
+    | "mcp"
+    | "a2a"
+    | "route"
+    | "event"
+    | "metrics"
+    | "nats"
+    | "agent";
   readonly method: string;
   /** Network address of the client. Empty if the node does not know it. */
   readonly address: string;
@@ -38,8 +47,8 @@ export interface AuditedAccess {
 export interface Audit {
   /** Called before a change, which must not run if this rejects. The change is answered when the returned function has resolved. */
   beginChange(access: AuditedAccess): Promise<(result: string) => Promise<void>>;
-  /** Called before a refusal is answered. Never rejects. */
-  refused(access: AuditedAccess, result: string): Promise<void>;
+  /** Called before a refusal is answered. Never rejects. `count` is the number of such accesses, 1 by default. */
+  refused(access: AuditedAccess, result: string, count?: number): Promise<void>;
   /** Called after a read or a message. */
   allowed(access: AuditedAccess, result: string): void;
 }

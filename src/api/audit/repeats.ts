@@ -49,15 +49,15 @@ export class Repeats {
   }
 
   /** Returns false if the access was counted without its method and target. */
-  add(facts: AccessFacts, result: string, nowMs: number): boolean {
+  add(facts: AccessFacts, result: string, nowMs: number, count = 1): boolean {
     this.turn(nowMs);
     const { caller, address, protocol, method, target, detail } = facts;
     const source = caller === "" ? address : caller;
     const object = `${target.slice(0, LENGTHS_MAX.target)}\n${detail.slice(0, LENGTHS_MAX.detail)}`;
     const sort = `${caller}\n${address}\n${protocol}\n${method}\n${result}\n${object}`;
-    if (this.#countIn(sort, nowMs)) return true;
+    if (this.#countIn(sort, nowMs, count)) return true;
     if (this.#spend(source)) {
-      const entry = this.#entryOf(facts, result);
+      const entry = { ...this.#entryOf(facts, result), count };
       if (this.#seen.has(sort) && this.#counts.size < REPEAT_COUNTS_MAX) {
         this.#open(sort, entry);
         return true;
@@ -66,12 +66,12 @@ export class Repeats {
       if (this.#writer.append(entry)) return true;
     }
     const own = `${result}\n${source}`;
-    if (this.#countIn(own, nowMs)) return false;
+    if (this.#countIn(own, nowMs, count)) return false;
     const hasPlace = this.#counts.size < COUNTS_MAX;
-    if (!hasPlace && this.#countIn(result, nowMs)) return false;
+    if (!hasPlace && this.#countIn(result, nowMs, count)) return false;
     const who = hasPlace ? { caller, address } : { caller: ANY };
     const entry = this.#entryOf({ ...BLANK, ...who, method: ANY, target: ANY }, result);
-    this.#open(hasPlace ? own : result, entry);
+    this.#open(hasPlace ? own : result, { ...entry, count });
     return false;
   }
 
@@ -101,10 +101,10 @@ export class Repeats {
     return counts.length > 0;
   }
 
-  #countIn(sort: string, nowMs: number): boolean {
+  #countIn(sort: string, nowMs: number, added: number): boolean {
     const count = this.#counts.get(sort);
     if (count === undefined) return false;
-    count.count++;
+    count.count += added;
     count.timeMs = nowMs;
     return true;
   }
