@@ -1,4 +1,5 @@
 /** Starts and stops the gRPC listener. */
+import type { Server as TlsServer } from "node:tls";
 import {
   Server,
   type ServerCredentials,
@@ -8,7 +9,7 @@ import {
 import type { GrpcConfig, ListenerConfig } from "../../base/config/config-schema.ts";
 import { hostPort } from "../../base/host-port.ts";
 import { HealthService } from "../../gen/grpc/health/v1/health.ts";
-import { listenFailed } from "../http/listen.ts";
+import { keepRefusedClients, listenFailed } from "../http/listen.ts";
 import type { ReadinessProbe } from "../readiness.ts";
 import type { ApiContext } from "../request.ts";
 import { largestRequestBytes } from "../http/request-size.ts";
@@ -48,6 +49,11 @@ export async function startGrpc(
   });
   addServices(server, api, services, readiness);
   const port = await bind(server, listener, credentialsOf(api.certificate));
+  if (api.certificate?.paths.ca !== undefined) {
+    // grpc-js has no public way to its connections.
+    const { http2Servers } = server as unknown as { http2Servers: ReadonlyMap<TlsServer, unknown> };
+    for (const each of http2Servers.keys()) keepRefusedClients(each);
+  }
   const stopCounting = countReceivedBytes(api.receiving, requestBytesMax);
   return {
     port,

@@ -8,7 +8,7 @@ import {
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import type { TlsOptions } from "node:tls";
+import type { Server as TlsServer, TlsOptions } from "node:tls";
 import type { Config, ListenerConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { hostPort } from "../../base/host-port.ts";
@@ -41,6 +41,16 @@ export function tlsOptionsOf(pem: CertificateAndKey): TlsOptions {
   return { ...pem, requestCert: true, rejectUnauthorized: false, secureOptions };
 }
 
+/**
+ * Keeps the connection of a client whose certificate has a wrong signature, so that the gate can say why it refuses. Node.js leaves
+ * OpenSSL's error in a queue, and the next read would fail with it. Reading the certificate clears the queue.
+ */
+export function keepRefusedClients(server: TlsServer): void {
+  server.prependListener("secureConnection", (socket) => {
+    if (!socket.authorized) socket.getPeerCertificate();
+  });
+}
+
 /** Makes space for a token of 64 KiB, which is about the most that HTTP/2 carries. Tokens with many groups are large. */
 export function headerOptionsOf({ auth }: Config): ServerOptions {
   return auth.issuers.length > 0 ? { maxHeaderSize: 80 * 1024 } : {};
@@ -54,6 +64,7 @@ export function createHttpServer(
 ): Server {
   if (certificate === undefined) return createServer(options, answer);
   const server = createTlsServer({ ...options, ...tlsOptionsOf(certificate.current) }, answer);
+  if (certificate.paths.ca !== undefined) keepRefusedClients(server);
   certificate.onChange((changed) => server.setSecureContext(tlsOptionsOf(changed)));
   return server;
 }
