@@ -92,3 +92,17 @@ test("more than fits is refused and changes nothing", async () => {
   await expect(setting).rejects.toMatchObject({ code: "SECRETS_FULL" });
   expect(await store.list()).toEqual(before);
 });
+
+test("gives a declared namespace only the shared files that it lists, and reports the others", async () => {
+  for (const name of ["listed", "unlisted"]) writeFileSync(join(folder, name), name);
+  const refusals: unknown[] = [];
+  const closed = new SecretStore(storage.records, egress, () => 1, {
+    sharedWith: (namespace) => (namespace === "pay" ? ["listed"] : undefined),
+    refused: (refusal) => refusals.push(refusal),
+  });
+  expect(await closed.read("open/hook", "unlisted")).toBe("unlisted");
+  expect(await closed.read("pay/hook", "listed")).toBe("listed");
+  const code = "SECRET_NOT_SHARED";
+  await expect(closed.read("pay/hook", "unlisted")).rejects.toMatchObject({ code });
+  expect(refusals).toEqual([{ agent: "pay/hook", code, target: "unlisted", count: 1 }]);
+});
