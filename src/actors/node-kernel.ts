@@ -11,6 +11,7 @@ import { FlagAdmin } from "./admin/flag-admin.ts";
 import { NamespaceAdmin } from "./admin/namespace-admin.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
+import { QuotaAdmin } from "./admin/quotas/quota-admin.ts";
 import { ReleaseAdmin } from "./admin/release-admin.ts";
 import { RolloutDriver } from "./admin/rollout-driver.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
@@ -34,6 +35,7 @@ export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 export class LocalKernel implements RunningKernel {
   readonly agents: AgentAdmin;
   readonly namespaces: NamespaceAdmin;
+  readonly quotas: QuotaAdmin;
   readonly releases: ReleaseAdmin;
   readonly agentLogs: AgentLog;
   readonly messages: MessageOperations;
@@ -81,6 +83,7 @@ export class LocalKernel implements RunningKernel {
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
+    this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool });
     const checkpointMs = snapshots.intervalMs;
     this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, log });
     this.#rolloutDriver = new RolloutDriver({ ...changes, isDriver: () => pool.isReady(0) });
@@ -135,12 +138,14 @@ export class LocalKernel implements RunningKernel {
     this.#runtime.runSchedules();
     this.#upkeep.start();
     this.#rolloutDriver.start();
+    this.quotas.keeper.start();
   }
 
   async stop(): Promise<void> {
     this.namespaces.stop();
     this.#upkeep.stop();
     this.#rolloutDriver.stop();
+    this.quotas.keeper.stop();
     const stopped = this.#runtime.stop();
     this.#subscriptions.close();
     this.agentLogs.close();

@@ -55,6 +55,12 @@ export const ACCEPTED_REMEMBERED = 0x40;
  * received from its source, but puts it into no mailbox.
  */
 export const ACCEPTED_DISCARDED = 0x80;
+/**
+ * Flags of ENTRY_ACCEPTED, and of an effect that sends to the same partition: the message is undeliverable, because a quota
+ * did not allow its receiver to be created. They need cluster version 4.
+ */
+export const ACCEPTED_OVER_ACTORS = 0x10;
+export const ACCEPTED_OVER_STORAGE = 0x20;
 
 /** Flag of ENTRY_TURN: the handler stays open after the turn, because it awaits replies or timers. */
 export const TURN_OPEN = 1;

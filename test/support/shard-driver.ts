@@ -11,6 +11,7 @@ import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/queries.ts";
 import type { SendTicket } from "../../src/actors/index.ts";
+import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
@@ -170,6 +171,7 @@ export class ShardDriver {
       shared,
       suspects,
       mailboxLevels: new SharedArrayBuffer(mailboxLevelsBytes(partitions)),
+      actorCounts: new SharedArrayBuffer(actorCountsBytes(partitions)),
     };
     this.shard = new Shard(start, {
       clock,

@@ -7,6 +7,7 @@ import type {
   FilteredPageRequest,
   Page,
 } from "../contract/kernel.ts";
+import type { QuotaRefusal } from "../partition/state/quota-use.ts";
 import { addressFilter } from "../pool/calls/partition-access.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
@@ -44,7 +45,7 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     return this.dispose(id, "dead-letter-drop");
   }
 
-  async get(id: string): Promise<DeadLetter> {
+  async get(id: string): Promise<DeadLetter & { readonly retryRefusal?: QuotaRefusal }> {
     const match = /^(\d{1,5})-(\d{1,15})$/.exec(id);
     const partition = Number(match?.[1] ?? -1);
     const seq = Number(match?.[2]);
@@ -61,7 +62,10 @@ export class DeadLetterAdmin implements DeadLetterOperations {
   }
 
   private async dispose(id: string, kind: "dead-letter-retry" | "dead-letter-drop"): Promise<void> {
-    const { partition } = await this.get(id);
+    const { partition, retryRefusal } = await this.get(id);
+    if (kind === "dead-letter-retry" && retryRefusal !== undefined) {
+      throw new CaxtonError(retryRefusal.code, retryRefusal.reason);
+    }
     await this.partitions.control(partition, { kind, seq: Number(id.split("-")[1]) });
   }
 }

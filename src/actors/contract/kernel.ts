@@ -23,6 +23,7 @@ import type {
 } from "./watch.ts";
 import type { FlagOperations } from "./flags.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
+import type { QuotaOperations } from "./quotas.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
@@ -439,6 +440,7 @@ export interface NodeStatus {
 export interface NodeKernel {
   readonly agents: AgentOperations;
   readonly namespaces: NamespaceOperations;
+  readonly quotas: QuotaOperations;
   readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;
   readonly messages: MessageOperations;

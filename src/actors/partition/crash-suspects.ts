@@ -71,6 +71,11 @@ export class CrashSuspects {
     this.lock = lock;
   }
 
+  /** The agent for whose message this partition holds the lock. It must not wait for a quota, because others wait for it. */
+  get tried(): AgentShare | undefined {
+    return this.trying?.actor.agent;
+  }
+
   /** Whether messages with crash markers wait for the lock. */
   get isWaiting(): boolean {
     return this.trying === undefined && this.suspects.length > 0;

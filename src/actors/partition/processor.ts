@@ -50,6 +50,8 @@ export interface PartitionPorts extends TurnPorts {
   readonly suspects: SuspectLock;
   readonly mailboxLevels: MailboxLevels;
   revision(id: number): AgentRevision;
+  /** Called when the agents or the namespaces of the partition have changed. */
+  reviewQuotas(state: PartitionState): void;
   /** Whether the text is the token of an event of the actor. */
   isEventToken(actor: string, token: string): boolean;
   /** Called when an agent has crashed the server too often. The node then suspends the agent in all partitions. */
@@ -58,6 +60,7 @@ export interface PartitionPorts extends TurnPorts {
 
 /** Maximum time between two frames while an actor waits for a reply. */
 const QUIET_MS_MAX = 600_000;
+const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "namespaces"]);
 
 export class PartitionProcessor {
   readonly id: number;
@@ -88,6 +91,7 @@ export class PartitionProcessor {
     this.state = state;
     this.ports = ports;
     this.recoveredPending = state.pending;
+    ports.reviewQuotas(state);
     this.clock = new PartitionClock(ports.clock, state.time);
     this.frames = new FramePipeline(
       identity,
@@ -294,6 +298,7 @@ export class PartitionProcessor {
       this.frames.writer.control(json);
       if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
+      if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);
       this.mail.http.changed(this.asksAffectedBy(control));
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);

@@ -19,6 +19,8 @@ import type {
 } from "../contract/kernel.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
+import { retryRefusal } from "./mail/over-quota.ts";
+import type { QuotaQuery } from "./quota-reports.ts";
 import type { Actor } from "./state/actor.ts";
 import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
@@ -44,6 +46,7 @@ export type Query = Question & {
 };
 
 type Question =
+  | QuotaQuery
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
   /** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
   | (AddressFilter & {
@@ -150,7 +153,7 @@ function keyOf(storedKey: string): string {
 
 export function answerQuery(
   processor: PartitionProcessor,
-  query: Exclude<Query, { kind: "blobs" | "rehearse" }>,
+  query: Exclude<Query, { kind: "blobs" | "rehearse" | QuotaQuery["kind"] }>,
 ): unknown {
   const { state } = processor;
   switch (query.kind) {
@@ -191,7 +194,12 @@ export function answerQuery(
     }
     case "dead-letter": {
       const record = state.deadLetters.get(query.seq);
-      return record === undefined ? undefined : deadLetter(processor, record);
+      return (
+        record && {
+          ...deadLetter(processor, record),
+          retryRefusal: retryRefusal(state, record.envelope),
+        }
+      );
     }
     case "agents":
       return agentShares(processor, query.isBrief);

@@ -10,6 +10,7 @@
  *    can map. V8 ends the process at that limit.
  */
 import type { Actor } from "../partition/state/actor.ts";
+import { countMemory } from "../partition/state/quota-use.ts";
 import type { WasmInstance } from "./instance.ts";
 import { InstancePool } from "./instance-pool.ts";
 import { instanceBytes } from "./loaded-module.ts";
@@ -87,12 +88,14 @@ export class LiveInstances {
     instance.countedBytes += grown;
     instance.countedMemoryBytes = memoryBytes;
     this.bytes += grown;
+    countMemory(actor, memoryBytes);
   }
 
   /** Drops the actor's memory. */
   drop(actor: Actor): void {
     const instance = actor.live as WasmInstance | undefined;
     actor.live = undefined;
+    countMemory(actor, 0);
     if (instance === undefined || instance.place < 0) return;
     const last = this.actors.pop()!;
     if (last !== actor) {

@@ -34,6 +34,8 @@ import { answerQuery, type Query } from "../partition/queries.ts";
 import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output.ts";
 import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
+import { ActorCounts } from "./quotas/actor-counts.ts";
+import { WorkerQuotas } from "./quotas/worker-quotas.ts";
 import { Relays } from "./relays.ts";
 import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
@@ -76,6 +78,7 @@ export class Shard {
   private readonly steps: StepReport;
   private readonly announced = new AnnouncedAgents();
   private readonly shares: FairShares;
+  private readonly quotas: WorkerQuotas;
   private readonly partitions = new Map<number, HostedPartition>();
   /** Recoveries that have not ended. Undefined for a recovery that has failed, until its partition is closed. */
   private readonly recoveries = new Map<number, PartitionRecovery | undefined>();
@@ -131,8 +134,11 @@ export class Shard {
     const refusals = new RefusalCounts(ports.scheduler, (counted) => {
       ports.post({ kind: "refusals", refusals: counted }, []);
     });
+    this.quotas = this.createQuotas();
     this.partitionPorts = {
       shares: this.shares,
+      memory: this.quotas.memory,
+      reviewQuotas: (state) => this.quotas.review(state),
       mailboxLevels: new MailboxLevels(start.mailboxLevels, start.partitions),
       clock: ports.clock,
       moment: () => (this.moment ??= { wallMs: ports.clock.wallMs() }),
@@ -163,6 +169,20 @@ export class Shard {
       },
     };
     this.scheduleSweep();
+  }
+
+  private createQuotas(): WorkerQuotas {
+    const { start, ports } = this;
+    return new WorkerQuotas({
+      worker: ports.seed,
+      counts: new ActorCounts(start.actorCounts, start.partitions),
+      monotonicMs: () => ports.clock.monotonicMs(),
+      states: () => Array.from(this.partitions.values(), ({ processor }) => processor.state),
+      unload: (actor) => {
+        this.leaving(actor);
+        this.executor.drop(actor);
+      },
+    });
   }
 
   revision(id: number): AgentRevision {
@@ -292,6 +312,10 @@ export class Shard {
   }
 
   private query(requestId: number, query: Query): void {
+    if (query.kind === "quota-use" || query.kind === "quota-grants") {
+      this.answer(requestId, this.quotas.answer(query));
+      return;
+    }
     const { processor, checkpointer } = this.partition(query.partition);
     if (query.kind === "rehearse") {
       processor.rehearsals.start(this.revision(query.revision), query.actorsMax, (results) => {
@@ -427,6 +451,7 @@ export class Shard {
    */
   private close(id: number): void {
     this.recoveries.delete(id);
+    this.quotas.closed(id);
     const partition = this.partitions.get(id);
     if (partition === undefined) {
       this.replayer.forget(id);
@@ -501,10 +526,12 @@ export class Shard {
       if (processor.tickInMs <= 0) processor.tick();
       stream.step();
     }
+    this.quotas.advance();
     this.runBatch();
     this.steps.begin();
     this.replayer.step();
     this.finishClosing();
+    this.quotas.memory.step();
     this.groups.submit();
     this.output.flush();
     let hasWork = this.replayer.hasWork;
@@ -533,8 +560,9 @@ export class Shard {
     const settled: [PartitionProcessor, number, number][] = [];
     const open = all.filter(({ phase }) => phase === "open").map(({ processor }) => processor);
     const ready: Account[] = [];
-    for (const { turns } of open) turns.offer(ready);
-    this.shares.choose(ready, []);
+    const held: Account[] = [];
+    for (const { turns } of open) turns.offer(ready, held);
+    this.shares.choose(ready, held);
     for (let k = 0; k < open.length; k++) {
       const processor = open[(k + this.rotation) % open.length]!;
       const from = batch.count;
@@ -553,7 +581,7 @@ export class Shard {
 
   private scheduleTick(): void {
     const { clock } = this.ports;
-    let afterMs = Infinity;
+    let afterMs = this.quotas.wakeInMs;
     for (const { processor, checkpointer, stream, phase } of this.partitions.values()) {
       if (phase !== "open") continue;
       const stepInMs = checkpointer.nextStepMs - clock.monotonicMs();

@@ -59,6 +59,8 @@ export interface WorkerStart {
   readonly suspects: SharedArrayBuffer;
   /** Fill levels of overfull mailboxes. All workers share them (see partition/state/mailbox-levels.ts). */
   readonly mailboxLevels: SharedArrayBuffer;
+  /** Numbers of actors for quotas. All workers share them (see quotas/actor-counts.ts). */
+  readonly actorCounts: SharedArrayBuffer;
 }
 
 // --- Messages and answers ---------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 import { define } from "./definition.ts";
 
-/** Errors of declared namespaces. */
+/** Errors of declared namespaces and of quotas. */
 export const NAMESPACE_ERRORS = define({
   NAMESPACE_NOT_FOUND: {
     grpc: "NOT_FOUND",
@@ -36,6 +36,20 @@ export const NAMESPACE_ERRORS = define({
     retryable: false,
     text: "The agent's namespace may not use this topic.",
     hint: "Use topics that begin with the name of the namespace, or let an admin list the topic in spec.topics of the namespace. See docs/namespaces.md.",
+  },
+  ACTOR_QUOTA_EXCEEDED: {
+    grpc: "RESOURCE_EXHAUSTED",
+    http: 429,
+    retryable: false,
+    text: "The message would create an actor, and its agent or namespace has as many as its quota allows.",
+    hint: "Send to an existing actor, raise spec.quota.actorsMax, or delete an agent with its actors. See docs/quotas.md.",
+  },
+  STORAGE_QUOTA_EXCEEDED: {
+    grpc: "RESOURCE_EXHAUSTED",
+    http: 429,
+    retryable: false,
+    text: "The agent or its namespace stores as much as its quota allows.",
+    hint: "Delete state with an ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax. See docs/quotas.md.",
   },
   CALLER_NOT_ALLOWED: {
     grpc: "PERMISSION_DENIED",

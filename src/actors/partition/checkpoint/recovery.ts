@@ -37,6 +37,7 @@ import { refuseFrame2 } from "../../../storage/older-frames.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { Actor } from "../state/actor.ts";
 import { IDLE, backOffMs } from "../state/actor.ts";
+import { overQuotaCode } from "../mail/over-quota.ts";
 import { applyControl } from "../apply-control.ts";
 import { readCheckpoint } from "./checkpoint-reader.ts";
 import { clientMessageOf } from "../state/client-message.ts";
@@ -158,7 +159,12 @@ export class PartitionRecovery implements EntryVisitor {
       const message = clientMessageOf(frame, offset, this.state);
       this.state.rememberClient(message, this.state.servedMs, this.lastFrameNo);
     }
-    this.remember(this.state.deliver(frame, offset, length, this.position(offset)));
+    this.deliver(frame, offset, length, flags);
+  }
+
+  private deliver(frame: Buffer, offset: number, length: number, flags: number): void {
+    const log = this.position(offset);
+    this.remember(this.state.deliver(frame, offset, length, log, false, overQuotaCode(flags)));
   }
 
   private remember(delivery: Delivery): void {
@@ -199,11 +205,12 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   route(bytes: Buffer, entry: number, offset: number, length: number, hash: number): void {
-    if (entry >= 0 && bytes[entry + EFFECT_AT_FLAGS] === EFFECT_UNNUMBERED) return;
+    const flags = entry < 0 ? 0 : bytes[entry + EFFECT_AT_FLAGS]!;
+    if (flags === EFFECT_UNNUMBERED) return;
     const { state } = this;
     const destination = state.destinationOf(hash);
     if (destination === state.id) {
-      this.remember(state.deliver(bytes, offset, length, this.position(offset)));
+      this.deliver(bytes, offset, length, flags);
     } else {
       state.outbox(destination).add(this.position(offset), length);
     }

@@ -1,11 +1,14 @@
 /** Decides whether a message of a client can be accepted. */
 import { type ErrorCode, ERRORS } from "../../../base/errors.ts";
-import { agentOf, hashAddress, plainAddress } from "../../message/address.ts";
+import { plainAddress } from "../../message/address.ts";
 import { FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import { receiverAt } from "../mail/over-quota.ts";
+import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
 import type { PartitionProcessor } from "../processor.ts";
 
 export interface Refusal {
@@ -19,20 +22,12 @@ export function receiverOf(envelope: Buffer): string {
   return envelope.toString("latin1", parts.receiver, parts.extensions);
 }
 
-function receiverIn(state: PartitionState, envelope: Buffer) {
-  const parts = envelopeParts(envelope, 0);
-  const length = parts.extensions - parts.receiver;
-  const hash = hashAddress(envelope, parts.receiver, length);
-  const actor = state.actors.find(hash, envelope, parts.receiver, length);
-  return { actor, share: actor?.agent ?? state.agents.get(agentOf(receiverOf(envelope))) };
-}
-
 /**
  * Returns a refusal if the message is an ask and its receiver is suspended or quarantined, so that no reply would come.
  */
 export function unansweredOf({ state }: PartitionProcessor, envelope: Buffer): Refusal | undefined {
   if ((envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) === 0) return undefined;
-  const { share, actor } = receiverIn(state, envelope);
+  const { share, actor } = receiverAt(state, envelope, 0);
   return share && unavailabilityOf(share, actor);
 }
 
@@ -60,7 +55,7 @@ export function refusalOf(
 ): Refusal | undefined {
   const { state } = processor;
   const parts = envelopeParts(envelope, 0);
-  const { share, actor } = receiverIn(state, envelope);
+  const { share, actor } = receiverAt(state, envelope, 0);
   if (share === undefined) {
     const address = plainAddress(receiverOf(envelope));
     return { code: "AGENT_NOT_FOUND", reason: `No agent is deployed for ${address}.` };
@@ -78,6 +73,10 @@ export function refusalOf(
   }
   // The receiver's handler may wait for this message, while the mailbox has others.
   if ((envelopeFlags(envelope, 0) & FLAG_REPLY) !== 0) return undefined;
+  const isSend = (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) === 0;
+  const overQuota =
+    (actor ? undefined : newActorRefusal(share)) ?? (isSend ? sendRefusal(share) : undefined);
+  if (overQuota !== undefined) return overQuota;
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);
     const address = plainAddress(actor.address);
@@ -87,11 +86,24 @@ export function refusalOf(
     const max = String(limits.mailboxBytesMax);
     return { code: "QUOTA_EXHAUSTED", reason: `${share.name} holds ${max} unhandled bytes here.` };
   }
-  if (isRemembered && !state.clients.hasSpace(processor.clock.servedMs())) {
+  if (isRemembered && !hasSpaceForId(state, share, processor.clock.servedMs())) {
     const count = String(state.clients.size);
     return { code: "DEDUP_WINDOW_FULL", reason: `${count} client message ids are remembered.` };
   }
   return undefined;
+}
+
+/** One namespace can't take the last of the space while other namespaces have agents. */
+function hasSpaceForId(
+  { clients, agents }: PartitionState,
+  { namespace }: AgentShare,
+  servedMs: number,
+): boolean {
+  if (!clients.hasSpace(servedMs)) return false;
+  return (
+    !clients.isOverShare(namespace) ||
+    agents.values().every((other) => other.namespace === namespace)
+  );
 }
 
 /**

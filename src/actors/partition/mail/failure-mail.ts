@@ -176,6 +176,9 @@ const WHY = {
   AGENT_NOT_FOUND: "no agent of that name is deployed",
   MAILBOX_FULL: "the actor's mailbox is full",
   REENTRANT_ASK: "the ask came back to an actor whose handler is open in the same chain",
+  ACTOR_QUOTA_EXCEEDED: "the quota actorsMax of the agent or its namespace allows no further actor",
+  STORAGE_QUOTA_EXCEEDED:
+    "the quota storedBytesMax of the agent or its namespace allows no further actor",
   AGENT_SUSPENDED: "the agent is suspended",
   ACTOR_QUARANTINED: "the actor is quarantined",
 } as const;

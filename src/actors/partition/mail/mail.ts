@@ -21,6 +21,7 @@ import type { Delivery, PartitionState } from "../state/partition-state.ts";
 import type { Moment } from "../state/pending-message.ts";
 import { FailureMail } from "./failure-mail.ts";
 import { HttpMail } from "./http-mail.ts";
+import { overQuotaCode, overQuotaFlag } from "./over-quota.ts";
 import { RelayedMail } from "./relayed-mail.ts";
 
 export interface MailPorts {
@@ -89,12 +90,17 @@ export class Mail {
   ): void {
     const { state, frames } = this;
     const isLate = this.isLateAnswer(bytes, offset);
-    const flags = isLate ? kind | ACCEPTED_DISCARDED : kind;
+    // Only these sources bring messages for new actors that the intake has not checked.
+    const isChecked = kind !== SOURCE_PARTITION && kind !== SOURCE_EPHEMERAL;
+    const flags =
+      kind | (isLate ? ACCEPTED_DISCARDED : isChecked ? 0 : overQuotaFlag(state, bytes, offset));
     const { writer } = frames;
     const at = writer.accepted(flags, source, this.incarnation, n, bytes, offset, length);
     if (kind === SOURCE_PARTITION) state.advanceCursor(source, n);
     if (isLate) return;
-    this.delivered(state.deliver(writer.bytes, at, length, frames.position(at)));
+    this.delivered(
+      state.deliver(writer.bytes, at, length, frames.position(at), false, overQuotaCode(flags)),
+    );
     this.failures.disposeUndelivered();
   }
 
@@ -122,7 +128,15 @@ export class Mail {
     const { length } = envelope;
     if (this.ports.isForEphemeral(envelope, 0)) {
       this.acceptUnlogged(envelope, 0, length);
-    } else this.accept(SOURCE_CLIENT, 0, 0, envelope, 0, length);
+    } else
+      this.accept(
+        SOURCE_CLIENT | overQuotaFlag(this.state, envelope, 0),
+        0,
+        0,
+        envelope,
+        0,
+        length,
+      );
   }
 
   /**
@@ -173,7 +187,8 @@ export class Mail {
       });
       return;
     }
-    const delivery = this.state.deliver(bytes, offset, length, -1);
+    const overQuota = overQuotaCode(overQuotaFlag(this.state, bytes, offset));
+    const delivery = this.state.deliver(bytes, offset, length, -1, false, overQuota);
     this.delivered(delivery);
     if (delivery.kind === "undeliverable") this.failures.refuse(delivery);
   }
@@ -210,7 +225,10 @@ export class Mail {
         const destination = this.state.destinationOf(hash);
         this.frames.openFrame.outbound.push({ destination, n: 0, offset, length });
       } else {
-        this.routeLogged(bytes, offset, length, hash);
+        const isHere = this.state.destinationOf(hash) === this.state.id;
+        const flag = isHere ? overQuotaFlag(this.state, bytes, offset) : 0;
+        bytes[entry + EFFECT_AT_FLAGS] = flag;
+        this.routeLogged(bytes, offset, length, hash, flag);
       }
     },
     request: (ask) => {
@@ -229,13 +247,13 @@ export class Mail {
     },
   };
 
-  /** Routes a message whose bytes are in the open frame. */
-  routeLogged(bytes: Buffer, offset: number, length: number, hash: number): void {
+  /** Routes a message whose bytes are in the open frame. `flags` are those of its effect. */
+  routeLogged(bytes: Buffer, offset: number, length: number, hash: number, flags = 0): void {
     const { state, frames } = this;
     const destination = state.destinationOf(hash);
     const position = frames.position(offset);
     if (destination === state.id) {
-      this.delivered(state.deliver(bytes, offset, length, position));
+      this.delivered(state.deliver(bytes, offset, length, position, false, overQuotaCode(flags)));
     } else {
       const n = state.outbox(destination).add(position, length);
       frames.openFrame.outbound.push({ destination, n, offset, length });

@@ -175,10 +175,11 @@ export class Actor {
   readonly answers = new MessageQueue();
 
   live: LiveMemory | undefined = undefined;
+  /** Size of `live` that the meters of the agent include. */
+  countedBytes = 0;
   /** Turns since the durable image was taken, or all turns if the actor has no durable image. */
   turns: TurnIndex;
-  /** Newest durable image of the actor's memory. */
-  image: ActorImage | undefined = undefined;
+  #image: ActorImage | undefined = undefined;
   /** Image that is newer than `image`, but whose blob is not durable yet. */
   newImage: ActorImage | undefined = undefined;
   /**
@@ -248,6 +249,16 @@ export class Actor {
     this.hash = hash;
     this.agent = agent;
     this.revision = agent.assignedTo(this);
+  }
+
+  /** Newest durable image of the actor's memory. */
+  get image(): ActorImage | undefined {
+    return this.#image;
+  }
+
+  set image(image: ActorImage | undefined) {
+    this.agent.countData(this, (image?.ref.length ?? 0) - (this.#image?.ref.length ?? 0));
+    this.#image = image;
   }
 
   get addressBytes(): Buffer {

@@ -3,6 +3,7 @@ import { isInCanary } from "../../agent/canary.ts";
 import { namespaceOf } from "../../message/address.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { Actor } from "./actor.ts";
+import type { Meter } from "./meter.ts";
 import { Usage } from "./usage.ts";
 import type { AgentFlags } from "./flags/agent-flags.ts";
 
@@ -45,6 +46,10 @@ export class AgentShare {
   pendingBytes = 0;
   /** Total size of the messages whose handlers are open, and of the HTTP requests that wait for a response. */
   openBytes = 0;
+  /** Total size of the actors' durable images and key-value state. */
+  dataBytes = 0;
+  /** The worker's meters for the agent and for its namespace, in this order. Empty during recovery. */
+  meters: readonly Meter<Actor>[] = [];
   messagesHandled = 0;
   messagesFailed = 0;
   /** Progress of the agent's schedules, by name. */
@@ -70,6 +75,11 @@ export class AgentShare {
     if (this.canary === undefined) return undefined;
     if (revision === this.canary.revision.id) return this.usage.canary;
     return revision === this.revision.id ? this.usage.stable : undefined;
+  }
+
+  /** Counts a change of an actor's image or key-value state. The actors of restore points don't count. */
+  countData(actor: Actor, bytes: number): void {
+    if (bytes !== 0 && this.actors.has(actor)) this.dataBytes += bytes;
   }
 
   resetUsage(): void {

@@ -9,6 +9,7 @@
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
  */
+import { namespaceOf } from "../../message/address.ts";
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
 import { type ClientMessage, isKeyOfAgent, isUnscoped, unscopedKeyOf } from "./client-message.ts";
 import { RoutedSends } from "./routed-sends.ts";
@@ -25,12 +26,16 @@ export interface ClientEntry extends ClientMessage {
 }
 
 const ENTRY_BYTES = 64;
+/** Share of each limit that is left to the namespaces that use less than this share. */
+const RESERVED_SHARE = 0.1;
 
 export class ClientIds {
   readonly routed = new RoutedSends();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
   private bytes = 0;
+  /** What the entries of each namespace use. */
+  private readonly used = new Map<string, { count: number; bytes: number }>();
   /** Whether an entry has ever had an unscoped key. Spares all other partitions the second look-up. */
   private hasUnscoped = false;
   private readonly countMax: number;
@@ -66,6 +71,26 @@ export class ClientIds {
     return this.entries.size < this.countMax && this.bytes < this.bytesMax;
   }
 
+  /** Whether only the reserved space is left, and the namespace has too many ids to get any of it. */
+  isOverShare(namespace: string): boolean {
+    const isOver = (all: number, own: number, max: number): boolean =>
+      all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
+    const { count = 0, bytes = 0 } = this.used.get(namespace) ?? {};
+    return (
+      isOver(this.entries.size, count, this.countMax) || isOver(this.bytes, bytes, this.bytesMax)
+    );
+  }
+
+  private count(key: string, count: number, bytes: number): void {
+    const namespace = namespaceOf(key);
+    const used = this.used.get(namespace) ?? { count: 0, bytes: 0 };
+    if (used.count === 0) this.used.set(namespace, used);
+    used.count += count;
+    used.bytes += bytes;
+    if (used.count === 0) this.used.delete(namespace);
+    this.bytes += bytes;
+  }
+
   accept({ key, digest, wantsReply }: ClientMessage, nowMs: number, frame: number): void {
     // Deletes an older entry with the same key. Such an entry can exist only during recovery, which expires ids
     // slightly later than live processing did.
@@ -74,7 +99,7 @@ export class ClientIds {
     if (this.entries.size >= this.countMax) this.forgetOldest();
     const entry = { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined };
     this.entries.set(key, entry);
-    this.bytes += ENTRY_BYTES + key.length;
+    this.count(key, 1, ENTRY_BYTES + key.length);
     this.hasUnscoped ||= isUnscoped(key);
   }
 
@@ -83,7 +108,7 @@ export class ClientIds {
     const entry = this.entries.get(key);
     if (entry === undefined || entry.outcome !== undefined) return;
     entry.outcome = outcome;
-    this.bytes += outcomeBytes(outcome);
+    this.count(key, 0, outcomeBytes(outcome));
     entry.keptFromMs = Math.max(entry.keptFromMs, nowMs);
     this.moveToEnd(entry);
   }
@@ -99,7 +124,7 @@ export class ClientIds {
     // The message is durable already, so repeats need not wait for a frame.
     if (entry === undefined && this.entries.size < this.countMax) this.accept(message, nowMs, 0);
     if (entry?.outcome === undefined) return;
-    this.bytes -= outcomeBytes(entry.outcome);
+    this.count(entry.key, 0, -outcomeBytes(entry.outcome));
     entry.outcome = undefined;
   }
 
@@ -126,10 +151,9 @@ export class ClientIds {
     }
   }
 
-  private forget(entry: ClientEntry): void {
-    this.entries.delete(entry.key);
-    this.bytes -= ENTRY_BYTES + entry.key.length;
-    if (entry.outcome !== undefined) this.bytes -= outcomeBytes(entry.outcome);
+  private forget({ key, outcome }: ClientEntry): void {
+    this.entries.delete(key);
+    this.count(key, -1, -(ENTRY_BYTES + key.length + (outcome ? outcomeBytes(outcome) : 0)));
   }
 
   private moveToEnd(entry: ClientEntry): void {

@@ -1,6 +1,9 @@
+import { agentOf, namespaceOf } from "../../message/address.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+
 /**
  * A message that could not be handled. It is kept so that the operator can inspect, retry or drop it. When there are
- * too many dead letters, the oldest one is evicted.
+ * too many dead letters, the oldest one of the namespace with the most is evicted.
  */
 export interface DeadLetterRecord {
   readonly seq: number;
@@ -16,6 +19,10 @@ export interface DeadLetterRecord {
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   private bytes = 0;
+  /** Bytes by the agent and by the namespace of the receiver. */
+  private readonly bytesByName = new Map<string, number>();
+  /** The records of each namespace, oldest first. */
+  private readonly byNamespace = new Map<string, Set<DeadLetterRecord>>();
   /** Number of dead letters that were added since the store was created. */
   added = 0;
   evicted = 0;
@@ -35,22 +42,55 @@ export class DeadLetterStore {
     return this.records.get(seq);
   }
 
-  add(record: DeadLetterRecord): void {
+  /** `name` is an agent or a namespace. */
+  bytesOf(name: string): number {
+    return this.bytesByName.get(name) ?? 0;
+  }
+
+  /** Without `isFair`, the oldest dead letters of any namespace are evicted, as before cluster version 4. */
+  add(record: DeadLetterRecord, isFair = false): void {
     this.added++;
     this.records.set(record.seq, record);
-    this.bytes += record.envelope.length;
-    for (const oldest of this.records.values()) {
-      if (this.records.size <= this.countMax && this.bytes <= this.bytesMax) return;
-      this.remove(oldest.seq);
+    this.count(record, 1);
+    while (this.records.size > this.countMax || this.bytes > this.bytesMax) {
+      const [oldest] = isFair ? this.ofLargestNamespace() : this.records.values();
+      this.remove(oldest!.seq);
       this.evicted++;
     }
+  }
+
+  /** The name decides between equal namespaces, because a checkpoint does not keep their order. */
+  private ofLargestNamespace(): Iterable<DeadLetterRecord> {
+    const sizeOf = (name: string): number =>
+      this.bytes > this.bytesMax ? this.bytesOf(name) : this.byNamespace.get(name)!.size;
+    const largest = this.byNamespace.keys().reduce((a, b) => {
+      const more = sizeOf(b) - sizeOf(a);
+      return more > 0 || (more === 0 && b < a) ? b : a;
+    });
+    return this.byNamespace.get(largest)!;
+  }
+
+  private count(record: DeadLetterRecord, sign: 1 | -1): void {
+    const { envelope } = record;
+    const { receiver, extensions } = envelopeParts(envelope, 0);
+    const agent = agentOf(envelope.toString("latin1", receiver, extensions));
+    const namespace = namespaceOf(agent);
+    this.bytes += sign * envelope.length;
+    for (const name of [agent, namespace]) {
+      const bytes = this.bytesOf(name) + sign * envelope.length;
+      if (bytes === 0) this.bytesByName.delete(name);
+      else this.bytesByName.set(name, bytes);
+    }
+    const records = this.byNamespace.get(namespace) ?? new Set();
+    if (sign > 0) this.byNamespace.set(namespace, records.add(record));
+    else if (records.delete(record) && records.size === 0) this.byNamespace.delete(namespace);
   }
 
   remove(seq: number): DeadLetterRecord | undefined {
     const record = this.records.get(seq);
     if (record === undefined) return undefined;
     this.records.delete(seq);
-    this.bytes -= record.envelope.length;
+    this.count(record, -1);
     return record;
   }
 

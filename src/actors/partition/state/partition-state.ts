@@ -11,7 +11,7 @@
  */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
-import { FIRST_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { FIRST_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
@@ -51,6 +51,7 @@ import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
+import { isQuotaCode, type QuotaCode } from "./quota-use.ts";
 import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
@@ -75,6 +76,7 @@ export interface Undeliverable {
     | "MAILBOX_FULL"
     | "REENTRANT_ASK"
     | "CALLER_NOT_ALLOWED"
+    | QuotaCode
     | Unavailability["code"];
 }
 
@@ -114,6 +116,8 @@ export class PartitionState {
   /** The declared namespaces. Each change replaces the map. */
   namespaces: ReadonlyMap<string, NamespaceRules> = new Map();
   namespaceGeneration = 0;
+  /** Whether a quota may refuse new actors. Only used in live processing. */
+  limitsNewActors = false;
   readonly revisions = new RevisionReferences();
   readonly clients: ClientIds;
   readonly deadLetters: DeadLetterStore;
@@ -218,8 +222,16 @@ export class PartitionState {
   /**
    * Puts a message into its receiver's mailbox. `log` is the message's position in the log, or -1 if the message is not
    * logged. `isRetried` says that the message was a dead letter, so that its sender no longer waits for a reply.
+   * `overQuota` says that its receiver must not be created.
    */
-  deliver(bytes: Buffer, offset: number, length: number, log: number, isRetried = false): Delivery {
+  deliver(
+    bytes: Buffer,
+    offset: number,
+    length: number,
+    log: number,
+    isRetried = false,
+    overQuota?: QuotaCode,
+  ): Delivery {
     const flags = envelopeFlags(bytes, offset);
     let rootSeq = 0;
     if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) {
@@ -235,6 +247,7 @@ export class PartitionState {
     if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
       return this.orphan(flags, bytes, offset, length, log, "CALLER_NOT_ALLOWED");
     }
+    if (overQuota !== undefined) return this.orphan(flags, bytes, offset, length, log, overQuota);
     const actor = found ?? this.createActor(bytes, parts.receiver, parts.extensions, hash);
     if (actor === undefined) {
       return this.orphan(flags, bytes, offset, length, log, "AGENT_NOT_FOUND");
@@ -325,7 +338,9 @@ export class PartitionState {
   private createActor(bytes: Buffer, from: number, to: number, hash: number): Actor | undefined {
     const address = bytes.toString("latin1", from, to);
     const share = this.agents.get(agentOf(address));
-    return share === undefined ? undefined : this.actors.create(address, hash, share);
+    if (share === undefined) return undefined;
+    for (const { actors } of share.meters) if (actors !== undefined) actors[this.id]!++;
+    return this.actors.create(address, hash, share);
   }
 
   /**
@@ -488,13 +503,12 @@ export class PartitionState {
 
   putState(actor: Actor, key: string, value: Buffer | undefined): void {
     const before = actor.state.get(key);
-    if (before !== undefined) actor.stateBytes -= key.length + before.length;
-    if (value === undefined) {
-      actor.state.delete(key);
-      return;
-    }
-    actor.state.set(key, value);
-    actor.stateBytes += key.length + value.length;
+    const bytesBefore = before === undefined ? 0 : key.length + before.length;
+    const grown = (value === undefined ? 0 : key.length + value.length) - bytesBefore;
+    if (value === undefined) actor.state.delete(key);
+    else actor.state.set(key, value);
+    actor.stateBytes += grown;
+    actor.agent.countData(actor, grown);
   }
 
   /** Makes the message a dead letter. If the message is an ask from a client, the ask fails. */
@@ -513,7 +527,10 @@ export class PartitionState {
 
   /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
   keepDeadLetter(record: DeadLetterRecord): void {
-    if (!ANSWERED_ONLY.has(record.code)) this.deadLetters.add(record);
+    const { code, envelope } = record;
+    if (ANSWERED_ONLY.has(code)) return;
+    if (isQuotaCode(code) && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0) return;
+    this.deadLetters.add(record, this.clusterVersion >= TEAMS_CLUSTER_VERSION);
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */

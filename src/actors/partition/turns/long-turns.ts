@@ -10,6 +10,7 @@
  */
 import { type Actor, type ActorPhase, IDLE, type LiveMemory, READY } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
+import { chargeFuel } from "../state/quota-use.ts";
 import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 import type { AgentFlags } from "../state/flags/agent-flags.ts";
@@ -55,6 +56,7 @@ export class LongTurns {
     const before = { phase, live, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = executor.runLong(turn, (result) => {
       shares.endLong(account, result.tookMs);
+      chargeFuel(actor.agent, result.fuel);
       this.ended.set(actor, { ...turn, ...before, result });
     });
     if (!isStarted) return false;

@@ -4,10 +4,13 @@
  */
 import { Queue } from "../../../base/collections/queue.ts";
 import type { Actor } from "../state/actor.ts";
+import type { AgentShare } from "../state/agent-share.ts";
+import { hasFuel } from "../state/quota-use.ts";
 import type { Account, FairShares } from "./fair-shares.ts";
+import type { CrashGuard } from "./turn-host.ts";
 
 interface Lane {
-  readonly agent: string;
+  readonly agent: AgentShare;
   readonly account: Account;
   readonly actors: Queue<Actor>;
 }
@@ -17,9 +20,11 @@ export class ReadyQueue {
   /** Queues of the agents with ready actors, by agent name. */
   private lanes = new Map<string, Lane>();
   private readonly order = new Queue<Lane>();
+  private readonly suspects: Pick<CrashGuard, "tried">;
   length = 0;
 
-  constructor(shares: FairShares) {
+  constructor(shares: FairShares, suspects: Pick<CrashGuard, "tried">) {
+    this.suspects = suspects;
     this.shares = shares;
   }
 
@@ -27,7 +32,7 @@ export class ReadyQueue {
     const { name } = actor.agent;
     let lane = this.lanes.get(name);
     if (lane === undefined) {
-      lane = { agent: name, account: this.shares.accountOf(name), actors: new Queue() };
+      lane = { agent: actor.agent, account: this.shares.accountOf(name), actors: new Queue() };
       this.lanes.set(name, lane);
       this.order.push(lane);
     }
@@ -37,20 +42,27 @@ export class ReadyQueue {
 
   /** False if no actor is ready, or if all agents with ready actors must wait. */
   get hasWork(): boolean {
-    for (const { account } of this.lanes.values()) if (!this.shares.isWaiting(account)) return true;
+    for (const lane of this.lanes.values()) {
+      if (!this.isHeld(lane) && !this.shares.isWaiting(lane.account)) return true;
+    }
     return false;
   }
 
-  /** Adds the accounts of the agents with ready actors to the list for `FairShares.choose`. */
-  offer(ready: Account[]): void {
-    for (const { account } of this.lanes.values()) ready.push(account);
+  /** Adds the accounts of the agents with ready actors to the lists for `FairShares.choose`. */
+  offer(ready: Account[], held: Account[]): void {
+    for (const lane of this.lanes.values()) (this.isHeld(lane) ? held : ready).push(lane.account);
+  }
+
+  /** Whether the agent waits for the fuel of a quota. */
+  private isHeld({ agent }: Lane): boolean {
+    return !hasFuel(agent) && agent.name !== this.suspects.tried?.name;
   }
 
   /** Removes and returns the next actor whose agent may run in this batch. */
   take(): Actor | undefined {
     for (let looks = this.order.length; looks > 0; looks--) {
       const lane = this.order.shift()!;
-      if (!this.shares.mayRun(lane.account)) {
+      if (!this.shares.mayRun(lane.account) || this.isHeld(lane)) {
         this.order.push(lane);
         continue;
       }
@@ -59,7 +71,7 @@ export class ReadyQueue {
       if (lane.actors.length > 0) this.order.push(lane);
       // A new map is cheap. A long-lived one that shrinks and grows would fill the old generation of V8 with tables.
       else if (this.length === 0) this.lanes = new Map();
-      else this.lanes.delete(lane.agent);
+      else this.lanes.delete(lane.agent.name);
       return actor;
     }
     return undefined;

@@ -3,6 +3,7 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeededRandom } from "../../../base/random.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
 import type { Actor } from "../state/actor.ts";
+import type { AgentShare } from "../state/agent-share.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
@@ -43,14 +44,24 @@ export interface TurnHost extends MailHost {
 
 export interface TurnPorts extends MailPorts {
   readonly shares: FairShares;
+  readonly memory: MemoryQuotas;
   readonly executor: TurnExecutor;
   readonly random: SeededRandom;
   /** Called when the new code of an upgraded actor has imported its state. The log entry is not durable yet. */
   upgraded(): void;
 }
 
+/** Keeps live actors within their quotas (see ../../worker/quotas/memory-gate.ts). */
+export interface MemoryQuotas {
+  /** Returns whether an actor without live memory may get it now. Otherwise `goOn` is called when it should ask again. */
+  admit(actor: Actor, goOn: (actor: Actor) => void): boolean;
+  /** Called when the actor's turns in a batch have ended. May unload it. */
+  ran(actor: Actor): void;
+}
+
 /** Guards the server against messages that crash it (see crash-suspects.ts). */
-interface CrashGuard {
+export interface CrashGuard {
+  readonly tried: AgentShare | undefined;
   mayRun(message: PendingMessage): boolean;
   isCleared(actor: Actor, message: PendingMessage): boolean;
   hasResult(message: PendingMessage): void;

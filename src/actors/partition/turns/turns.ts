@@ -37,7 +37,9 @@ import {
 } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { chargeFuel } from "../state/quota-use.ts";
 import { ReadyQueue } from "./ready-queue.ts";
+import { StoredGrowth } from "./stored-growth.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
 import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/restore-point.ts";
@@ -77,6 +79,7 @@ export class Turns {
   private readonly counter: SendCounter;
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
+  private readonly growth: StoredGrowth;
   private needReplay: Actor[] = [];
   private planned = 0;
   /** Value of the partition's `elapsedMs` clock when the batch began. */
@@ -87,7 +90,8 @@ export class Turns {
     this.state = host.state;
     this.frames = host.frames;
     this.mail = host.mail;
-    this.ready = new ReadyQueue(host.ports.shares);
+    this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
+    this.growth = new StoredGrowth(host.ports.executor);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
   }
@@ -118,8 +122,8 @@ export class Turns {
 
   // --- Before the batch ---------------------------------------------------------------------------------
 
-  offer(ready: Account[]): void {
-    if (this.mayRun) this.ready.offer(ready);
+  offer(ready: Account[], held: Account[]): void {
+    if (this.mayRun) this.ready.offer(ready, held);
   }
 
   /** Adds turns to the batch, but only turns of the agents that FairShares has chosen. */
@@ -162,6 +166,8 @@ export class Turns {
     } else if (mustUpgrade && mustRestore(actor)) {
       actor.phase = IDLE;
       upgrades.restore(actor);
+    } else if (actor.live === undefined && !this.mayLoad(actor)) {
+      actor.isQueued = true;
     } else if (actor.live === undefined && actor.hasMemory) {
       // Restores the actor's memory before a crash marker for the message is written. A crash during the replay then does
       // not count against this message.
@@ -177,6 +183,13 @@ export class Turns {
     return false;
   }
 
+  private mayLoad(actor: Actor): boolean {
+    const { crashSuspects, ports } = this.host;
+    return actor.agent === crashSuspects.tried || ports.memory.admit(actor, this.queueAgain);
+  }
+
+  private readonly queueAgain = (actor: Actor): void => this.ready.push(actor);
+
   /** Has the memory of an actor rebuilt. The actor handles no messages meanwhile. */
   requestReplay(actor: Actor): void {
     actor.phase = RECOVERING;
@@ -188,9 +201,10 @@ export class Turns {
       actor.phase = IDLE;
       return;
     }
+    const isWatched = this.growth.watch(actor);
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
-    const most = single ? 1 : QUANTUM;
+    const most = single || isWatched ? 1 : QUANTUM;
     let message: PendingMessage | undefined = next;
     for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
       if (k > 0 && !this.host.crashSuspects.mayRun(message)) return;
@@ -222,10 +236,12 @@ export class Turns {
     const { shares } = this.host.ports;
     const { wallMs } = this.host.ports.moment();
     for (let i = from; i < ran; i++) {
-      const status = batch.status[i];
       if (batch.isTooLong(i)) this.startAgain(batch, i);
       if (!batch.hasResult(i)) continue;
+      this.growth.check(batch, i);
+      const status = batch.status[i];
       if (batch.long[i] !== undefined) this.longTurns.applied(batch.actors[i]!);
+      else chargeFuel(batch.actors[i]!.agent, batch.fuel[i]!);
       const { agent, live } = batch.actors[i]!;
       const writtenBytes = agent.isEphemeral ? 0 : batch.ringTo[i]! - batch.ringFrom[i]!;
       const ownMs = batch.long[i] === undefined ? batch.tookMs[i]! : 0;
@@ -246,6 +262,7 @@ export class Turns {
       if (actor.phase !== READY || actor.settledInBatch === batch.number) continue;
       actor.settledInBatch = batch.number;
       actor.phase = IDLE;
+      if (batch.hasResult(i)) this.host.ports.memory.ran(actor);
       this.wake(actor);
     }
   }
@@ -254,6 +271,7 @@ export class Turns {
   private startAgain(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
     this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0);
+    chargeFuel(actor.agent, batch.fuel[i]!);
     this.host.ports.executor.rollBack(actor);
   }
 

@@ -14,6 +14,7 @@ import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import { WorkerCrashed } from "../../log/restart-recovery.ts";
 import { mailboxLevelsBytes } from "../../partition/state/mailbox-levels.ts";
 import type { LoadedModule } from "../../wasm/loaded-module.ts";
+import { actorCountsBytes } from "../../worker/quotas/actor-counts.ts";
 import type { FromWorker, ToWorker, WorkerStart } from "../../worker/worker-protocol.ts";
 import { HangWatchdog } from "./hang-watchdog.ts";
 import { createSlot, noteCrash, type Worker, type WorkerSlot } from "./worker-slot.ts";
@@ -35,7 +36,13 @@ export interface WorkerThreadsOptions {
   /** The data that is the same for all workers. */
   readonly start: Omit<
     WorkerStart,
-    "worker" | "liveInstances" | "replayBytesMax" | "shared" | "suspects" | "mailboxLevels"
+    | "worker"
+    | "liveInstances"
+    | "replayBytesMax"
+    | "shared"
+    | "suspects"
+    | "mailboxLevels"
+    | "actorCounts"
   >;
   readonly startThread: StartThread;
   readonly registry: DeployedAgents;
@@ -63,6 +70,7 @@ export class WorkerThreads {
   readonly #settings = new Map<Setting["kind"], Setting>();
   readonly #suspects = new SharedArrayBuffer(4);
   readonly #mailboxLevels: SharedArrayBuffer;
+  readonly #actorCounts: SharedArrayBuffer;
   readonly #watchdog: HangWatchdog;
   #isStopping = false;
 
@@ -70,6 +78,7 @@ export class WorkerThreads {
     this.#options = options;
     this.#events = events;
     this.#mailboxLevels = new SharedArrayBuffer(mailboxLevelsBytes(options.start.partitions));
+    this.#actorCounts = new SharedArrayBuffer(actorCountsBytes(options.start.partitions));
     this.slots = Array.from({ length: options.workers }, (_, index) => createSlot(index));
     this.#watchdog = new HangWatchdog(this.slots, options.log);
   }
@@ -155,6 +164,7 @@ export class WorkerThreads {
       shared,
       suspects: this.#suspects,
       mailboxLevels: this.#mailboxLevels,
+      actorCounts: this.#actorCounts,
     };
   }
 

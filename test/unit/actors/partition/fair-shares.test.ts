@@ -9,12 +9,14 @@ import { LONG_TURN_FUEL } from "../../../../src/actors/partition/turns/turn-batc
 const UNSAVED_BYTES_MAX = 1000;
 
 const actorOf = (agent: string): Actor =>
-  ({ agent: { name: `${agent.includes("/") ? "" : "one/"}${agent}` } }) as unknown as Actor;
+  ({
+    agent: { name: `${agent.includes("/") ? "" : "one/"}${agent}`, meters: [] },
+  }) as unknown as Actor;
 
 /** Names of the agents whose actors run in the next batch of at most `max` turns. */
 function batch(shares: FairShares, ready: ReadyQueue, max = Infinity): string[] {
   const accounts: Account[] = [];
-  ready.offer(accounts);
+  ready.offer(accounts, []);
   shares.choose(accounts, []);
   const names: string[] = [];
   while (names.length < max) {
@@ -28,7 +30,7 @@ function batch(shares: FairShares, ready: ReadyQueue, max = Infinity): string[] 
 describe("agents that have work", () => {
   test("take turns, however many actors one of them has", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX);
-    const ready = new ReadyQueue(shares);
+    const ready = new ReadyQueue(shares, { tried: undefined });
     for (let i = 0; i < 1000; i++) ready.push(actorOf("many"));
     ready.push(actorOf("one"));
     expect(batch(shares, ready, 3)).toEqual(["many", "one", "many"]);
@@ -36,7 +38,7 @@ describe("agents that have work", () => {
 
   test("run before one that has used more time", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX);
-    const ready = new ReadyQueue(shares);
+    const ready = new ReadyQueue(shares, { tried: undefined });
     ready.push(actorOf("greedy"));
     expect(batch(shares, ready)).toEqual(["greedy"]);
     shares.charge("one/greedy", 1000, 0, 0);
@@ -47,7 +49,7 @@ describe("agents that have work", () => {
 
   test("run first after a pause, but can't save up much unused time", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX);
-    const ready = new ReadyQueue(shares);
+    const ready = new ReadyQueue(shares, { tried: undefined });
     for (const name of ["busy", "idle"]) ready.push(actorOf(name));
     batch(shares, ready);
     shares.charge("one/idle", 0, 0, 0);
@@ -65,7 +67,7 @@ describe("agents that have work", () => {
 
   test("wait for the disk while most of the unsaved bytes are theirs", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX);
-    const ready = new ReadyQueue(shares);
+    const ready = new ReadyQueue(shares, { tried: undefined });
     for (const name of ["writer", "modest"]) ready.push(actorOf(name));
     batch(shares, ready);
     const frame: Written[] = [];
@@ -84,7 +86,7 @@ describe("namespaces that have work", () => {
 
   function busy(agents: readonly string[]) {
     const shares = new FairShares(UNSAVED_BYTES_MAX);
-    const ready = new ReadyQueue(shares);
+    const ready = new ReadyQueue(shares, { tried: undefined });
     for (const agent of agents) ready.push(actorOf(agent));
     /** Lets each turn end with `finish`, and makes its agent ready again. Returns the agents of all turns. */
     const run = (turns: number, finish: (agent: string) => unknown) =>

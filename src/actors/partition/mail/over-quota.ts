@@ -1,0 +1,42 @@
+/**
+ * Refuses messages of agents and schedules that would create an actor over a quota. The use of a quota is not logged, so
+ * the entry of such a message gets a flag, from which recovery learns the decision.
+ */
+import { TEAMS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { ACCEPTED_OVER_ACTORS, ACCEPTED_OVER_STORAGE } from "../../../storage/frame-codec.ts";
+import { agentOf } from "../../message/address.ts";
+import { envelopeParts, receiverHash } from "../../message/envelope.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import { growthRefusal, newActorRefusal } from "../state/quota-use.ts";
+import type { QuotaCode, QuotaRefusal } from "../state/quota-use.ts";
+
+/** Returns the flag for the entry or the effect that has the message, or 0 if no quota refuses it. */
+export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: number): number {
+  if (!state.limitsNewActors || state.clusterVersion < TEAMS_CLUSTER_VERSION) return 0;
+  const { actor, share } = receiverAt(state, bytes, offset);
+  const refusal = actor === undefined ? share && newActorRefusal(share) : undefined;
+  if (refusal === undefined) return 0;
+  return refusal.code === "ACTOR_QUOTA_EXCEEDED" ? ACCEPTED_OVER_ACTORS : ACCEPTED_OVER_STORAGE;
+}
+
+/** Returns the refusal that the flags of an entry or an effect record. */
+export function overQuotaCode(flags: number): QuotaCode | undefined {
+  if ((flags & ACCEPTED_OVER_ACTORS) !== 0) return "ACTOR_QUOTA_EXCEEDED";
+  return (flags & ACCEPTED_OVER_STORAGE) !== 0 ? "STORAGE_QUOTA_EXCEEDED" : undefined;
+}
+
+/** Returns a refusal if a quota keeps a dead letter from being retried. */
+export function retryRefusal(state: PartitionState, envelope: Buffer): QuotaRefusal | undefined {
+  const { actor, share } = receiverAt(state, envelope, 0);
+  return share && (actor === undefined ? newActorRefusal(share) : growthRefusal(share));
+}
+
+/** Returns the receiver of a message if it exists, and its agent if that is deployed. */
+export function receiverAt(state: PartitionState, bytes: Buffer, offset: number) {
+  const { receiver, extensions } = envelopeParts(bytes, offset);
+  const hash = receiverHash(bytes, offset);
+  const actor = state.actors.find(hash, bytes, receiver, extensions - receiver);
+  if (actor !== undefined) return { actor, share: actor.agent };
+  const agent = agentOf(bytes.toString("latin1", receiver, extensions));
+  return { actor, share: state.agents.get(agent) };
+}

@@ -1,0 +1,46 @@
+/** The queries with which one node collects the use of all workers, and hands out their parts of the quotas. */
+import type { Quota } from "../agent/quota.ts";
+import type { Grant } from "./state/meter.ts";
+
+/** Both concern the whole worker that has the partition. They are answered at once, and change nothing that is logged. */
+export type QuotaQuery =
+  /** Requests a `WorkerReport`. Without `isAll`, it has only the agents and namespaces that have a quota. */
+  | { readonly kind: "quota-use"; readonly partition: number; readonly isAll: boolean }
+  | {
+      readonly kind: "quota-grants";
+      readonly partition: number;
+      /** Another worker ignores the grants. */
+      readonly worker: number;
+      readonly grants: readonly NamedGrant[];
+    };
+
+export interface NamedGrant extends Grant {
+  readonly name: string;
+  /** The `fuel` and the `quota` of the report from which the grant was computed. */
+  readonly reportedFuel: number;
+  readonly quota: Quota;
+}
+
+export interface WorkerReport {
+  /** Random number that the worker has for its life. */
+  readonly worker: number;
+  /** The worker's partitions. The lists in `uses` have a number for each. */
+  readonly partitions: readonly number[];
+  readonly uses: readonly ReportedUse[];
+}
+
+/** The use of an agent or a namespace. Fuel, times and shortages are totals since the worker started. */
+export interface ReportedUse {
+  readonly name: string;
+  readonly quota: Quota;
+  readonly fuel: number;
+  /** Average of the last seconds. */
+  readonly fuelPerSecond: number;
+  readonly memoryBytes: number;
+  readonly memoryShortages: number;
+  readonly waitedForFuelMs: number;
+  readonly waitedForMemoryMs: number;
+  readonly actors: readonly number[];
+  readonly storedBytes: readonly number[];
+  readonly dataBytes: readonly number[];
+}

@@ -1,0 +1,84 @@
+/** Counts what actors use against the quotas of their agent and their namespace, and says what these quotas refuse. */
+import type { Actor } from "./actor.ts";
+import type { AgentShare } from "./agent-share.ts";
+import type { Meter } from "./meter.ts";
+
+export type QuotaCode = "ACTOR_QUOTA_EXCEEDED" | "STORAGE_QUOTA_EXCEEDED";
+
+export interface QuotaRefusal {
+  readonly code: QuotaCode;
+  readonly reason: string;
+}
+
+export function isQuotaCode(code: string): code is QuotaCode {
+  return code === "ACTOR_QUOTA_EXCEEDED" || code === "STORAGE_QUOTA_EXCEEDED";
+}
+
+export function chargeFuel({ meters }: AgentShare, fuel: number): void {
+  for (const meter of meters) {
+    meter.fuel += fuel;
+    meter.fuelLeft -= fuel;
+  }
+}
+
+/** Returns whether the agent's turns may start. Called when it has ready actors, which otherwise count as waiting. */
+export function hasFuel({ meters }: AgentShare): boolean {
+  let has = true;
+  for (const meter of meters) {
+    if (meter.fuelLeft > 0) continue;
+    meter.lacksFuel = true;
+    has = false;
+  }
+  return has;
+}
+
+/** Called by the executor when the size of the actor's live memory may have changed. `bytes` is 0 if it has none. */
+export function countMemory(actor: Actor, bytes: number): void {
+  const grown = bytes - actor.countedBytes;
+  if (grown === 0) return;
+  actor.countedBytes = bytes;
+  for (const meter of actor.agent.meters) {
+    meter.memoryBytes += grown;
+    if (bytes === 0) meter.live.delete(actor);
+    else {
+      meter.live.add(actor);
+      meter.actorBytes = bytes;
+    }
+  }
+}
+
+/** Returns a refusal if the agent may not get one more actor. */
+export function newActorRefusal(agent: AgentShare): QuotaRefusal | undefined {
+  for (const meter of agent.meters) {
+    const { actorsMax = Infinity } = meter.quota;
+    if (meter.actorCount < actorsMax) continue;
+    const reason = `${subjectOf(meter)} has ${meter.actorCount} actors, and its quota actorsMax is ${actorsMax}.`;
+    return { code: "ACTOR_QUOTA_EXCEEDED", reason };
+  }
+  return growthRefusal(agent);
+}
+
+/** Returns a refusal if the memory and the key-value state of the agent's actors may not grow. */
+export function growthRefusal(agent: AgentShare): QuotaRefusal | undefined {
+  for (const meter of agent.meters) if (meter.isFullOfData) return storageRefusal(agent, meter);
+  return undefined;
+}
+
+/** Returns a refusal if the agent may not get a send of a client, which would be stored until it is handled. */
+export function sendRefusal(agent: AgentShare): QuotaRefusal | undefined {
+  for (const meter of agent.meters) {
+    const { storedBytesMax = Infinity } = meter.quota;
+    if (meter.grant.storedBytes >= storedBytesMax) return storageRefusal(agent, meter);
+  }
+  return undefined;
+}
+
+function storageRefusal(agent: AgentShare, meter: Meter<Actor>): QuotaRefusal | undefined {
+  if (agent.isEphemeral) return undefined;
+  const reason = `${subjectOf(meter)} stores ${meter.grant.storedBytes} bytes, and its quota storedBytesMax is ${meter.quota.storedBytesMax}.`;
+  return { code: "STORAGE_QUOTA_EXCEEDED", reason };
+}
+
+function subjectOf({ name }: Meter<Actor>): string {
+  return `The ${name.includes("/") ? "agent" : "namespace"} ${name}`;
+}

@@ -1,0 +1,83 @@
+/**
+ * Fails the turns that make an actor larger while images and key-value state fill the quota `storedBytesMax`. Turns that
+ * only read or delete go on, so that the agent can get back under its quota. A failed turn is never replayed, so recovery
+ * does not depend on the quota.
+ */
+import { uint16At, uint32At } from "../../../base/bytes.ts";
+import {
+  EFFECT_AT_KIND,
+  EFFECT_AT_NUMBER,
+  EFFECT_AT_SHORT,
+  EFFECT_KEYED_HEADER_BYTES,
+  EFFECT_STATE_DELETE,
+  EFFECT_STATE_PUT,
+} from "../../message/effects.ts";
+import { FLAG_CANCEL, FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
+import type { Actor } from "../state/actor.ts";
+import { growthRefusal } from "../state/quota-use.ts";
+import { TURN_FAILED, type TurnBatch, type TurnExecutor } from "./turn-batch.ts";
+
+export class StoredGrowth {
+  private readonly executor: TurnExecutor;
+  /** Actors whose next turn may not grow, with the size of their memory before it. */
+  private readonly watched = new Map<Actor, number>();
+
+  constructor(executor: TurnExecutor) {
+    this.executor = executor;
+  }
+
+  /** Called before an actor's turns are planned. Returns true if only one may be planned, because it may be undone. */
+  watch(actor: Actor): boolean {
+    if (growthRefusal(actor.agent) === undefined) {
+      if (this.watched.size > 0) this.watched.delete(actor);
+      return false;
+    }
+    // An actor that was reset gets its initial memory again, which is not stored.
+    this.watched.set(actor, actor.live?.memoryBytes ?? Infinity);
+    return true;
+  }
+
+  /** Marks a turn with a result as failed if it has made its actor larger. Called before the result is applied. */
+  check(batch: TurnBatch, i: number): void {
+    if (this.watched.size === 0) return;
+    const actor = batch.actors[i]!;
+    const memoryBytes = this.watched.get(actor);
+    this.watched.delete(actor);
+    if (memoryBytes === undefined || batch.status[i] === TURN_FAILED || isExempt(batch, i)) return;
+    const hasGrown =
+      (actor.live?.memoryBytes ?? 0) > memoryBytes ||
+      stateGrowth(actor, batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!) > 0;
+    const refusal = hasGrown ? growthRefusal(actor.agent) : undefined;
+    if (refusal === undefined) return;
+    // The actor already has the memory that the other thread has made.
+    if (batch.long[i] !== undefined) this.executor.drop(actor);
+    batch.fail(i, { ...refusal, isFinal: true });
+  }
+}
+
+/** The sends of clients were acknowledged while the quota had space for them. A cancel message must not be lost. */
+function isExempt(batch: TurnBatch, i: number): boolean {
+  const message = batch.messages[i]!;
+  const { flags } = batch.handlers[i] ?? message;
+  const isSendOfClient = (flags & (FLAG_CLIENT | FLAG_WANTS_REPLY)) === FLAG_CLIENT;
+  return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
+}
+
+/** Returns the number of bytes by which the effects would enlarge the actor's key-value state. */
+function stateGrowth({ state }: Actor, effects: Buffer, from: number, to: number): number {
+  const sizes = new Map<string, number>();
+  for (let at = from; at < to; at += uint32At(effects, at)) {
+    const kind = effects[at + EFFECT_AT_KIND];
+    if (kind !== EFFECT_STATE_PUT && kind !== EFFECT_STATE_DELETE) continue;
+    const keyAt = at + EFFECT_KEYED_HEADER_BYTES;
+    const key = effects.toString("latin1", keyAt, keyAt + uint16At(effects, at + EFFECT_AT_SHORT));
+    const bytes = key.length + uint32At(effects, at + EFFECT_AT_NUMBER);
+    sizes.set(key, kind === EFFECT_STATE_PUT ? bytes : 0);
+  }
+  let growth = 0;
+  for (const [key, bytes] of sizes) {
+    const before = state.get(key);
+    growth += bytes - (before === undefined ? 0 : key.length + before.length);
+  }
+  return growth;
+}

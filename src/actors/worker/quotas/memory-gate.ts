@@ -1,0 +1,156 @@
+/**
+ * Keeps the live actors of a worker within its parts of the quotas `memoryBytesMax`.
+ *
+ * Owns the actors that wait for memory. They keep the phase `ready`, but are in no ready queue.
+ * 1. Idle actors are unloaded first, the least recently used one first. If that is not enough, the actor waits.
+ * 2. One durable actor gets memory in any case, so there is always progress.
+ * 3. Busy actors take turns with those that wait, so that no actor waits for ever.
+ */
+import { Queue } from "../../../base/collections/queue.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import type { Meter } from "../../partition/state/meter.ts";
+import type { MemoryQuotas } from "../../partition/turns/turn-host.ts";
+
+/** Time for which actors wait before a busy one is unloaded for them. */
+const SWAP_MS = 100;
+/** Size assumed for the first actor of an agent. */
+const FIRST_ACTOR_BYTES = 65_536;
+
+interface Waiter {
+  readonly actor: Actor;
+  readonly goOn: (actor: Actor) => void;
+}
+
+export class MemoryGate implements MemoryQuotas {
+  private readonly unload: (actor: Actor) => void;
+  /** By agent. The agent whose actor got memory last is last. */
+  private readonly waiting = new Map<string, Queue<Waiter>>();
+  /** Actors that may get memory but don't have it yet, with their expected sizes. */
+  private readonly admitted = new Map<Actor, number>();
+  private readonly reservedBytes = new Map<Meter<Actor>, number>();
+  /** Meters that have no space for an actor that waits. */
+  private readonly full = new Set<Meter<Actor>>();
+  /** Time for which actors have waited since the meter last gave memory to one. */
+  private readonly stalledMs = new Map<Meter<Actor>, number>();
+
+  /** `unload` takes an image of the actor and drops its live memory. */
+  constructor(unload: (actor: Actor) => void) {
+    this.unload = unload;
+  }
+
+  admit(actor: Actor, goOn: (actor: Actor) => void): boolean {
+    const { name, meters } = actor.agent;
+    if (this.admitted.has(actor) || !meters.some(isLimited)) return true;
+    if (!this.waiting.has(name) && this.tryAdmit(actor)) return true;
+    const queue = this.waiting.get(name) ?? new Queue();
+    this.waiting.set(name, queue);
+    queue.push({ actor, goOn });
+    return false;
+  }
+
+  ran(actor: Actor): void {
+    for (const meter of actor.agent.meters) {
+      if (!isLimited(meter) || !meter.live.delete(actor)) continue;
+      meter.live.add(actor);
+      if (meter.memoryBytes > meter.grant.memoryBytes) {
+        meter.memoryShortages++;
+        this.free(meter, meter.grant.memoryBytes, actor);
+      }
+      const isOver = meter.memoryBytes > meter.grant.memoryBytes && meter.live.size > 1;
+      const isSwapDue = (this.stalledMs.get(meter) ?? 0) >= SWAP_MS;
+      if (!(isOver || isSwapDue) || !mayUnload(actor)) continue;
+      this.stalledMs.delete(meter);
+      this.unload(actor);
+    }
+  }
+
+  /** Counts time that has passed for the actors that wait. */
+  advance(passedMs: number): void {
+    for (const meter of this.full) {
+      meter.waitedForMemoryMs += passedMs;
+      this.stalledMs.set(meter, (this.stalledMs.get(meter) ?? 0) + passedMs);
+    }
+  }
+
+  /** Gives free memory to the actors that wait. Called after each batch. */
+  step(): void {
+    if (this.admitted.size + this.waiting.size + this.full.size === 0) return;
+    for (const [actor, bytes] of this.admitted) {
+      if (needsMemory(actor)) continue;
+      this.admitted.delete(actor);
+      this.reserve(actor, -bytes);
+    }
+    this.full.clear();
+    // An agent that is put at the end is visited again.
+    for (const [name, queue] of this.waiting) {
+      const { actor, goOn } = queue.peek()!;
+      if (needsMemory(actor) && !this.tryAdmit(actor)) continue;
+      queue.shift();
+      goOn(actor);
+      this.waiting.delete(name);
+      if (queue.length > 0) this.waiting.set(name, queue);
+    }
+    for (const meter of this.stalledMs.keys())
+      if (!this.full.has(meter)) this.stalledMs.delete(meter);
+  }
+
+  /** Unloads idle actors other than `kept`, until the meter has at most `bytesMax`. */
+  free(meter: Meter<Actor>, bytesMax: number, kept?: Actor): void {
+    for (const actor of meter.live) {
+      if (meter.memoryBytes <= bytesMax) return;
+      if (actor !== kept && mayUnload(actor)) this.unload(actor);
+    }
+  }
+
+  private tryAdmit(actor: Actor): boolean {
+    const { meters } = actor.agent;
+    const own = meters[0]!;
+    // Until an actor of the agent has shown its size, they get memory one at a time.
+    if (own.actorBytes === 0 && this.reservedBytes.has(own)) return false;
+    const bytes = own.actorBytes || FIRST_ACTOR_BYTES;
+    for (const meter of meters) {
+      if (!isLimited(meter)) continue;
+      if (this.full.has(meter) || !this.makeSpace(meter, actor, bytes)) {
+        this.full.add(meter);
+        return false;
+      }
+    }
+    for (const meter of meters) this.stalledMs.delete(meter);
+    this.admitted.set(actor, bytes);
+    this.reserve(actor, bytes);
+    return true;
+  }
+
+  private makeSpace(meter: Meter<Actor>, { agent }: Actor, bytes: number): boolean {
+    const reserved = this.reservedBytes.get(meter) ?? 0;
+    const bytesMax = meter.grant.memoryBytes - reserved - bytes;
+    if (meter.memoryBytes <= bytesMax) return true;
+    meter.memoryShortages++;
+    this.free(meter, bytesMax);
+    if (meter.memoryBytes <= bytesMax) return true;
+    if (reserved > 0) return false;
+    // Ephemeral actors are never unloaded. They must neither block durable ones, nor grow in number.
+    if (agent.isEphemeral) return meter.live.size === 0;
+    return meter.live.values().every((live) => live.agent.isEphemeral);
+  }
+
+  private reserve({ agent }: Actor, bytes: number): void {
+    for (const meter of agent.meters) {
+      const reserved = (this.reservedBytes.get(meter) ?? 0) + bytes;
+      if (reserved === 0) this.reservedBytes.delete(meter);
+      else this.reservedBytes.set(meter, reserved);
+    }
+  }
+}
+
+function isLimited({ quota }: Meter<Actor>): boolean {
+  return quota.memoryBytesMax !== undefined;
+}
+
+function needsMemory({ live, phase: { kind } }: Actor): boolean {
+  return live === undefined && (kind === "ready" || kind === "recovering" || kind === "running");
+}
+
+function mayUnload({ phase: { kind }, agent, unwritten }: Actor): boolean {
+  return (kind === "idle" || kind === "backoff") && !agent.isEphemeral && unwritten === 0;
+}

@@ -1,0 +1,187 @@
+/**
+ * The quotas of agents and namespaces on one worker. Reports the worker's use, and takes its parts of the quotas from the
+ * node that keeps them (../../admin/quotas/quota-keeper.ts).
+ *
+ * Owns one meter for each agent and namespace, which all partitions of the worker share. If no grants arrive, the worker
+ * goes on with the last ones.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Quota } from "../../agent/quota.ts";
+import type {
+  NamedGrant,
+  QuotaQuery,
+  ReportedUse,
+  WorkerReport,
+} from "../../partition/quota-reports.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import { Meter, NO_QUOTA, ownGrant, SAVED_FUEL_SECONDS } from "../../partition/state/meter.ts";
+import type { PartitionState } from "../../partition/state/partition-state.ts";
+import type { ActorCounts } from "./actor-counts.ts";
+import { MemoryGate } from "./memory-gate.ts";
+
+/** The reported rate of fuel is the average of one to two such windows. */
+const RATE_WINDOW_MS = 3000;
+
+export interface WorkerQuotasPorts {
+  /** Random number that tells this worker from all others. */
+  readonly worker: number;
+  readonly counts: ActorCounts;
+  monotonicMs(): number;
+  /** Returns the states of the worker's partitions. */
+  states(): PartitionState[];
+  unload(actor: Actor): void;
+}
+
+/** The fuel that each meter had counted at a time. */
+interface FuelMark {
+  readonly atMs: number;
+  readonly fuel: ReadonlyMap<Meter<Actor>, number>;
+}
+
+export class WorkerQuotas {
+  readonly memory: MemoryGate;
+  private readonly ports: WorkerQuotasPorts;
+  private readonly meters = new Map<string, Meter<Actor>>();
+  /** The meters that have a quota, each with the fuel that it had counted at its newest grant. */
+  private readonly limited = new Map<Meter<Actor>, number>();
+  private nowMs = 0;
+  private marks: readonly [older: FuelMark, newer: FuelMark];
+
+  constructor(ports: WorkerQuotasPorts) {
+    this.ports = ports;
+    this.memory = new MemoryGate((actor) => ports.unload(actor));
+    this.marks = [this.markAt(-Infinity), this.markAt(-Infinity)];
+  }
+
+  /** Takes the quotas from the partition. Called after its recovery, and when its agents or namespaces have changed. */
+  review(state: PartitionState): void {
+    this.advance();
+    const counts = new Map<string, number>();
+    for (const share of state.agents.values()) {
+      share.meters = [this.meterOf(share.name), this.meterOf(share.namespace)];
+      for (const { name } of share.meters)
+        counts.set(name, (counts.get(name) ?? 0) + share.actors.size);
+    }
+    state.limitsNewActors = false;
+    for (const [name, meter] of this.meters) {
+      const { quota = NO_QUOTA } =
+        state.agents.get(name)?.revision.manifest ?? state.namespaces.get(name) ?? {};
+      if (quota !== meter.quota) this.setQuota(meter, quota);
+      if (meter.actors !== undefined) meter.actors[state.id] = counts.get(name) ?? 0;
+      state.limitsNewActors ||= (quota.actorsMax ?? quota.storedBytesMax) !== undefined;
+    }
+  }
+
+  closed(partition: number): void {
+    this.ports.counts.clear(partition);
+  }
+
+  private meterOf(name: string): Meter<Actor> {
+    const meter = this.meters.get(name) ?? new Meter(name);
+    this.meters.set(name, meter);
+    return meter;
+  }
+
+  private setQuota(meter: Meter<Actor>, quota: Quota): void {
+    const isSame = isDeepStrictEqual(quota, meter.quota);
+    meter.quota = quota;
+    if (isSame) return;
+    const own = ownGrant(quota);
+    const { storedBytes, dataBytes } = quota.storedBytesMax === undefined ? own : meter.grant;
+    const { actors } = quota.actorsMax === undefined ? own : meter.grant;
+    meter.grant = { ...own, actors, storedBytes, dataBytes };
+    meter.fuelLeft = own.fuel === Infinity ? Infinity : Math.min(meter.fuelLeft, own.fuel);
+    meter.actors = quota.actorsMax === undefined ? undefined : this.ports.counts.rowOf(meter.name);
+    if (Object.keys(quota).length > 0) this.limited.set(meter, -1);
+    else this.limited.delete(meter);
+  }
+
+  /** Adds the fuel of the time that has passed. Called before each batch. */
+  advance(): void {
+    const nowMs = this.ports.monotonicMs();
+    const passedMs = nowMs - this.nowMs;
+    this.nowMs = nowMs;
+    const [, newer] = this.marks;
+    if (nowMs - newer.atMs >= RATE_WINDOW_MS) {
+      const isOld = nowMs - newer.atMs >= 2 * RATE_WINDOW_MS;
+      this.marks = [isOld ? this.markAt(nowMs - RATE_WINDOW_MS) : newer, this.markAt(nowMs)];
+    }
+    this.memory.advance(passedMs);
+    for (const meter of this.limited.keys()) {
+      if (meter.lacksFuel) meter.waitedForFuelMs += passedMs;
+      meter.lacksFuel = false;
+      const { fuelPerSecond } = meter.grant;
+      if (fuelPerSecond === Infinity) continue;
+      const refilled = meter.fuelLeft + (fuelPerSecond * passedMs) / 1000;
+      meter.fuelLeft = Math.min(refilled, meter.quota.fuelPerSecond! * SAVED_FUEL_SECONDS);
+    }
+  }
+
+  private markAt(atMs: number): FuelMark {
+    return { atMs, fuel: new Map(this.meters.values().map((meter) => [meter, meter.fuel])) };
+  }
+
+  /** Time until ready actors that lack fuel can run. Infinity if there are none. */
+  get wakeInMs(): number {
+    let soonest = Infinity;
+    for (const { lacksFuel, fuelLeft, grant } of this.limited.keys()) {
+      if (lacksFuel) soonest = Math.min(soonest, (-fuelLeft / grant.fuelPerSecond) * 1000);
+    }
+    return soonest;
+  }
+
+  answer(query: QuotaQuery): WorkerReport | undefined {
+    this.advance();
+    if (query.kind === "quota-use") return this.report(query.isAll);
+    if (query.worker === this.ports.worker) for (const grant of query.grants) this.take(grant);
+    return undefined;
+  }
+
+  private take(grant: NamedGrant): void {
+    const meter = this.meters.get(grant.name);
+    if (meter === undefined || !isDeepStrictEqual(grant.quota, meter.quota)) return;
+    meter.grant = grant;
+    meter.fuelLeft = grant.fuel - (meter.fuel - grant.reportedFuel);
+    // The actor that ran last stays while it has turns, even if it alone is too large.
+    const isBusy = this.limited.get(meter) !== meter.fuel;
+    this.limited.set(meter, meter.fuel);
+    if (meter.memoryBytes <= grant.memoryBytes) return;
+    this.memory.free(meter, grant.memoryBytes, isBusy ? [...meter.live].at(-1) : undefined);
+  }
+
+  private report(isAll: boolean): WorkerReport {
+    const states = this.ports.states();
+    const meters = isAll ? this.meters.values() : this.limited.keys();
+    const uses = new Map(meters.map((meter) => [meter.name, this.useOf(meter, states)]));
+    for (const [i, { agents }] of states.entries()) {
+      for (const share of agents.values()) {
+        for (const { name } of share.meters) {
+          const use = uses.get(name);
+          if (use === undefined) continue;
+          use.actors[i]! += share.actors.size;
+          if (share.isEphemeral) continue;
+          use.dataBytes[i]! += share.dataBytes;
+          use.storedBytes[i]! += share.dataBytes + share.heldBytes;
+        }
+      }
+    }
+    const partitions = states.map(({ id }) => id);
+    return { worker: this.ports.worker, partitions, uses: [...uses.values()] };
+  }
+
+  /** Returns the meter's use without that of the partitions' actors. */
+  private useOf(meter: Meter<Actor>, states: readonly PartitionState[]) {
+    const { name, quota, fuel, memoryBytes, memoryShortages } = meter;
+    const { waitedForFuelMs, waitedForMemoryMs } = meter;
+    const [since] = this.marks;
+    const fuelPerSecond =
+      ((fuel - (since.fuel.get(meter) ?? 0)) * 1000) / (this.nowMs - since.atMs);
+    return {
+      ...{ name, quota, fuel, fuelPerSecond, memoryBytes, memoryShortages },
+      ...{ waitedForFuelMs, waitedForMemoryMs },
+      actors: states.map(() => 0),
+      dataBytes: states.map(() => 0),
+      storedBytes: states.map(({ deadLetters }) => deadLetters.bytesOf(name)),
+    } satisfies ReportedUse;
+  }
+}
