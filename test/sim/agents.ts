@@ -3,6 +3,7 @@ import { hashAddressText, partitionOf } from "../../src/actors/message/address.t
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import type { AgentManifest, SupervisionGroup } from "../../src/actors/agent/manifest.ts";
 import type { Schedule } from "../../src/actors/agent/schedules.ts";
+import { ACTORS_MAX, quotaOf } from "./quotas.ts";
 import type { Swarm } from "./swarm.ts";
 
 export const WORK = "sim/work";
@@ -56,6 +57,8 @@ function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
     const strategy = swarm.seed % 2 === 0 ? "one_for_all" : "rest_for_one";
     groups.push({ name: "all", strategy, members: groupMembers(swarm.partitions) });
   }
+  const quota =
+    agent === REENTRANT ? { actorsMax: ACTORS_MAX } : quotaOf(id + swarm.seed, agent === EPHEMERAL);
   return {
     namespace,
     name,
@@ -91,6 +94,7 @@ function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
     schedules:
       agent === WORK && swarm.limits.frameBytesMax >= SCHEDULE_FRAME_BYTES ? [schedule()] : [],
     http: [],
+    quota: swarm.hasQuotas ? quota : undefined,
   };
 }
 

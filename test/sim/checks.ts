@@ -15,6 +15,8 @@ import { Ledger, type LedgerPorts } from "./ledger.ts";
 import { tokenOf } from "./plan.ts";
 import type { SendStream } from "./send-stream.ts";
 import { Shadow } from "./shadow.ts";
+import { REENTRANT } from "./agents.ts";
+import { ACTORS_MAX, checkCounts } from "./quotas.ts";
 import { difference } from "./state-dump.ts";
 import type { Swarm } from "./swarm.ts";
 
@@ -99,6 +101,7 @@ export class Checks {
       clients.size <= limits.clientIdsMax,
       () => `${clients.size} client ids of ${limits.clientIdsMax}`,
     );
+    if (this.ports.swarm.hasQuotas) checkCounts(processor.state, this.ports.coverage);
     if (this.ports.random.chance(COMPARED)) this.compare(processor, "state compared live");
   }
 
@@ -158,6 +161,7 @@ export class Checks {
     for (const token of this.ledger.born) this.checkEnded(token);
     this.checkPoison(clients);
     this.checkCallers();
+    this.checkActorsMax();
     for (const actor of this.diverged) {
       promise(this.ledger.drifted.has(actor), () => `${actor} diverged and never drifted`);
     }
@@ -169,6 +173,16 @@ export class Checks {
       isDead || this.ledger.handled.has(token),
       () => `${token} was neither handled nor is it a dead letter`,
     );
+  }
+
+  /** Several nodes can exceed the quota, and so can a node while it recovers partitions. */
+  private checkActorsMax(): void {
+    const { hasQuotas, nodes, faults } = this.ports.swarm;
+    if (!hasQuotas || nodes > 1 || faults.size > 0) return;
+    const actors = this.shadows.flatMap(({ state }) => [
+      ...(state.agents.get(REENTRANT)?.actors ?? []),
+    ]);
+    promise(actors.length <= ACTORS_MAX, () => `${REENTRANT} has ${actors.length} actors`);
   }
 
   /** Checks that exactly those messages were refused that their receivers did not allow when they arrived. */

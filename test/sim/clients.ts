@@ -32,7 +32,12 @@ const SEND_MS_MAX = 15_000;
 const ASK_TIMEOUTS_MS = [100, 3000, 20_000];
 /** Failures after which the message is kept. A later ask with the same id may then get a reply. */
 const KEPT_FAILURES = new Set(["AGENT_SUSPENDED", "ACTOR_QUARANTINED"]);
-const FINAL_REFUSALS = new Set(["AGENT_NOT_FOUND", "MESSAGE_TOO_LARGE"]);
+const FINAL_REFUSALS = new Set([
+  "AGENT_NOT_FOUND",
+  "MESSAGE_TOO_LARGE",
+  "ACTOR_QUOTA_EXCEEDED",
+  "STORAGE_QUOTA_EXCEEDED",
+]);
 
 /** Trace of every second request. Messages that result from the request have the same trace, also in replay. */
 const TRACEPARENT = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";

@@ -18,6 +18,7 @@ import {
   WORK,
 } from "./agents.ts";
 import { tokenOf } from "./plan.ts";
+import { quotaOf } from "./quotas.ts";
 import type { SimNode } from "./sim-node.ts";
 import { pick } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
@@ -203,7 +204,10 @@ export class Operator {
     const lists = [[], [], ["*"], ["sim", "other"], [WORK], [FOREIGN]];
     const rules = ["sim", "other"]
       .filter(() => random.chance(0.8))
-      .map((name) => [name, { callers: pick(random, lists) }] as const);
+      .map((name) => {
+        const quota = swarm.hasQuotas ? quotaOf(this.generation, name === "sim") : undefined;
+        return [name, { callers: pick(random, lists), quota }] as const;
+      });
     this.each({ kind: "namespaces", generation: ++this.generation, rules });
   }
 

@@ -29,6 +29,7 @@ import type {
   RehearsalOutcome,
   ReplayBase,
 } from "../../src/actors/partition/turns/turn-batch.ts";
+import { countMemory } from "../../src/actors/partition/state/quota-use.ts";
 import { envelopeFlags } from "../../src/actors/message/envelope.ts";
 import { EffectRing } from "../../src/actors/message/effects.ts";
 import { jobOf, outcomeOf, planAlone } from "../../src/actors/wasm/long-turns/job.ts";
@@ -36,6 +37,7 @@ import { TurnContext } from "../../src/actors/wasm/host/turn-context.ts";
 import type { Coverage } from "./coverage.ts";
 import { SimFailure, promise } from "./failure.ts";
 import { Guest } from "./guest.ts";
+import { TURN_FUEL } from "./quotas.ts";
 import { ProcessCrash, newMemory, runScript } from "./script.ts";
 import type { Memory } from "./script.ts";
 
@@ -108,11 +110,11 @@ export class ScriptedExecutor implements TurnExecutor {
         batch.ringFrom[i] = batch.ringTo[i] = batch.ring.cursor;
       } else if (batch.long[i] !== undefined) {
         const memory = batch.takeResult(i);
-        if (memory !== undefined) actor.live = new ScriptedMemory(memory as Memory);
+        if (memory !== undefined) setLive(actor, new ScriptedMemory(memory as Memory));
         this.ports.coverage.hit("long turn applied");
       } else {
         const isLong = !actor.agent.isEphemeral && this.ports.random.chance(IS_LONG);
-        batch.fuel[i] = isLong ? LONG_TURN_FUEL : 0;
+        batch.fuel[i] = isLong ? LONG_TURN_FUEL : fuelOf(actor);
         this.runTurn(batch, i, actor);
         if (isLong) batch.stopLong(i);
       }
@@ -187,7 +189,7 @@ export class ScriptedExecutor implements TurnExecutor {
     const { batch } = this;
     const job = structuredClone(jobOf(turn, undefined, undefined));
     const actor = planAlone(batch, job);
-    actor.live = new ScriptedMemory(memory);
+    setLive(actor, new ScriptedMemory(memory));
     batch.fuel[0] = LONG_TURN_FUEL;
     this.runTurn(batch, 0, actor);
     return { ...outcomeOf(batch), memory };
@@ -197,7 +199,7 @@ export class ScriptedExecutor implements TurnExecutor {
     const undo = (actor.live as ScriptedMemory | undefined)?.undo;
     const { coverage } = this.ports;
     coverage.hit(undo === undefined ? "turn rolled back by replay" : "turn rolled back by image");
-    actor.live = undo === undefined ? undefined : new ScriptedMemory(undo);
+    setLive(actor, undo === undefined ? undefined : new ScriptedMemory(undo));
     actor.guardedTurns = GUARDED_TURNS;
     return undo !== undefined;
   }
@@ -208,13 +210,13 @@ export class ScriptedExecutor implements TurnExecutor {
   }
 
   startReplay(actor: Actor, idPrefix: Buffer, base: ReplayBase | undefined): void {
-    actor.live = undefined;
+    setLive(actor, undefined);
     const state = base?.state ?? new Map(actor.baseState);
     const handlers = base?.handlers ?? new Map<number, Handler>();
     this.replays.set(actor, { state, handlers, idPrefix });
     if (base === undefined) return;
     this.ports.coverage.hit("actor restored from an image");
-    actor.live = new ScriptedMemory(JSON.parse(base.memory.toString()) as Memory);
+    setLive(actor, new ScriptedMemory(JSON.parse(base.memory.toString()) as Memory));
   }
 
   replay(actor: Actor, turn: ReplayTurn): ReplayResult {
@@ -272,7 +274,7 @@ export class ScriptedExecutor implements TurnExecutor {
   }
 
   replayImport(actor: Actor, { state }: ReplayImport): ReplayResult {
-    actor.live = new ScriptedMemory(imported(state));
+    setLive(actor, new ScriptedMemory(imported(state)));
     return { kind: "ok" };
   }
 
@@ -283,14 +285,14 @@ export class ScriptedExecutor implements TurnExecutor {
     const state = Buffer.from(JSON.stringify({ padding, memory: liveOf(actor).memory }));
     if (random.chance(REFUSES_STATE)) {
       coverage.hit("actor could not go over to another version");
-      actor.live = undefined;
+      setLive(actor, undefined);
       return {
         kind: "failed",
         code: "UPGRADE_FAILED",
         reason: "the new version refused the state",
       };
     }
-    actor.live = new ScriptedMemory(imported(state));
+    setLive(actor, new ScriptedMemory(imported(state)));
     return { kind: "done", state };
   }
 
@@ -309,7 +311,7 @@ export class ScriptedExecutor implements TurnExecutor {
   }
 
   drop(actor: Actor): void {
-    actor.live = undefined;
+    setLive(actor, undefined);
   }
 
   clearPool(): void {
@@ -338,6 +340,15 @@ function imported(state: Buffer): Memory {
 
 function liveOf(actor: Actor): ScriptedMemory {
   const live = (actor.live as ScriptedMemory | undefined) ?? new ScriptedMemory(newMemory());
-  actor.live = live;
+  setLive(actor, live);
   return live;
+}
+
+function setLive(actor: Actor, live: ScriptedMemory | undefined): void {
+  actor.live = live;
+  countMemory(actor, live?.memoryBytes ?? 0);
+}
+
+function fuelOf({ agent }: Actor): number {
+  return agent.meters.some(({ quota }) => quota.fuelPerSecond !== undefined) ? TURN_FUEL : 0;
 }

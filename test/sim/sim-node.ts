@@ -2,6 +2,7 @@
  * A simulated process: the real worker pool with simulated threads and storage. In a cluster, its `SimMember` opens
  * and closes its partitions. The rest of the process works like src/actors/node-kernel.ts.
  */
+import { QuotaKeeper } from "../../src/actors/admin/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
@@ -229,9 +230,19 @@ export class SimNode implements Writer {
   private startWith(start: () => Promise<void>): void {
     this.refreshAgents();
     this.pool.threads.start();
+    if (this.ports.swarm.hasQuotas) this.keepQuotas();
     start().catch((error: unknown) => {
       this.ports.failed(this, ensureError(error));
     });
+  }
+
+  private keepQuotas(): void {
+    const { clock, scheduler, pool } = this;
+    new QuotaKeeper({
+      ...{ clock, scheduler, isNeeded: () => pool.isReady(0) },
+      partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
+      query: (query) => (this.member?.forKernel.calls ?? this).query(query),
+    }).start();
   }
 
   /** Ends the process. */

@@ -74,6 +74,8 @@ export interface Swarm {
   readonly releaseEveryMs: number | undefined;
   /** True if the run has a second namespace, and operators close and open both. */
   readonly hasNamespaces: boolean;
+  /** True if agents and declared namespaces have quotas. */
+  readonly hasQuotas: boolean;
   readonly appendMs: number;
   readonly limits: NodeLimits;
   readonly snapshots: SnapshotConfig;
@@ -130,6 +132,7 @@ export function drawSwarm(seed: number): Swarm {
     faultEveryMs: loadMs / pick(random, [4, 12, 30]),
     releaseEveryMs: fork(seed, "releases").chance(RELEASES_SHARE) ? loadMs / 40 : undefined,
     hasNamespaces: Math.floor(seed / 10) % 10 === 2,
+    hasQuotas: [5, 8].includes(Math.floor(seed / 5) % 20),
     appendMs: pick(random, [0.2, 1, 5, 30]),
     limits: {
       messageBytesMax: 4096,

@@ -22,7 +22,7 @@ import { FrameGroups } from "./frame-groups.ts";
 import { StepReport } from "./step-report.ts";
 import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-partition.ts";
 import { type Actor, IDLE } from "../partition/state/actor.ts";
-import { type Account, FairShares } from "../partition/turns/fair-shares.ts";
+import { FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts, PartitionProcessor } from "../partition/processor.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
@@ -34,7 +34,7 @@ import { answerQuery, type Query } from "../partition/queries.ts";
 import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output.ts";
 import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
-import { ActorCounts } from "./quotas/actor-counts.ts";
+import { BatchPlanner } from "./batch-planner.ts";
 import { WorkerQuotas } from "./quotas/worker-quotas.ts";
 import { Relays } from "./relays.ts";
 import { TurnTraces } from "./turn-traces.ts";
@@ -78,6 +78,7 @@ export class Shard {
   private readonly steps: StepReport;
   private readonly announced = new AnnouncedAgents();
   private readonly shares: FairShares;
+  private readonly planner: BatchPlanner;
   private readonly quotas: WorkerQuotas;
   private readonly partitions = new Map<number, HostedPartition>();
   /** Recoveries that have not ended. Undefined for a recovery that has failed, until its partition is closed. */
@@ -94,7 +95,6 @@ export class Shard {
   private readonly groups: FrameGroups;
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
-  private rotation = 0;
   private clusterVersion = FIRST_CLUSTER_VERSION;
   /** Undefined if the clock was not read since the last input, round or batch. */
   private moment: Moment | undefined;
@@ -113,29 +113,34 @@ export class Shard {
     this.batch = new TurnBatch(new EffectRing(RING_TURNS * effectsBytesMax));
     this.executor = ports.createExecutor(this.batch, this);
     const replayPorts: ReplayPorts = {
-      read: (partition, ranges, done) => {
-        this.output.readLog(partition, ranges, done);
-      },
+      read: (partition, ranges, done) => output.readLog(partition, ranges, done),
       executor: this.executor,
       monotonicMs: () => ports.clock.monotonicMs(),
-      wake: () => {
-        this.schedulePump();
-      },
+      wake: () => this.schedulePump(),
       finished: (tookMs) => {
         this.output.activated(tookMs);
         this.schedulePump();
       },
     };
     this.replayer = new Replayer(replayPorts, start.liveInstances, start.replayBytesMax);
-    const span = (ended: Span): void => {
-      output.span(ended);
-    };
+    const span = (ended: Span): void => output.span(ended);
     this.traces = start.tracing ? new TurnTraces({ clock: ports.clock, span }) : undefined;
+    this.planner = new BatchPlanner(shares);
+    const unload = (actor: Actor): void => {
+      this.leaving(actor);
+      this.executor.drop(actor);
+    };
+    this.quotas = new WorkerQuotas(start, { ...ports, partitions, unload });
+    this.partitionPorts = this.portsOfPartitions();
+    this.scheduleSweep();
+  }
+
+  private portsOfPartitions(): PartitionPorts {
+    const { start, ports, output } = this;
     const refusals = new RefusalCounts(ports.scheduler, (counted) => {
       ports.post({ kind: "refusals", refusals: counted }, []);
     });
-    this.quotas = this.createQuotas();
-    this.partitionPorts = {
+    return {
       shares: this.shares,
       memory: this.quotas.memory,
       reviewQuotas: (state) => this.quotas.review(state),
@@ -150,39 +155,16 @@ export class Shard {
       sendUnlogged: (destination, bytes, offset, length) => {
         this.relays.send(-1, destination, 0, bytes, offset, length);
       },
-      requestHttp: (partition, ask) => {
-        ports.post(httpRequested(partition, ask), []);
-      },
-      httpEnded: (partition, ask) => {
-        ports.post(httpEnded(partition, ask), []);
-      },
+      requestHttp: (partition, ask) => ports.post(httpRequested(partition, ask), []),
+      httpEnded: (partition, ask) => ports.post(httpEnded(partition, ask), []),
       suspects: suspectLock(start.suspects),
-      upgraded: () => {
-        ports.post({ kind: "upgraded" }, []);
-      },
-      escalate: (agent, reason) => {
-        ports.post({ kind: "escalate", agent, reason }, []);
-      },
+      upgraded: () => ports.post({ kind: "upgraded" }, []),
+      escalate: (agent, reason) => ports.post({ kind: "escalate", agent, reason }, []),
       callerRefused: (sender, receiver) => refusals.add(sender, receiver),
       logError: (actor, text) => {
         output.logError(actor, text, ports.clock.monotonicMs());
       },
     };
-    this.scheduleSweep();
-  }
-
-  private createQuotas(): WorkerQuotas {
-    const { start, ports } = this;
-    return new WorkerQuotas({
-      worker: ports.seed,
-      counts: new ActorCounts(start.actorCounts, start.partitions),
-      monotonicMs: () => ports.clock.monotonicMs(),
-      states: () => Array.from(this.partitions.values(), ({ processor }) => processor.state),
-      unload: (actor) => {
-        this.leaving(actor);
-        this.executor.drop(actor);
-      },
-    });
   }
 
   revision(id: number): AgentRevision {
@@ -551,26 +533,8 @@ export class Shard {
 
   private runBatch(): void {
     const { batch } = this;
-    const all = [...this.partitions.values()];
-    if (all.length === 0) return;
-    // Uses the newest clock of all partitions, because time must never go back for any partition.
-    batch.start(Math.max(...all.map(({ processor }) => processor.clock.nowMs())));
-    batch.bytesMax = this.shares.writtenBytesMax;
-    batch.sliceMs = this.shares.sliceMs;
-    const settled: [PartitionProcessor, number, number][] = [];
-    const open = all.filter(({ phase }) => phase === "open").map(({ processor }) => processor);
-    const ready: Account[] = [];
-    const held: Account[] = [];
-    for (const { turns } of open) turns.offer(ready, held);
-    this.shares.choose(ready, held);
-    for (let k = 0; k < open.length; k++) {
-      const processor = open[(k + this.rotation) % open.length]!;
-      const from = batch.count;
-      processor.turns.plan(batch);
-      if (batch.count > from) settled.push([processor, from, batch.count]);
-    }
-    this.rotation++;
-    if (batch.count === 0) return;
+    const settled = this.planner.plan(batch, [...this.partitions.values()]);
+    if (settled.length === 0) return;
     this.executor.run(batch);
     this.moment = undefined;
     this.output.slowTurns(batch, this.start.slowTurnMs);

@@ -64,8 +64,8 @@ export class UseCollector {
         fresh.add(report);
       });
     if (answers.length === 0) return;
-    const timeout = Promise.withResolvers<void>();
-    const cancel = this.#ports.scheduler.after(waitMs, timeout.resolve);
+    const timeout = Promise.withResolvers();
+    const cancel = this.#ports.scheduler.after(waitMs, () => timeout.resolve(undefined));
     await Promise.race([Promise.all(answers), timeout.promise]);
     cancel();
   }

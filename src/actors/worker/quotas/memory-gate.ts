@@ -33,7 +33,6 @@ export class MemoryGate implements MemoryQuotas {
   /** Time for which actors have waited since the meter last gave memory to one. */
   private readonly stalledMs = new Map<Meter<Actor>, number>();
 
-  /** `unload` takes an image of the actor and drops its live memory. */
   constructor(unload: (actor: Actor) => void) {
     this.unload = unload;
   }

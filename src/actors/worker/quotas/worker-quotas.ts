@@ -6,6 +6,7 @@
  * goes on with the last ones.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../../base/clock.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type {
   NamedGrant,
@@ -16,7 +17,9 @@ import type {
 import type { Actor } from "../../partition/state/actor.ts";
 import { Meter, NO_QUOTA, ownGrant, SAVED_FUEL_SECONDS } from "../../partition/state/meter.ts";
 import type { PartitionState } from "../../partition/state/partition-state.ts";
-import type { ActorCounts } from "./actor-counts.ts";
+import type { HostedPartition } from "../hosted-partition.ts";
+import type { WorkerStart } from "../worker-protocol.ts";
+import { ActorCounts } from "./actor-counts.ts";
 import { MemoryGate } from "./memory-gate.ts";
 
 /** The reported rate of fuel is the average of one to two such windows. */
@@ -24,11 +27,10 @@ const RATE_WINDOW_MS = 3000;
 
 export interface WorkerQuotasPorts {
   /** Random number that tells this worker from all others. */
-  readonly worker: number;
-  readonly counts: ActorCounts;
-  monotonicMs(): number;
-  /** Returns the states of the worker's partitions. */
-  states(): PartitionState[];
+  readonly seed: number;
+  readonly clock: Clock;
+  readonly partitions: ReadonlyMap<number, HostedPartition>;
+  /** Takes an image of the actor and drops its live memory. */
   unload(actor: Actor): void;
 }
 
@@ -41,13 +43,15 @@ interface FuelMark {
 export class WorkerQuotas {
   readonly memory: MemoryGate;
   private readonly ports: WorkerQuotasPorts;
+  private readonly counts: ActorCounts;
   private readonly meters = new Map<string, Meter<Actor>>();
   /** The meters that have a quota, each with the fuel that it had counted at its newest grant. */
   private readonly limited = new Map<Meter<Actor>, number>();
   private nowMs = 0;
   private marks: readonly [older: FuelMark, newer: FuelMark];
 
-  constructor(ports: WorkerQuotasPorts) {
+  constructor(start: WorkerStart, ports: WorkerQuotasPorts) {
+    this.counts = new ActorCounts(start.actorCounts, start.partitions);
     this.ports = ports;
     this.memory = new MemoryGate((actor) => ports.unload(actor));
     this.marks = [this.markAt(-Infinity), this.markAt(-Infinity)];
@@ -73,7 +77,7 @@ export class WorkerQuotas {
   }
 
   closed(partition: number): void {
-    this.ports.counts.clear(partition);
+    this.counts.clear(partition);
   }
 
   private meterOf(name: string): Meter<Actor> {
@@ -91,14 +95,14 @@ export class WorkerQuotas {
     const { actors } = quota.actorsMax === undefined ? own : meter.grant;
     meter.grant = { ...own, actors, storedBytes, dataBytes };
     meter.fuelLeft = own.fuel === Infinity ? Infinity : Math.min(meter.fuelLeft, own.fuel);
-    meter.actors = quota.actorsMax === undefined ? undefined : this.ports.counts.rowOf(meter.name);
+    meter.actors = quota.actorsMax === undefined ? undefined : this.counts.rowOf(meter.name);
     if (Object.keys(quota).length > 0) this.limited.set(meter, -1);
     else this.limited.delete(meter);
   }
 
   /** Adds the fuel of the time that has passed. Called before each batch. */
   advance(): void {
-    const nowMs = this.ports.monotonicMs();
+    const nowMs = this.ports.clock.monotonicMs();
     const passedMs = nowMs - this.nowMs;
     this.nowMs = nowMs;
     const [, newer] = this.marks;
@@ -133,7 +137,7 @@ export class WorkerQuotas {
   answer(query: QuotaQuery): WorkerReport | undefined {
     this.advance();
     if (query.kind === "quota-use") return this.report(query.isAll);
-    if (query.worker === this.ports.worker) for (const grant of query.grants) this.take(grant);
+    if (query.worker === this.ports.seed) for (const grant of query.grants) this.take(grant);
     return undefined;
   }
 
@@ -150,7 +154,7 @@ export class WorkerQuotas {
   }
 
   private report(isAll: boolean): WorkerReport {
-    const states = this.ports.states();
+    const states = Array.from(this.ports.partitions.values(), ({ processor }) => processor.state);
     const meters = isAll ? this.meters.values() : this.limited.keys();
     const uses = new Map(meters.map((meter) => [meter.name, this.useOf(meter, states)]));
     for (const [i, { agents }] of states.entries()) {
@@ -166,7 +170,7 @@ export class WorkerQuotas {
       }
     }
     const partitions = states.map(({ id }) => id);
-    return { worker: this.ports.worker, partitions, uses: [...uses.values()] };
+    return { worker: this.ports.seed, partitions, uses: [...uses.values()] };
   }
 
   /** Returns the meter's use without that of the partitions' actors. */
