@@ -41,6 +41,7 @@ import { peerRestate } from "./scenarios/peer-restate.ts";
 import { recover } from "./scenarios/recover.ts";
 import { remoteAsk } from "./scenarios/remote-ask.ts";
 import { rest } from "./scenarios/rest.ts";
+import { sizing, SIZING_KINDS } from "./scenarios/sizing.ts";
 import { soak } from "./scenarios/soak.ts";
 import { tellDurable } from "./scenarios/tell-durable.ts";
 import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
@@ -184,6 +185,11 @@ const clusterLoadOptions = (rounds: string) =>
     perSecond: { type: "number", default: 100, describe: "messages per second" },
   }) as const;
 
+const sizingOptions = {
+  kinds: { array: true, choices: SIZING_KINDS, default: SIZING_KINDS, describe: "agents" },
+  scale: { type: "number", default: 1, describe: "factor for the numbers of actors" },
+} as const;
+
 const peerOptions = {
   cache: {
     type: "string",
@@ -311,6 +317,15 @@ await yargs(hideBin(process.argv))
   })
   .command("density", "live actors in a gigabyte", counterOptions(10_000, 2000), (args) =>
     runCounter("density", args as unknown as CounterArguments, density),
+  )
+  .command(
+    "sizing",
+    "what a message and an actor cost",
+    sizingOptions,
+    ({ kinds, scale, ...args }) =>
+      run("sizing", args as unknown as CommonArguments, (options) =>
+        sizing({ ...options, kinds, scale }),
+      ),
   )
   .command("activate", "loading actors back into memory", counterOptions(10_000, 1000), (args) =>
     runCounter("activate", args as unknown as CounterArguments, activate),
