@@ -5,7 +5,7 @@ import { type Guest, startGuest } from "./guest.ts";
 
 const MIB = 1024 * 1024;
 const UNIT = "/sys/fs/cgroup/system.slice/caxton.service";
-const API = "http://127.0.0.1:8080/api/v1";
+const API = "8080/api/v1";
 const CONFIG = `storage: { engine: jetstream, nats: { port: 4222 } }
 partitions: { count: 1 }
 limits: { buildCpuMsMax: 600000 }`;
@@ -28,7 +28,7 @@ async function limitsOf(part: string) {
 }
 
 async function metric(series: string): Promise<number> {
-  const line = await run(`curl -sS 127.0.0.1:9090/metrics | grep -F 'caxton_cgroup_${series} '`);
+  const line = await run(`http 9090/metrics | grep -F 'caxton_cgroup_${series} '`);
   return Number(line.split(" ")[1]);
 }
 
@@ -43,7 +43,7 @@ function deploy(name: string, mib: number): Promise<string> {
   const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name }, spec };
   const module = Buffer.from(builder.build()).toString("base64");
   const request = JSON.stringify({ manifest: JSON.stringify(manifest), module });
-  return run(`curl -sS ${API}/agents -H content-type:application/json -d '${request}'`);
+  return run(`http ${API}/agents '${request}'`);
 }
 
 beforeAll(async () => {
@@ -72,7 +72,7 @@ test("puts the node and its nats-server into children whose limits follow the un
   expect(await limitsOf("node")).toEqual([768, "150000 100000"]);
   expect(await limitsOf("builds")).toEqual([640, "100000 100000"]);
   expect(await limitsOf("nats")).toEqual([640, "150000 100000"]);
-  expect(await run(`curl -sS ${API}/node`)).toContain(`"memoryBytesMax":${576 * MIB}`);
+  expect(await run(`http ${API}/node`)).toContain(`"memoryBytesMax":${576 * MIB}`);
 });
 
 test("keeps the unit's exposure, and lets the node write no other cgroup", async () => {
@@ -132,8 +132,8 @@ test("starts again after kill -9 while its nats-server stays, and limits that se
   expect(await pidsIn("nats")).toEqual([nats]);
   expect(await limitsOf("nats")).toEqual([896, "max 100000"]);
   expect(await limitsOf("node")).toEqual([800, "max 100000"]);
-  expect(await run(`curl -sS ${API}/node`)).toContain(`"memoryBytesMax":${600 * MIB}`);
-  expect(await run(`curl -sS ${API}/agents`)).toContain("modest");
+  expect(await run(`http ${API}/node`)).toContain(`"memoryBytesMax":${600 * MIB}`);
+  expect(await run(`http ${API}/agents`)).toContain("modest");
 });
 
 test("stops cleanly and leaves no cgroup", async () => {

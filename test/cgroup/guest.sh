@@ -18,6 +18,15 @@ while read -r line; do
   printf '\n@@ %s\n' $code
 done
 END
+# Stands in for curl, and prints the whole response. Usage: http PORT/PATH [JSON]
+install /dev/stdin "$work/root/usr/local/bin/http" <<'END'
+#!/bin/bash -e
+exec 3<>"/dev/tcp/127.0.0.1/${1%%/*}"
+method=${2:+POST}
+printf '%s\r\n' "${method:-GET} /${1#*/} HTTP/1.0" 'host: localhost' 'content-type: application/json' "content-length: ${#2}" '' >&3
+printf %s "$2" >&3
+cat <&3
+END
 cat >"$work/root/etc/systemd/system/serve.service" <<'END'
 [Unit]
 Wants=dbus.socket

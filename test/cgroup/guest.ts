@@ -5,8 +5,8 @@ import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { REPOSITORY, SUPPORT } from "../install/support/installed.ts";
-import { SERVER } from "../install/support/machine.ts";
+
+const REPOSITORY = join(import.meta.dirname, "../..");
 
 export type Guest = Awaited<ReturnType<typeof startGuest>>;
 
@@ -18,7 +18,10 @@ function prepared(pattern: string): string {
 
 export async function startGuest() {
   const files = [prepared("kernel/boot/vmlinuz-*"), prepared("release/folders/*-linux-x64")];
-  const root = execFileSync("sh", [join(SUPPORT, "debian-root.sh"), SERVER.join(",")]);
+  const root = execFileSync("sh", [
+    join(REPOSITORY, "test/install/support/debian-root.sh"),
+    "systemd,dbus",
+  ]);
   const work = mkdtempSync(join(tmpdir(), "caxton-guest-"));
   const script = join(import.meta.dirname, "guest.sh");
   const qemu = spawn("sh", [script, root.toString().trim(), ...files, work], {
