@@ -57,7 +57,8 @@ export async function sizing(options: SizingOptions): Promise<Pick<Report, "figu
 
 async function measureLive(directory: string, kind: Kind, actors: number, modelUrl: string) {
   const noCheckpoints = ["snapshots.intervalMs=86400000", "snapshots.idleMs=86400000"];
-  const server = await ServerProcess.start(directory, ["workers.count=1", ...noCheckpoints]);
+  const settings = ["workers.count=1", "egress.allowedAddresses=127.0.0.1", ...noCheckpoints];
+  const server = await ServerProcess.start(directory, settings);
   const wire = new Wire(server.endpoint);
   const content = Buffer.from(kind === "model" ? modelUrl : "");
   const { rounds } = KINDS[kind];
