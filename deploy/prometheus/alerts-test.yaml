@@ -144,3 +144,33 @@ tests:
             exp_annotations:
               summary: The cluster of caxton had more than 10 elections in 30 minutes
               description: Nodes stand still or lose their connection to NATS. Look for 'lost a node' in the logs, and at caxton_event_loop_lag_max_seconds for overloaded machines.
+  - name: a build is throttled and killed, and the node waits for memory
+    interval: 1m
+    input_series:
+      - { series: 'caxton_cgroup_oom_kills_total{instance="a", part="builds"}', values: 0x20 1x10 }
+      - { series: 'caxton_cgroup_oom_kills_total{instance="a", part="total"}', values: 0x20 1x10 }
+      - {
+          series: 'caxton_cgroup_throttled_seconds_total{instance="a", part="builds"}',
+          values: 0+30x30,
+        }
+      - {
+          series: 'caxton_cgroup_pressure_seconds_total{instance="a", part="node", resource="memory"}',
+          values: 0+12x30,
+        }
+    alert_rule_test:
+      - { eval_time: 19m, alertname: CaxtonKilledForMemory }
+      - { eval_time: 25m, alertname: CaxtonThrottled }
+      - eval_time: 25m
+        alertname: CaxtonKilledForMemory
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a, part: builds }
+            exp_annotations:
+              summary: The kernel has killed a process of builds on a for lack of memory
+              description: "'caxton node status' shows the limits. Raise memoryBytesMax of this part below cgroup, or the memory of the service."
+      - eval_time: 25m
+        alertname: CaxtonMemoryPressure
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a, part: node, resource: memory }
+            exp_annotations:
+              summary: node on a waits for memory more than a tenth of the time
+              description: The kernel may kill it next. Give the service more memory, or lower limits.memoryBytesMax.

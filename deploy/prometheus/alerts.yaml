@@ -133,3 +133,23 @@ groups:
         annotations:
           summary: Log lines of agents on {{ $labels.instance }} are lost
           description: The disk is full or too slow; the server's log says which. Nothing else is affected.
+      - alert: CaxtonKilledForMemory
+        expr: increase(caxton_cgroup_oom_kills_total{part!="total"}[15m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: The kernel has killed a process of {{ $labels.part }} on {{ $labels.instance }} for lack of memory
+          description: "'caxton node status' shows the limits. Raise memoryBytesMax of this part below cgroup, or the memory of the service."
+      - alert: CaxtonMemoryPressure
+        expr: rate(caxton_cgroup_pressure_seconds_total{part=~"node|nats", resource="memory"}[5m]) > 0.1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.part }} on {{ $labels.instance }} waits for memory more than a tenth of the time"
+          description: The kernel may kill it next. Give the service more memory, or lower limits.memoryBytesMax.
+      - alert: CaxtonThrottled
+        expr: rate(caxton_cgroup_throttled_seconds_total{part!="builds"}[5m]) > 0.25
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.part }} on {{ $labels.instance }} is stopped at its limit of cores"
+          description: Calls take longer. Raise CPUQuota of the service or coresMax of this part below cgroup, or add a node.

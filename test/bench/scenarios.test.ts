@@ -122,6 +122,12 @@ test("live actors are counted against the server's memory", async () => {
   expect(report.figures["verified_small_actors"]).toBe(200);
 });
 
+test("an agent with a model's SDK is measured in time, fuel and bytes", async () => {
+  const report = await bench("sizing", "--kinds", "model", "--scale", "0.1");
+  const perMessage = ["cpu_us", "fuel", "log_bytes"].map((name) => `model_${name}_per_message`);
+  expectFigures(report, [...perMessage, "model_stored_bytes_per_actor", "model_empty_node_mb"]);
+});
+
 test("actors come back from the store, one at a time", async () => {
   const report = await bench("activate", "--small", "100", "--js", "0", "--seconds", "1");
   expectFigures(report, ["small_ask_p50_us", "small_ask_live_p50_us"]);
