@@ -15,6 +15,7 @@ import {
   EVENT_CONSUMER,
   Gate,
   limitConnections,
+  MessageRates,
   OpenCalls,
   Pipeline,
   ReadinessProbe,
@@ -89,7 +90,8 @@ export async function startServer(
   openedPipeline.resolve(pipeline);
   const spans = await startTracing(config, log, metrics, lifecycle);
   const watchers = { log, watcher: metrics, spans, onRefusal: auditRefusal.bind(null, audit) };
-  const { kernel, cluster } = await startKernelAndCluster(live, opened, watchers, lifecycle);
+  const { kernel, cluster, rates } = await startKernelAndCluster(live, opened, watchers, lifecycle);
+  pipeline.rates = new MessageRates({ rates, kernel, config: live, metrics: metrics.rates });
   const receiving = new Receiving(live);
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, spans };
   const servers = { ...nats, incompleteCopies: () => storage.incompleteCopies() };
@@ -172,7 +174,7 @@ async function startKernelAndCluster(
   { storage, availability, nats }: OpenedStorage,
   watchers: Watchers,
   lifecycle: Lifecycle,
-): Promise<{ kernel: NodeKernel; cluster: ClusterNode | undefined }> {
+): Promise<{ kernel: NodeKernel; cluster: ClusterNode | undefined; rates: NodeRates }> {
   const config = live.current;
   const { log } = watchers;
   const rates = await startRates(config, log, watchers.watcher, lifecycle);
@@ -205,7 +207,7 @@ async function startKernelAndCluster(
   );
   if (cluster !== undefined) await startCluster(cluster, lifecycle);
   rates.follow(surroundingsOf(kernel, cluster?.operations, config.node.id));
-  return { kernel, cluster };
+  return { kernel, cluster, rates };
 }
 
 function surroundingsOf(

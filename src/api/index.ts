@@ -14,3 +14,4 @@ export { apiServices } from "./service/services.ts";
 export { startRest } from "./rest/server.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
 export { auditRefusal } from "./audit/agent-refusals.ts";
+export { MessageRates } from "./message-rates.ts";

@@ -15,6 +15,7 @@ import type { Gate } from "./auth/gate.ts";
 import type { Credentials } from "./auth/logins.ts";
 import type { Grant } from "./auth/rights.ts";
 import { type Resource, SERVER } from "./auth/scope.ts";
+import type { MessageRates } from "./message-rates.ts";
 
 /** The action of a call, and its resource. */
 export interface Access {
@@ -26,6 +27,8 @@ export interface Access {
   readonly isPartEnough?: boolean | undefined;
   /** Words for the resource in a refusal, if the request does not name it and the caller must not learn it. */
   readonly shownAs?: string | undefined;
+  /** True for a message that only an actor which waits for it accepts. No rate counts it, or forged ones would use the rates up. */
+  readonly isAwaited?: boolean | undefined;
   /** See AuditedAccess. */
   readonly detail?: string | undefined;
   readonly repairs?: boolean | undefined;
@@ -46,6 +49,8 @@ const LOGIN: Access = { kind: "read", permission: undefined, resource: SERVER };
 
 export class Pipeline {
   readonly gate: Gate;
+  /** Set when the kernel runs, which is before the first message. */
+  rates: MessageRates | undefined;
   readonly #audit: Audit;
   readonly #streams = new Set<WatchedStream>();
 
@@ -71,13 +76,15 @@ export class Pipeline {
     const { version } = this.gate;
     let grant: Grant | undefined;
     try {
-      grant = this.#allow(access, call.caller);
+      grant = this.#authorize(access, call.caller);
     } catch (error) {
       return this.refuse(access, call, error);
     }
     const audited = auditedOf(access, call, grant);
     if (access.kind === "change") return this.#change(audited, work);
     try {
+      // The audit log has an excess as a failed message, not as a refusal: a flood must not cause durable writes.
+      this.#limit(access, call.caller);
       const answer = await work();
       if (this.gate.version !== version) this.#authorize(access, call.caller);
       this.#audit.allowed(audited, "OK");
@@ -96,7 +103,9 @@ export class Pipeline {
    */
   pass(access: Access, call: AdmittedCall): number {
     try {
-      this.#audit.allowed(auditedOf(access, call, this.#allow(access, call.caller)), "OK");
+      const grant = this.#authorize(access, call.caller);
+      this.#limit(access, call.caller);
+      this.#audit.allowed(auditedOf(access, call, grant), "OK");
       return 0;
     } catch (error) {
       const { retryAfterMs } = asCaxtonError(error);
@@ -122,11 +131,9 @@ export class Pipeline {
     throw error;
   }
 
-  /** Authorizes an access, and counts it against the rates. */
-  #allow(access: Access, caller: Caller): Grant | undefined {
-    const grant = this.#authorize(access, caller);
-    // RATES: limits the messages here.
-    return grant;
+  /** Throws RATE_EXCEEDED. Called after `#authorize`, so that a caller without permission uses up no rate. */
+  #limit({ kind, isAwaited, resource }: Access, caller: Caller): void {
+    if (kind === "message" && isAwaited !== true) this.rates?.take(caller, resource);
   }
 
   /** Returns the grant that allows the access, or undefined if it needs none. Throws PERMISSION_DENIED. */

@@ -117,6 +117,7 @@ export class RequestRecord {
     const isStranger =
       code === "UNAUTHENTICATED" ||
       code === "PERMISSION_DENIED" ||
+      code === "RATE_EXCEEDED" ||
       (error !== undefined && (this.#method === AGENT_ROUTE || this.#method === SETTLE_EVENT));
     if (isStranger && !failedStrangers.isDue(performance.now())) return;
     const line = {

@@ -14,7 +14,7 @@ export class RateMetrics {
     const registers = [registry];
     this.#refusals = new Counter({
       name: "caxton_rate_refusals_total",
-      help: "Messages that were refused with RATE_EXCEEDED, by the owner of the rate: caller, agent or namespace.",
+      help: "Times that a rate has refused a message, or delayed one from NATS, by the owner of the rate: caller, agent or namespace.",
       labelNames: ["rate"],
       registers,
     });

@@ -75,6 +75,8 @@ export class AgentRoutes {
     const { traceparent } = record;
     const headers = { ...message.headers, ...(traceparent !== undefined && { traceparent }) };
     const client = call.caller.name || WEBHOOK_CLIENT;
+    // Strangers beyond requestsMax must not use up the agent's rate.
+    if (isOpen(target.route)) this.#checkRequests(target);
     const reply = await pipeline.run({ ...access, resource: actorAt(message.receiver) }, call, () =>
       this.#ask(target, { ...message, client, headers }),
     );
@@ -149,21 +151,29 @@ export class AgentRoutes {
     checkSignature(signature, secret, { header, body, nowMs: Date.now() });
   }
 
-  async #ask({ agent, route }: RouteTarget, message: AskInput): Promise<Message> {
-    const { requestsMax, timeoutMs } = route;
+  /** Throws OVERLOADED if the route can't take another request. Returns the name under which its requests count. */
+  #checkRequests({ agent, route }: RouteTarget): string {
+    const { requestsMax } = route;
     const name = `${agent} ${route.method} ${route.path}`;
     const counted = this.#counted.get(name) ?? 0;
     if (counted >= requestsMax) {
       const text = `${agent} has ${counted} requests of this route, requestsMax is ${requestsMax}.`;
       throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
     }
+    return name;
+  }
+
+  async #ask(target: RouteTarget, message: AskInput): Promise<Message> {
+    const { agent, route } = target;
+    const { timeoutMs } = route;
+    const name = this.#checkRequests(target);
     const { kernel, openCalls } = this.#api;
     const asking = kernel.messages
       .ask({ ...message, timeoutMs: COUNTED_MS_MAX })
       .catch((error: unknown) => {
         throw isOpen(route) ? withoutCause(asCaxtonError(error)) : error;
       });
-    this.#counted.set(name, counted + 1);
+    this.#counted.set(name, (this.#counted.get(name) ?? 0) + 1);
     const forget = (): void => {
       const left = this.#counted.get(name)! - 1;
       if (left > 0) this.#counted.set(name, left);

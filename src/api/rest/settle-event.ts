@@ -38,6 +38,7 @@ export async function settleEvent(
   const access = {
     kind: "message",
     permission: undefined,
+    isAwaited: true,
     resource: actorAt(message.receiver),
   } as const;
   try {

@@ -219,6 +219,13 @@ export const REQUEST_ERRORS = define({
     text: "The log no longer has the messages after the resume token.",
     hint: "Subscribe without the token, and read the state to learn what was missed; retention.logMs says how long the log is kept.",
   },
+  RATE_EXCEEDED: {
+    grpc: "RESOURCE_EXHAUSTED",
+    http: 429,
+    retryable: true,
+    text: "The caller, the agent or its namespace has had all the messages that its rate allows.",
+    hint: "Wait for the time that the error names, or ask for a higher rate. docs/quotas.md lists the rates.",
+  },
   SUBSCRIBER_TOO_SLOW: {
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,
