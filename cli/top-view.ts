@@ -54,15 +54,16 @@ const ORDER: Readonly<Record<AgentOrder, (a: AgentRow, b: AgentRow) => number>> 
 
 /**
  * Returns at most `linesMax` lines. The tables of agents and partitions share the lines that the other parts do not
- * need. Shows the workers of a single node, and the nodes of a cluster.
+ * need. Shows the workers of a single node, and the nodes of a cluster. Without nodes, shows only the agents.
  */
 export function topLines(data: TopData, sort: AgentOrder, linesMax = Infinity): string[] {
+  const agents = [...data.agents].sort(ORDER[sort]);
+  if (data.nodes.length === 0) return tableLines(agents, AGENT_COLUMNS).slice(0, linesMax);
   const head = headLines(data);
   const isCluster = data.nodes.length > 1;
   const parts = isCluster
     ? tableLines(data.nodes, NODE_COLUMNS)
     : tableLines(data.workers, WORKER_COLUMNS);
-  const agents = [...data.agents].sort(ORDER[sort]);
   const partitions = [...data.partitions].sort(
     (a, b) => b.turnsPerSecond - a.turnsPerSecond || b.pending - a.pending,
   );

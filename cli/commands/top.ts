@@ -33,7 +33,7 @@ async function printOnce(session: Session, { interval, sort }: TopOptions): Prom
   const { printer } = session;
   const before = await takeSample(session);
   await delay(interval);
-  const data = topDataOf(before, await takeSample(session));
+  const data = topDataOf(before, await takeSample(session, before));
   if (printer.isForPrograms) printer.document(data);
   else printer.drawn(topLines(data, sort));
 }
@@ -59,7 +59,7 @@ async function showLive(session: Session, options: TopOptions): Promise<void> {
   draw();
   while (!(await Promise.race([end.promise, delay(options.interval, false)]))) {
     try {
-      const sample = await takeSample(session);
+      const sample = await takeSample(session, before);
       data = topDataOf(before, sample);
       before = sample;
       draw();
@@ -69,9 +69,15 @@ async function showLive(session: Session, options: TopOptions): Promise<void> {
   }
 }
 
-async function takeSample({ client }: Session): Promise<Sample> {
+/** A caller without server.view gets no nodes. It is refused only once, because each refusal is audited. */
+async function takeSample({ client }: Session, before?: Sample): Promise<Sample> {
+  const none = { nodes: [] };
+  const refused = (error: unknown): typeof none => {
+    if ((error as { code?: string }).code === "PERMISSION_DENIED") return none;
+    throw error;
+  };
   const [{ nodes }, { agents }] = await Promise.all([
-    client.node.listNodes({}),
+    before?.nodes.length === 0 ? none : client.node.listNodes({}).catch(refused),
     client.agents.listAgents({}),
   ]);
   return { atMs: Date.now(), nodes, agents };

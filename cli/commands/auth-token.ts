@@ -1,0 +1,92 @@
+/** The command `auth token` manages the tokens with which clients log in. */
+import { Command, Option } from "commander";
+import { ADMIN, EVERYTHING } from "../../src/base/access/permissions.ts";
+import { TEAMS_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
+import type { Token } from "../../src/gen/caxton/v1/token.ts";
+import { durationMs } from "../arguments.ts";
+import { requireServer } from "../dry-runs.ts";
+import { type Column, many, note, timeText } from "../output.ts";
+import { inSession, inWatchedSession, withWatch } from "../session.ts";
+
+const COLUMNS: readonly Column<Token>[] = [
+  { title: "NAME", value: ({ name }) => name, isName: true },
+  { title: "CREATED", value: ({ createdAtMs }) => timeText(createdAtMs) },
+  { title: "EXPIRES", value: ({ expiresAtMs }) => timeText(expiresAtMs) || "never" },
+  { title: "ROLE", value: ({ role }) => role || ADMIN },
+  { title: "SCOPE", value: ({ scope }) => scope || EVERYTHING },
+];
+
+export const SCOPES = "'*', NAMESPACE, NAMESPACE/AGENT, or keys such as 'shop/cart/{sub}'";
+
+interface CreateOptions {
+  readonly expires: number;
+  readonly role?: string;
+  readonly scope?: string;
+}
+
+interface RevokeOptions {
+  readonly keepNewest: boolean;
+  readonly evenLast: boolean;
+}
+
+export function tokenCommand(): Command {
+  const token = new Command("token").description("create, list and revoke tokens");
+  token
+    .command("create")
+    .description("create a token and print it; the server can't show it again")
+    .argument("<name>", "name of its user, shown as the sender of messages")
+    .addOption(
+      new Option("--expires <duration>", "time until it expires, such as 90d")
+        .argParser(durationMs)
+        .default(0, "never"),
+    )
+    .option("--role <role>", "its role; by default that of the name's newest token, or else admin")
+    .option("--scope <scope>", `where the role counts: ${SCOPES}`)
+    .action((name: string, { expires, role = "", scope = "" }: CreateOptions, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        // A node of an earlier release would ignore the role, and make an admin.
+        if (role !== "" || scope !== "") await requireServer(client, "--role", TEAMS_CLUSTER_VERSION);
+        const answer = await client.tokens.createToken({ name, lifetimeMs: expires, role, scope });
+        printer.sentence(answer.secret, answer);
+        for (const warning of answer.warnings) note(`warning: ${warning}`);
+        note(adviceFor(name, answer.validTokens));
+      }),
+    );
+  withWatch(token.command("list"))
+    .description("list the tokens, without their secrets")
+    .action((_: object, own: Command) =>
+      inWatchedSession(own, async ({ client, printer }) => {
+        const { tokens } = await client.tokens.listTokens({});
+        printer.rows(tokens, COLUMNS);
+      }),
+    );
+  token
+    .command("revoke")
+    .description("revoke the tokens with a name; they stop working within seconds")
+    .argument("<name>", "name of the tokens")
+    .option("--keep-newest", "revoke only the older tokens with this name", false)
+    .option("--even-last", "revoke also the last valid token; calls then need none", false)
+    .action((name: string, options: RevokeOptions, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        const answer = await client.tokens.revokeToken({ name, ...options });
+        const { revoked } = answer;
+        printer.sentence(`Revoked ${many(revoked, "token")}.`, answer);
+      }),
+    );
+  return token;
+}
+
+function adviceFor(name: string, validTokens: number): string {
+  const lines = [
+    "Keep this token secret. It is not shown again. Every call to the server needs a token now.",
+    "For caxton, save it to a file and name the file in CAXTON_TOKEN_FILE.",
+    "Other programs send it in the header 'Authorization: Bearer TOKEN'.",
+  ];
+  if (validTokens > 1) {
+    lines.push(
+      `${name} has ${validTokens} tokens now. When its programs use this one, revoke the others:`,
+      `  caxton auth token revoke ${name} --keep-newest`,
+    );
+  }
+  return lines.join("\n");
+}
