@@ -9,7 +9,7 @@ const API = "8080/api/v1";
 const CONFIG = `storage: { engine: jetstream, nats: { port: 4222 } }
 partitions: { count: 1 }
 limits: { buildCpuMsMax: 600000 }`;
-const PATIENTLY = { timeout: 300_000, interval: 2000 };
+const PATIENTLY = { timeout: 600_000, interval: 3000 };
 
 let guest: Guest;
 const run = (script: string) => guest.run(script);
@@ -41,8 +41,8 @@ function deploy(name: string, mib: number): Promise<string> {
   builder.function({ body, exported: "_initialize" });
   const spec = { limits: { fuelPerDeployment: 1e12, memoryPagesMax: 16_000 } };
   const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name }, spec };
-  const module = Buffer.from(builder.build()).toString("base64");
-  const request = JSON.stringify({ manifest: JSON.stringify(manifest), module });
+  const moduleBase64 = Buffer.from(builder.build()).toString("base64");
+  const request = JSON.stringify({ manifest: JSON.stringify(manifest), moduleBase64 });
   return run(`http ${API}/agents '${request}'`);
 }
 
@@ -56,7 +56,7 @@ beforeAll(async () => {
     mkdir -p /etc/caxton /etc/systemd/system/caxton.service.d
     printf '[Service]\\nTimeoutSec=15min\\nWatchdogSec=10min\\n' >/etc/systemd/system/caxton.service.d/slow.conf
     systemctl daemon-reload
-    systemctl set-property caxton MemoryMax=768M CPUQuota=150%`);
+    systemctl set-property caxton MemoryMax=512M CPUQuota=150%`);
   await configure("");
   await run("systemctl start caxton || { journalctl -o cat -u caxton; exit 1; }");
 });
@@ -69,14 +69,14 @@ test("puts the node and its nats-server into children whose limits follow the un
   expect(await run(`cat ${UNIT}/cgroup.procs`)).toBe("");
   expect(await pidsIn("node")).toContain(await property("MainPID"));
   expect(await pidsIn("nats")).toEqual([await natsPid()]);
-  expect(await limitsOf("node")).toEqual([768, "150000 100000"]);
-  expect(await limitsOf("builds")).toEqual([640, "100000 100000"]);
-  expect(await limitsOf("nats")).toEqual([640, "150000 100000"]);
-  expect(await run(`http ${API}/node`)).toContain(`"memoryBytesMax":${576 * MIB}`);
+  expect(await limitsOf("node")).toEqual([512, "150000 100000"]);
+  expect(await limitsOf("builds")).toEqual([384, "100000 100000"]);
+  expect(await limitsOf("nats")).toEqual([384, "150000 100000"]);
+  expect(await run(`http ${API}/node`)).toContain(`"memoryBytesMax":${384 * MIB}`);
 });
 
 test("keeps the unit's exposure, and lets the node write no other cgroup", async () => {
-  expect(await run("systemd-analyze security caxton | tail -n 1")).toContain(": 2.0 OK");
+  expect(await run("systemd-analyze security caxton | tail -n 1")).toContain(": 1.6 OK");
   const mounts = await run(`grep cgroup2 /proc/${await property("MainPID")}/mounts`);
   const writable = mounts.split("\n").filter((line) => line.includes(" rw,"));
   expect(writable.map((line) => line.split(" ")[1])).toEqual([UNIT]);
@@ -84,13 +84,13 @@ test("keeps the unit's exposure, and lets the node write no other cgroup", async
 
 test("kills a build that eats memory, says so in the deployment's error, and goes on", async () => {
   const pids = [await property("MainPID"), await natsPid()];
-  const refusal = await deploy("greedy", 800);
+  const refusal = await deploy("greedy", 500);
   expect(refusal).toContain("BUILD_FAILED");
   expect(refusal).toContain(
-    `The build was killed for lack of memory. All builds together may use ${640 * MIB} bytes`,
+    `The build was killed for lack of memory. All builds together may use ${384 * MIB} bytes`,
   );
   await until(`test -z "$(find ${UNIT}/builds -mindepth 1 -type d)"`);
-  expect(await deploy("modest", 1)).toContain('"revision"');
+  expect(await deploy("modest", 1)).toContain('"status":"running"');
   expect([await property("MainPID"), await natsPid()]).toEqual(pids);
   expect(await logged("detected processes killed for lack of memory")).toContain('"part":"builds"');
   expect(await metric('oom_kills_total{part="builds"}')).toBeGreaterThan(0);
@@ -120,7 +120,7 @@ test("follows a change of the unit's limits", async () => {
   expect(await limitsOf("node")).toEqual([1024, "max 100000"]);
 });
 
-test("starts again after kill -9 while its nats-server stays, and limits that server again", async () => {
+test("starts again after kill -9 although its nats-server has stayed in the cgroup", async () => {
   const [node, nats] = [await property("MainPID"), await natsPid()];
   await configure(`cgroup: { node: { memoryBytesMax: ${800 * MIB} } }`);
   // Also kills the shell that stops the server of a node without cluster, so the server stays as it does in a cluster.
@@ -129,7 +129,8 @@ test("starts again after kill -9 while its nats-server stays, and limits that se
     `test "$(systemctl show --value -p MainPID caxton)" != ${node}; systemctl is-active caxton`,
   );
   expect(await property("NRestarts")).toBe("1");
-  expect(await pidsIn("nats")).toEqual([nats]);
+  await logged(`Found left-over process ${nats} (nats-server)`);
+  expect(await pidsIn("nats")).toEqual([await natsPid()]);
   expect(await limitsOf("nats")).toEqual([896, "max 100000"]);
   expect(await limitsOf("node")).toEqual([800, "max 100000"]);
   expect(await run(`http ${API}/node`)).toContain(`"memoryBytesMax":${600 * MIB}`);

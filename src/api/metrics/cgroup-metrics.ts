@@ -19,7 +19,7 @@ const METRICS = [
   [
     "caxton_cgroup_oom_kills_total",
     "oomKills",
-    "Processes of a cgroup that the kernel has killed for lack of memory.",
+    "Kills of a cgroup's processes for lack of memory. The kernel counts the kill of a build more than once.",
   ],
 ] as const;
 

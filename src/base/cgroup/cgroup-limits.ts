@@ -13,7 +13,7 @@ export interface HardLimits {
   readonly cores: number;
 }
 
-/** Memory that the node's process holds in any case, and that the other parts therefore never had. */
+/** Memory that the code and the heaps of an empty node occupy, and that the other parts therefore never had. */
 const NODE_BYTES_MIN = 128 * 1024 * 1024;
 /** limits.buildMemoryBytesMax applies to the process of a build, and again to the tool that it runs. */
 const PROCESSES_PER_BUILD = 2;

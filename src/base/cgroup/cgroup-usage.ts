@@ -12,7 +12,7 @@ export interface CgroupUsage {
   /** 0 stands for no limit. */
   readonly coresMax: number;
   readonly throttledSeconds: number;
-  /** Processes that the kernel has killed for lack of memory. */
+  /** Kills for lack of memory. The kernel counts the kill of a build more than once. */
   readonly oomKills: number;
   readonly pressure: Pressure[];
 }
@@ -61,10 +61,10 @@ export function troublesBetween(
 ): Trouble[] {
   const { part, memoryBytesMax, coresMax } = after;
   const troubles: Trouble[] = [];
-  const processes = after.oomKills - before.oomKills;
-  if (processes > 0 && part !== "total") {
+  const kills = after.oomKills - before.oomKills;
+  if (kills > 0 && part !== "total") {
     const message = "detected processes killed for lack of memory";
-    troubles.push({ message, facts: { part, processes, memoryBytesMax }, isLasting: false });
+    troubles.push({ message, facts: { part, kills, memoryBytesMax }, isLasting: false });
   }
   // Builds are meant to wait.
   if (part === "builds") return troubles;
