@@ -126,12 +126,11 @@ test("refuses a certificate whose authority only has the name of ours", async ()
   );
 });
 
-test.each([{ origin: "https://example.org" }, { "sec-fetch-site": "same-origin" }])(
-  "refuses the certificate that a browser sends by itself: %o",
-  async (headers) => {
+test("refuses the certificate that a browser sends by itself", async () => {
+  for (const headers of [{ origin: "https://example.org" }, { "sec-fetch-site": "same-origin" }]) {
     expect(await https({ ...pair("own/ops"), headers })).toMatch(/^401 .*browser/);
-  },
-);
+  }
+});
 
 test("ends the streams and connections of a certificate that expires", async () => {
   await tls("own", "client", "ops", "--name", "brief", "--expires", "3s");

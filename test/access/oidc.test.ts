@@ -212,7 +212,7 @@ describe("a token", () => {
   });
 
   test("ends its streams when it expires, unless the client has the next one", async () => {
-    const brief = await ci.mint({ ...JOB, exp: inSeconds(2) });
+    const brief = await ci.mint({ ...JOB, exp: inSeconds(3) });
     let token = brief;
     const renewing = client(() => token);
     const [fixed, renewed] = [client(brief), renewing].map((each) =>
@@ -220,8 +220,9 @@ describe("a token", () => {
     );
     await Promise.all([fixed!.opened, renewed!.opened]);
     token = await ci.mint(JOB);
-    await expect(Readable.from(fixed!).toArray()).rejects.toThrow("expired at");
-    expect(await callerOf(brief)).toMatchObject({ status: 401 });
+    const ended = Readable.from(fixed!).toArray().catch(String);
+    await expect.poll(() => callerOf(brief)).toMatchObject({ status: 401 });
+    expect(await ended).toContain("expired at");
     await renewing.send("default/echo/long", "later");
     const { value } = await renewed![Symbol.asyncIterator]().next();
     expect(value).toMatchObject({ message: { content: Buffer.from("later") } });

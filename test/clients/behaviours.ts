@@ -5,6 +5,7 @@ import { expect, vi } from "vitest";
 import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
+import { LOGINS } from "./login-behaviours.ts";
 import { laggingNode, refusingNode } from "./refusing-node.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { streaming, subscribed } from "./scene.ts";
@@ -320,7 +321,14 @@ const SECURITY: Behaviours = {
   },
 };
 
-export const BEHAVIOURS = { ...MESSAGES, ...REPEATS, ...NODES, ...SUBSCRIPTIONS, ...SECURITY };
+export const BEHAVIOURS = {
+  ...MESSAGES,
+  ...REPEATS,
+  ...NODES,
+  ...SUBSCRIPTIONS,
+  ...LOGINS,
+  ...SECURITY,
+};
 
 /** Each begins while its client calls node a. It resolves with a function that goes on after the kill of that node. */
 export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promise<void>>> = {

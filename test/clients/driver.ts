@@ -23,6 +23,10 @@ export interface Connection {
   /** Certificates in PEM. */
   readonly ca?: string | undefined;
   readonly tlsName?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  /** The library gets a function that reads the token from this file. */
+  readonly tokenFile?: string;
   readonly client?: string;
   readonly timeoutMs?: number;
   readonly attemptsMax?: number;

@@ -46,6 +46,8 @@ export interface SecureCluster {
   /** Endpoints of the nodes a, b and c. */
   readonly endpoints: readonly string[];
   readonly certificate: Certificate;
+  /** The certificate of the client "holder". */
+  readonly holder: Certificate;
   /** A token with the name "shop". */
   readonly token: string;
   /** The tests' own client. It does not call node a, which gets killed. */
@@ -54,12 +56,15 @@ export interface SecureCluster {
 
 export async function startSecureCluster(folder: string): Promise<SecureCluster> {
   const certificate = makeCertificate(folder, "cluster");
+  const holder = makeCertificate(folder, "holder");
   const [operatorToken, tokenFile] = ["0perator".repeat(5), join(folder, "token")];
   writeFileSync(tokenFile, operatorToken, { mode: 0o600 });
   const nodes = await TestCluster.start(IDS, [
     `api.tls.cert=${certificate.certFile}`,
     `api.tls.key=${certificate.keyFile}`,
     `api.operatorTokenFile=${tokenFile}`,
+    `api.tls.clientCa=${holder.certFile}`,
+    "auth.admins=cert:holder",
   ]);
   const endpoints = IDS.map((id) => `https://${nodes.node(id).server.endpoint}`);
   const ca = certificate.cert;
@@ -78,5 +83,5 @@ export async function startSecureCluster(folder: string): Promise<SecureCluster>
     await vi.waitFor(() => shop.ask("default/counter/ready", ""), PATIENTLY);
     shop.close();
   }
-  return { nodes, endpoints, certificate, token, admin };
+  return { nodes, endpoints, certificate, holder, token, admin };
 }

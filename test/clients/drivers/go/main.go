@@ -25,6 +25,7 @@ type command struct {
 	ID, On, Target, TimeoutMs, AttemptsMax                                       int
 	Op, Token, CA, TLSName, Client, To, As, Address, ResumeToken, Manifest, Name string
 	MessageID, Performative, ContentType, ConversationID, ReplyWith              string
+	Cert, Key, TokenFile                                                         string
 	Endpoints                                                                    []string
 	InOrder, Parts                                                               bool
 	Bytes, Module                                                                []byte
@@ -45,6 +46,15 @@ func connect(c command) error {
 	options := []client.Option{client.WithToken(c.Token), client.WithName(c.Client), client.WithTLSName(c.TLSName)}
 	if c.CA != "" {
 		options = append(options, client.WithCA([]byte(c.CA)))
+	}
+	if c.Cert != "" {
+		options = append(options, client.WithCertificate([]byte(c.Cert), []byte(c.Key)))
+	}
+	if c.TokenFile != "" {
+		options = append(options, client.WithTokenSource(func(context.Context) (string, error) {
+			token, err := os.ReadFile(c.TokenFile)
+			return string(token), err
+		}))
 	}
 	if c.InOrder {
 		options = append(options, client.InOrder())

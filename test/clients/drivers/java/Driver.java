@@ -18,9 +18,13 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import com.google.protobuf.ByteString;
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.Map;
@@ -42,6 +46,9 @@ public final class Driver {
   private String[] endpoints;
   private boolean inOrder;
   private String token;
+  private String tokenFile;
+  private String cert;
+  private String key;
   private String ca;
   private String tlsName;
   private String client = "";
@@ -137,7 +144,17 @@ public final class Driver {
     ClientBuilder builder = CaxtonClient.builder(endpoints);
     Optional.ofNullable(timeoutMs).map(Duration::ofMillis).ifPresent(builder::timeout);
     Optional.ofNullable(attemptsMax).ifPresent(builder::attemptsMax);
-    return builder.inOrder(inOrder).token(token).ca(ca).tlsName(tlsName).name(client).build();
+    builder.inOrder(inOrder).token(token).ca(ca).tlsName(tlsName).name(client);
+    Optional.ofNullable(cert).ifPresent(pem -> builder.certificate(pem, key));
+    return (tokenFile == null ? builder : builder.tokenSource(this::readToken)).build();
+  }
+
+  private String readToken() {
+    try {
+      return Files.readString(Path.of(tokenFile));
+    } catch (IOException unreadable) {
+      throw new UncheckedIOException(unreadable);
+    }
   }
 
   private Content content() {

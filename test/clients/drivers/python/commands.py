@@ -4,6 +4,7 @@ import json
 import sys
 import threading
 from base64 import b64decode, b64encode
+from pathlib import Path
 
 from caxton_client import CaxtonError
 
@@ -17,6 +18,8 @@ NAMES = {
     "tlsName": "tls_name",
     "resumeToken": "resume_token",
     "endpoints": "endpoint",
+    "cert": "cert",
+    "key": "key",
     "text": "content",
     "json": "content",
     **{
@@ -32,6 +35,8 @@ def arguments(command):
     for field, name in [("bytes", "content"), ("module", "module")]:
         if field in command:
             given[name] = b64decode(command[field])
+    if "tokenFile" in command:
+        given["token"] = Path(command["tokenFile"]).read_text
     if "timeoutMs" in command:
         given["timeout"] = command["timeoutMs"] / 1000
     return given

@@ -1,4 +1,5 @@
 /** The driver of the library for TypeScript. test/clients/driver.ts describes the commands. */
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { type CaxtonClient, CaxtonError, connect } from "@caxton/client";
 import type { Commands } from "../../driver.ts";
@@ -19,9 +20,12 @@ function outgoing(command: Commands["send"][0]) {
 async function run(command: Command, emit: (event: object) => void): Promise<object> {
   const client = clients.get(command.on)!;
   switch (command.op) {
-    case "connect":
-      clients.set(command.id, connect({ ...command, endpoint: command.endpoints }));
+    case "connect": {
+      const { endpoints: endpoint, tokenFile } = command;
+      const token = tokenFile ? () => readFileSync(tokenFile, "utf8") : command.token;
+      clients.set(command.id, connect({ ...command, endpoint, token }));
       return {};
+    }
     case "close":
       client.close();
       return {};
