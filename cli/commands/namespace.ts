@@ -4,6 +4,7 @@ import { CaxtonError } from "../../src/base/errors.ts";
 import type { Namespace } from "../../src/gen/caxton/v1/namespace.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import { type Column, timeText } from "../output.ts";
+import { USE_COLUMNS, useFacts } from "../quota-text.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 
 /** Shows a list of what a declared namespace allows. */
@@ -35,20 +36,23 @@ export function namespaceCommand(): Command {
   );
   addCreate(command);
   withWatch(command.command("list"))
-    .description("list the declared namespaces and those that have agents")
+    .description(
+      "list the declared namespaces and those that have agents, with their use and quotas",
+    )
     .action((_: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        printer.rows((await client.namespaces.listNamespaces({})).namespaces, COLUMNS);
+        const { namespaces } = await client.namespaces.listNamespaces({});
+        printer.rows(namespaces, [...COLUMNS, ...USE_COLUMNS]);
       }),
     );
   withWatch(command.command("inspect"))
-    .description("show what a namespace allows")
+    .description("show what a namespace allows, and its use beside its quota")
     .argument(...NAME)
     .option("--manifest", "print its manifest, for 'caxton apply'", false)
     .action((name: string, { manifest }: { manifest: boolean }, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
         const namespace = (await client.namespaces.getNamespace({ name })).namespace!;
-        if (!manifest) printer.facts(namespace, FACTS);
+        if (!manifest) printer.facts(namespace, [...FACTS, ...useFacts(namespace)]);
         else if (namespace.declared) printer.lines(namespace.manifest.trimEnd().split("\n"));
         else throw new CaxtonError("NAMESPACE_NOT_FOUND", `${name} is not declared.`);
       }),

@@ -47,6 +47,7 @@ export type {
   SourceLanguage,
   SupervisorNode,
 } from "./contract/kernel.ts";
+export type { Quota } from "./agent/quota.ts";
 export type { QuotaUse } from "./contract/quotas.ts";
 export type { AgentName, RolloutCommand } from "./contract/releases.ts";
 export { TEXT_FIELDS } from "./message/envelope-codes.ts";

@@ -4,8 +4,6 @@ import type { Quota } from "../agent/quota.ts";
 /** What an agent or a namespace uses. Times are summed over the workers, since each started. */
 export interface QuotaUse {
   readonly quota: Quota;
-  /** Fuel since the workers started. */
-  readonly fuel: number;
   /** Average of the last three to six seconds. */
   readonly fuelPerSecond: number;
   readonly memoryBytes: number;

@@ -8,6 +8,7 @@ import {
   NODE_COMPONENTS,
   type NodeStatus,
   type PartitionStatus,
+  type QuotaUse,
 } from "../../actors/index.ts";
 import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
@@ -15,6 +16,7 @@ import { registerCgroupMetrics } from "./cgroup-metrics.ts";
 import { AuditMetrics } from "./audit-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
+import { registerQuotaMetrics } from "./quota-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
 
 const ACTIVATION_SECONDS = [
@@ -110,6 +112,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly #agents = new AgentMetrics(this.#registry);
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 20 });
   readonly #kernelMetrics = KERNEL_METRICS.map((metric) => register(metric, this.#registry));
+  readonly #setQuotas = registerQuotaMetrics(this.#registry);
   readonly #setCgroups = registerCgroupMetrics(this.#registry);
   readonly #health = new Gauge({
     name: "caxton_health",
@@ -198,7 +201,9 @@ export class ApiMetrics implements KernelWatcher {
   async render(
     status: NodeStatus | undefined,
     agents: readonly AgentCounts[] | undefined,
+    uses?: ReadonlyMap<string, QuotaUse>,
   ): Promise<string> {
+    if (uses !== undefined) this.#setQuotas(uses);
     if (status !== undefined) {
       for (const update of this.#kernelMetrics) update(status);
       this.#setCgroups(status.process.cgroups ?? []);

@@ -94,14 +94,15 @@ async function answerMetrics(
   const caller = await pipeline.admit(credentialsIn(request), origin);
   return pipeline.run(METRICS, { caller, origin }, async () => {
     const { kernel } = readiness;
-    const [status, agents] = await Promise.all([
+    const [status, agents, uses] = await Promise.all([
       kernel?.node.status().catch(() => undefined),
       kernel?.node.agentCounts().catch(() => undefined),
+      kernel?.quotas.useOnNode(),
     ]);
     return {
       status: 200,
       contentType: metrics.contentType,
-      body: await metrics.render(status, agents),
+      body: await metrics.render(status, agents, uses),
     };
   });
 }

@@ -30,6 +30,7 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
       metrics: await api.metrics.render(
         await api.kernel.node.status(),
         await api.kernel.node.agentCounts(),
+        await api.kernel.quotas.useOnNode(),
       ),
       logLines: api.recentLog.lines,
       runtime: Object.fromEntries(

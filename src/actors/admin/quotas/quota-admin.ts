@@ -84,7 +84,6 @@ function usesOf(book: QuotaBook): Map<string, QuotaUse> {
       Math.round(sum(parts.map(({ use }) => use[key])));
     uses.set(name, {
       quota: parts[0]!.use.quota,
-      fuel: total("fuel"),
       fuelPerSecond: total("fuelPerSecond"),
       memoryBytes: total("memoryBytes"),
       actors: sum(book.byPartition(name, "actors")),

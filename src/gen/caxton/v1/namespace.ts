@@ -18,6 +18,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { QuotaUse } from "./quota.ts";
 
 export interface Namespace {
   name: string;
@@ -37,6 +38,8 @@ export interface Namespace {
   /** The manifest as YAML. */
   manifest: string;
   changedAtMs: number;
+  /** What its agents use, beside its quota. Empty in the answer of SetNamespace. */
+  use: QuotaUse[];
 }
 
 export interface SetNamespaceRequest {
@@ -96,6 +99,7 @@ function createBaseNamespace(): Namespace {
     sharedSecrets: [],
     manifest: "",
     changedAtMs: 0,
+    use: [],
   };
 }
 
@@ -130,6 +134,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.changedAtMs !== 0) {
       writer.uint32(80).int64(message.changedAtMs);
+    }
+    for (const v of message.use) {
+      QuotaUse.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -227,6 +234,14 @@ export const Namespace: MessageFns<Namespace> = {
             message.changedAtMs = longToNumber(reader.int64());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.use.push(QuotaUse.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -254,6 +269,7 @@ export const Namespace: MessageFns<Namespace> = {
     message.sharedSecrets = object.sharedSecrets?.map((e) => e) || [];
     message.manifest = object.manifest ?? "";
     message.changedAtMs = object.changedAtMs ?? 0;
+    message.use = object.use?.map((e) => QuotaUse.fromPartial(e)) || [];
     return message;
   },
 };
