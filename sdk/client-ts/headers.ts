@@ -1,5 +1,8 @@
 import { Metadata } from "@grpc/grpc-js";
 
+/** The limit of the server. With a much longer token, HTTP/2 would fail the call without a reason. */
+const TOKEN_LENGTH_MAX = 64 * 1024;
+
 /** A token, or a function that gives one. */
 export type Token = string | (() => string | Promise<string>) | undefined;
 
@@ -11,6 +14,10 @@ export function headersOf(token: string | undefined): Metadata {
   // The error of grpc-js would show the token.
   if (/[^ -~]/.test(secret)) {
     throw new RangeError("The token has a line break or a character that is not ASCII.");
+  }
+  if (secret.length > TOKEN_LENGTH_MAX) {
+    const fix = "Let the issuer put fewer groups into it.";
+    throw new RangeError(`The token has more than ${TOKEN_LENGTH_MAX} characters. ${fix}`);
   }
   if (secret !== "") headers.set("authorization", `Bearer ${secret}`);
   return headers;

@@ -22,6 +22,8 @@ const read = (file: string) => readFileSync(path(file), "utf8");
 const pair = (name: string) => ({ cert: read(`${name}.crt`), key: read(`${name}.key`) });
 const tls = (authority: string, ...words: string[]) =>
   runCommand(["tls", ...words, "--directory", path(authority)]);
+const openssl = (words: string) =>
+  execFileSync("openssl", words.split(" "), { cwd: folder, stdio: "pipe" });
 const clients: CaxtonClient[] = [];
 let server: ServerProcess;
 let endpoint: string;
@@ -115,8 +117,6 @@ test("refuses a certificate of another authority", async () => {
 });
 
 test("refuses a certificate whose authority only has the name of ours", async () => {
-  const openssl = (words: string) =>
-    execFileSync("openssl", words.split(" "), { cwd: folder, stdio: "pipe" });
   openssl("x509 -in own/ca.crt -signkey other/ca.key -clrext -out twin.crt");
   openssl("req -new -key own/ops.key -subj /CN=ops -out ops.csr");
   openssl("x509 -req -in ops.csr -CA twin.crt -CAkey other/ca.key -out copied.crt");
@@ -124,6 +124,26 @@ test("refuses a certificate whose authority only has the name of ours", async ()
     { cert: read("copied.crt"), key: read("own/ops.key") },
     "is not from an authority",
   );
+});
+
+test("accepts a certificate of an intermediate authority, on each new connection", async () => {
+  const root = makeCertificate(folder, "root");
+  writeFileSync(path("authority.ext"), "basicConstraints=critical,CA:true\n");
+  openssl("x509 -req -in root.csr -signkey root.key -extfile authority.ext -out root.pem");
+  makeCertificate(folder, "middle");
+  openssl(
+    "x509 -req -in middle.csr -CA root.pem -CAkey root.key -extfile authority.ext -out middle.pem",
+  );
+  const { key } = makeCertificate(folder, "leaf");
+  openssl("x509 -req -in leaf.csr -CA middle.pem -CAkey middle.key -out leaf.pem");
+  writeFileSync(path("trusted.crt"), read("own/ca.crt") + readFileSync(root.certFile, "utf8"));
+  const shown = {
+    cert: read("leaf.pem") + read("middle.pem"),
+    key,
+    headers: { connection: "close" },
+  };
+  await expect.poll(() => https(shown)).toContain("cert:leaf");
+  expect(await https(shown)).toContain("cert:leaf");
 });
 
 test("refuses the certificate that a browser sends by itself", async () => {

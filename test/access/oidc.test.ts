@@ -190,6 +190,9 @@ describe("a token", () => {
       headers: { authorization: `Bearer ${token}` },
     });
     expect(metrics.status).toBe(200);
+    const tooLong = await staff.mint({ groups: [...groups, ...groups.slice(0, 100)] });
+    expect((await callerOf(tooLong)).detail).toContain("fewer groups");
+    expect(() => client(tooLong)).toThrow("fewer groups");
   });
 
   test("keeps the order of concurrent calls while it is verified", async () => {

@@ -12,6 +12,8 @@ import type { IssuerKeys, SigningKey } from "./issuer-keys.ts";
 const ALGORITHMS = ["RS", "PS", "ES"]
   .flatMap((family) => [`${family}256`, `${family}384`, `${family}512`])
   .concat("EdDSA", "Ed25519");
+/** About the most that HTTP/2 carries in a header. */
+const TOKEN_LENGTH_MAX = 64 * 1024;
 const SHOWN_LENGTH_MAX = 200;
 /** Last second of the year 9999. */
 const SECONDS_MAX = 253_402_300_799;
@@ -26,6 +28,11 @@ export interface JwtLogin {
 
 /** Rejects with UNAUTHENTICATED, or with ISSUER_UNAVAILABLE if the key of the token can't be read. */
 export async function verifyJwt(token: string, issuers: readonly IssuerKeys[]): Promise<JwtLogin> {
+  if (token.length > TOKEN_LENGTH_MAX) {
+    throw refusal(
+      `has more than ${TOKEN_LENGTH_MAX} characters. Let the issuer put fewer groups into it`,
+    );
+  }
   const [header, claims] = token.split(".", 2).map((part) => decodedPart(part));
   if (header === undefined || claims === undefined) {
     throw refusal("is not a complete JSON Web Token");

@@ -72,14 +72,16 @@ export function readConfig(given: ConfigSources): LoadedConfig {
 }
 
 /**
- * Leaves out empty variables, which container tools pass if a variable has no value. Keeps those of texts: an empty text can
- * override the file, and an empty path must not turn off TLS or tokens.
+ * Leaves out empty variables, which container tools pass if a variable has no value. Keeps those of texts and lists: an empty
+ * text can override the file, and an empty path or list must not turn off TLS, tokens or logins.
  */
 function withoutUnset(
   env: NonNullable<ConfigSources["env"]>,
   settings: readonly Setting[],
 ): NonNullable<ConfigSources["env"]> {
-  const texts = settings.filter(({ type, choices }) => type === "string" && choices.length === 0);
+  const texts = settings.filter(
+    ({ type, choices }) => type === "list" || (type === "string" && choices.length === 0),
+  );
   const names = new Set(texts.map(({ path }) => variableName(path)));
   const given = Object.entries(env).filter(([name, text]) => text !== "" || names.has(name));
   return Object.fromEntries(given);

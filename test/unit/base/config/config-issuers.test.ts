@@ -46,6 +46,10 @@ test.each([
   expect(findingsOf(`auth.issuers=${text}`)).toContain(finding);
 });
 
+test("refuses an empty variable, whose value may have got lost", () => {
+  expect(() => loadConfig({ env: { CAXTON_AUTH_ISSUERS: "" } })).toThrow("not valid");
+});
+
 test("refuses an authority of clients without TLS", () => {
   expect(findingsOf("api.tls.clientCa=ca.crt")).toContain("is required with api.tls.clientCa");
 });
