@@ -1,0 +1,66 @@
+/** One team tries everything against another. The attempts over NATS are in nats.test.ts, those with secrets in namespaces.test.ts. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { Callers, deployTeam, PRIVATE, WITH_OPERATOR } from "../support/teams.ts";
+
+const HOUR_MS = 3_600_000;
+const LEDGER = { namespace: "pay", name: "ledger" };
+
+let server: ServerProcess;
+let callers: Callers;
+let shop: CaxtonClient;
+
+beforeAll(async () => {
+  server = await startServerProcess({ env: WITH_OPERATOR });
+  callers = new Callers(server);
+  const { admin } = callers;
+  await Promise.all([deployTeam(admin, "pay/ledger"), deployTeam(admin, "shop/cart")]);
+  await admin.ask("pay/ledger/main", PRIVATE);
+  await callers.token("pay", "admin", "pay");
+  shop = await callers.as("shop", "admin", "shop", HOUR_MS);
+});
+
+afterAll(async () => {
+  callers.close();
+  await server.dispose();
+});
+
+async function refusals() {
+  const { records } = await callers.admin.audit.listAuditRecords({ refused: true });
+  return records.map(({ caller, method, target, result }) => ({ caller, method, target, result }));
+}
+
+test.for<[string, string, () => Promise<unknown>]>([
+  ["GetState", "pay/ledger/main", () => shop.state.getState({ address: "pay/ledger/main", key: "last" })],
+  ["GetAgent", "pay/ledger", () => shop.agents.getAgent(LEDGER)],
+  ["DeleteAgent", "pay/ledger", () => shop.agents.deleteAgent(LEDGER)],
+  ["RevokeToken", "pay", () => shop.tokens.revokeToken({ name: "pay" })],
+  ["CreateBackup", "*", () => Array.fromAsync(shop.node.createBackup({}))],
+  ["CreateToken", "*", () => shop.tokens.createToken({ name: "pay" })],
+  ["CreateToken", "shop", () => shop.tokens.createToken({ name: "pay", role: "caller", scope: "shop" })],
+])("refuses %s for %s, and has it in the audit log by then", async ([method, target, attempt]) => {
+  const result = "PERMISSION_DENIED";
+  await expect(attempt()).rejects.toMatchObject({ code: result });
+  expect(await refusals()).toContainEqual({ caller: "token:shop", method, target, result });
+});
+
+test("refuses an ask of the team's agent, and audits it", async () => {
+  const result = "CALLER_NOT_ALLOWED";
+  expect((await shop.ask("shop/cart/a", "ask pay/ledger/main")).text).toBe(result);
+  await expect.poll(refusals).toContainEqual(
+    expect.objectContaining({ caller: expect.stringContaining("shop/cart"), result }),
+  );
+});
+
+test("refuses the page of an agent, which has no origin of its own, and audits it", async () => {
+  const url = `http://127.0.0.1:${server.restPort}/api/v1/agents`;
+  expect((await fetch(url, { headers: { origin: "null" } })).status).toBe(403);
+  expect(await refusals()).toContainEqual(expect.objectContaining({ result: "ORIGIN_NOT_ALLOWED" }));
+});
+
+test("keeps contents out of the audit log", async () => {
+  const { records } = await callers.admin.audit.listAuditRecords({ pageSize: 1000 });
+  expect(records.length).toBeGreaterThan(10);
+  expect(JSON.stringify(records)).not.toMatch(new RegExp(`${PRIVATE}|caxton_`));
+});
