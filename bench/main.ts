@@ -9,6 +9,7 @@ import { describeEnvironment } from "./harness/environment.ts";
 import { type BenchStorage, STORAGES, withStorage } from "./harness/nats-storage.ts";
 import { moveToObserverCore } from "./harness/pinning.ts";
 import { asJson, asTable, type Report } from "./harness/report.ts";
+import { access } from "./scenarios/access.ts";
 import { activate } from "./scenarios/activate.ts";
 import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
@@ -90,6 +91,10 @@ type UpgradeArguments = CommonArguments & Omit<UpgradeOptions, keyof ScenarioOpt
 const loadOptions = {
   inFlight: { type: "number", default: 4000, describe: "messages in flight" },
   agent: { choices: ["c", "assemblyscript"], default: "c", describe: "language of the agent" },
+} as const;
+
+const accessOptions = {
+  before: { type: "string", default: "82791748", describe: "commit to compare with" },
 } as const;
 
 const ringOptions = {
@@ -310,6 +315,9 @@ await yargs(hideBin(process.argv))
   )
   .command("neighbours", "asks beside an agent that uses all it may", {}, (args) =>
     runOnAllCores("neighbours", args as unknown as CommonArguments, neighbours),
+  )
+  .command("access", "asks with logins, roles and the audit log", accessOptions, ({ before, ...args }) =>
+    run("access", args as unknown as CommonArguments, (options) => access({ ...options, before })),
   )
   .command("outside", "agents that wait for HTTP servers and people", outsideOptions, (args) => {
     const { calls, people, ...common } = args as unknown as OutsideArguments;

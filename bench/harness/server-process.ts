@@ -41,12 +41,13 @@ export class ServerProcess {
     directory: string,
     settings: readonly string[],
     cores = 1,
+    launcher = LAUNCHER,
   ): Promise<ServerProcess> {
     if (!existsSync(directory)) await emptyStorage();
     const ports = ["grpc", "rest", "http"].map((name) => `api.${name}.port=0`);
     const all = [...ports, `storage.directory=${directory}`];
     const sets = [...all, ...settings].flatMap((set) => ["--set", set]);
-    const [command, ...args] = onServerCores([LAUNCHER, "server", ...sets], cores);
+    const [command, ...args] = onServerCores([launcher, "server", ...sets], cores);
     const child = spawn(command!, args, { stdio: ["ignore", "pipe", "pipe"] });
     const ended = endsWithUs(child);
     const said: string[] = [];

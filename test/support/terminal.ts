@@ -60,8 +60,8 @@ export class Terminal {
     });
     this.#ended = new Promise((resolve) => this.#shell.once("close", resolve));
     this.#shell.stdout.on("data", (bytes) => (this.#output += String(bytes)));
-    // A server that is left over ends with the shell, and so does the model of docs/streaming.md.
-    this.#shell.stdin.write("exec 2>&1\ntrap 'kill -9 $! $model; wait' EXIT\n");
+    // A server that is left over ends with the shell, and so do the model of docs/streaming.md and the provider of docs/security.md.
+    this.#shell.stdin.write("exec 2>&1\ntrap 'kill -9 $! $model $provider; wait' EXIT\n");
   }
 
   /** Types a script and resolves with what it prints; waits for a server in it, as a reader does. */
