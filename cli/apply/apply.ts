@@ -1,7 +1,8 @@
 /**
  * Implements `caxton apply`.
  * 1. Nothing changes before every manifest has passed a dry run, and the user has confirmed the deletions.
- * 2. Deletions come last, so a failed deployment or rollout prevents them.
+ * 2. Namespaces, roles and grants change before the agents, in this order.
+ * 3. Deletions come last, so a failed deployment or rollout prevents them.
  */
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -17,10 +18,11 @@ import { waitForRollout } from "../rollout-wait.ts";
 import type { Session } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 import { redeployOnChange } from "../watch.ts";
+import { type AccessStep, planAccess } from "./access-plan.ts";
 import { Origins } from "./origins.ts";
-import { type Declared, fullName, planSteps, readAll, type Step } from "./plan.ts";
+import { fullName, type Manifests, planSteps, readAll, type Step } from "./plan.ts";
 import { checkRemoved, confirmPrune, deleteOrphan, type Orphan, orphansOf } from "./prune.ts";
-import { type Change, changeOf, previewLines, removalOf, summaryOf } from "./report.ts";
+import { type Change, changeOf, doneLine, previewLines, removalOf, summaryOf } from "./report.ts";
 
 export interface ApplyOptions extends YesOptions {
   readonly file: string;
@@ -35,6 +37,7 @@ export interface ApplyOptions extends YesOptions {
 }
 
 interface Plan {
+  readonly access: readonly AccessStep[];
   readonly steps: readonly Step[];
   readonly orphans: readonly Orphan[];
 }
@@ -47,19 +50,29 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   const origins = new Origins(isFolder ? path : dirname(path), options.origin, namespace);
   await requireDryRuns(client, "'caxton apply'");
   let rounds = 0;
-  const read = (): Promise<Declared[]> => {
+  const read = (): Promise<Manifests> => {
     rounds++;
     return readAll(path, origins, { namespace, again });
   };
-  const run = async (declared: readonly Declared[]): Promise<void> => {
+  const run = async (manifests: Manifests): Promise<void> => {
     // While files are edited, or git changes the branch, a missing manifest says nothing.
     const prune = options.prune && (rounds === 1 || dryRun);
-    const { agents } = await client.agents.listAgents({ namespace: "" });
+    // A copy in another namespace must not change the rights for the original.
+    const isCopy = namespace !== undefined;
+    if (isCopy && manifests.access.length > 0) note("--namespace applies only the agents");
+    const declared = isCopy ? { ...manifests, access: [] } : manifests;
+    const access = isCopy
+      ? []
+      : await planAccess(client, declared.access, { origins, isFolder, prune });
+    const needsAgents = prune || declared.agents.length > 0;
+    const { agents } = needsAgents
+      ? await client.agents.listAgents({ namespace: "" })
+      : { agents: [] };
     const steps = await planSteps(client, declared, agents);
     const orphans = isFolder ? orphansOf(agents, steps, origins) : [];
     if (prune) checkRemoved(orphans, steps);
     warnOfTakeovers(steps, origins);
-    const plan = { steps, orphans };
+    const plan = { access, steps, orphans };
     const changes = dryRun
       ? showPlan(printer, plan, prune)
       : await carryOut(session, plan, { ...options, prune });
@@ -77,22 +90,27 @@ function warnOfTakeovers(steps: readonly Step[], origins: Origins): void {
   }
 }
 
-function showPlan(printer: Printer, { steps, orphans }: Plan, prune: boolean): Change[] {
+function showPlan(printer: Printer, { access, steps, orphans }: Plan, prune: boolean): Change[] {
+  const first = access.map(({ change }) => show(printer, change));
   const changes = steps.map((step) => {
     const change = show(printer, changeOf(step, step.preview));
     report(printer, step.preview);
     return change;
   });
   const removals = orphans.map((orphan) => removalOf(orphan, prune ? "delete" : "keep"));
-  return [...changes, ...removals.map((removal) => show(printer, removal))];
+  return [...first, ...changes, ...removals.map((removal) => show(printer, removal))];
 }
 
 async function carryOut(session: Session, plan: Plan, options: ApplyOptions): Promise<Change[]> {
   const { client, printer } = session;
-  if (options.prune) await confirmPrune(plan.orphans, options);
+  const prunedGrants = plan.access.flatMap(({ isPruned, change }) =>
+    isPruned === true ? change.name : [],
+  );
+  if (options.prune) await confirmPrune(plan.orphans, prunedGrants, options);
+  for (const step of plan.access) if (step.isLast !== true) await applyAccess(printer, step);
   const deployed: Change[] = [];
   for (const step of plan.steps) deployed.push(changeOf(step, await deploy(session, step)));
-  const changes: Change[] = [];
+  const changes = plan.access.map(({ change }) => change);
   for (const change of deployed) {
     const rollout = options.wait ? change.rollout : undefined;
     const ended = rollout && (await waitForRollout(client, rollout));
@@ -107,18 +125,26 @@ async function carryOut(session: Session, plan: Plan, options: ApplyOptions): Pr
       changes.push(removalOf(orphan, "delete"));
     } else note(`warning: ${name} was changed by somebody else meanwhile, and is not pruned`);
   }
+  for (const step of plan.access) if (step.isLast === true) await applyAccess(printer, step);
   return changes;
+}
+
+async function applyAccess(printer: Printer, { change, run }: AccessStep): Promise<void> {
+  await run?.().catch(stoppedAt(change.file));
+  say(printer, doneLine(change));
+}
+
+function stoppedAt(file: string): (error: unknown) => never {
+  return (error) => {
+    note(`stopped at ${file}; apply again to continue`);
+    throw error;
+  };
 }
 
 async function deploy({ client, printer }: Session, step: Step): Promise<DeployAgentResponse> {
   const { file, request, existing, preview } = step;
   const isNeeded = preview.changed || existing?.origin !== request.origin;
-  const answer = isNeeded
-    ? await client.deploy(request).catch((error: unknown) => {
-        note(`stopped at ${file}; apply again to continue`);
-        throw error;
-      })
-    : preview;
+  const answer = isNeeded ? await client.deploy(request).catch(stoppedAt(file)) : preview;
   say(printer, headlineOf(answer, false));
   report(printer, answer);
   return answer;

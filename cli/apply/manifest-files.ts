@@ -1,4 +1,4 @@
-/** Finds the manifests in a folder and its subfolders, and reads the agents that they declare. */
+/** Finds the manifests in a folder and its subfolders, and reads what they declare. */
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { parseMapping } from "../../src/base/config/schema.ts";
@@ -6,6 +6,7 @@ import { CaxtonError, type Finding } from "../../src/base/errors.ts";
 import { readText } from "../../src/base/read-text.ts";
 import { CODE_EXTENSIONS, MANIFEST_FILES, readAgent, reading } from "../agent-source.ts";
 import { UsageError } from "../usage-error.ts";
+import { type AccessManifest, accessManifestsIn } from "./access-manifests.ts";
 
 const MANIFEST_EXTENSIONS = [".yaml", ".yml", ".json"];
 const API_VERSION = /apiVersion["']?\s*:\s*["']?caxton\//;
@@ -50,6 +51,15 @@ function isManifest(file: string): boolean {
   return !parsed.ok || String(parsed.value["apiVersion"]).startsWith("caxton/");
 }
 
+/** Returns undefined if the file is that of an agent. */
+export function readAccessManifests(file: string): AccessManifest[] | undefined {
+  if (!MANIFEST_EXTENSIONS.includes(extname(file))) return undefined;
+  return accessManifestsIn(
+    file,
+    reading(file, () => readText(file)),
+  );
+}
+
 /**
  * Reads a manifest with its code, or a file of code alone. The code of `cart.yaml` is the file `cart.wasm`, `cart.ts` and
  * so on beside it. Without such a file, and for agent.yaml, it is the code of the folder.
@@ -75,7 +85,13 @@ function checkKind(manifest: string): void {
   if (!parsed.ok) throw invalid(parsed.findings);
   const { kind } = parsed.value;
   if (typeof kind !== "string" || kind === "Agent") return;
-  throw invalid([{ at: "kind", message: `is "${kind}"`, hint: "This release knows only Agent." }]);
+  throw invalid([
+    {
+      at: "kind",
+      message: `is "${kind}"`,
+      hint: "This release knows Agent, Namespace, Role and Grant.",
+    },
+  ]);
 }
 
 function invalid(findings: readonly Finding[]): CaxtonError {

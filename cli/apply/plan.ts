@@ -1,4 +1,5 @@
 /** Finds out what `apply` has to do, without changing anything. */
+import { parseMapping } from "../../src/base/config/schema.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import { type Failure, failureText } from "../../src/base/failure-text.ts";
 import type {
@@ -10,13 +11,19 @@ import { type CaxtonClient, CaxtonError as ServerError } from "../../sdk/client-
 import { endingOf } from "../failure.ts";
 import { many, note } from "../output.ts";
 import { writeError } from "../terminal.ts";
-import { manifestFiles, readDeclared } from "./manifest-files.ts";
+import type { AccessManifest } from "./access-manifests.ts";
+import { manifestFiles, readAccessManifests, readDeclared } from "./manifest-files.ts";
 import type { Origins } from "./origins.ts";
 
 /** An agent as a file declares it. */
 export interface Declared {
   readonly file: string;
   readonly request: Partial<DeployAgentRequest>;
+}
+
+export interface Manifests {
+  readonly agents: readonly Declared[];
+  readonly access: readonly AccessManifest[];
 }
 
 export interface Step extends Declared {
@@ -32,28 +39,47 @@ export function fullName({ namespace, name }: Agent): string {
   return `${namespace}/${name}`;
 }
 
-export function readAll(
+export async function readAll(
   path: string,
   origins: Origins,
   { namespace, again }: { namespace: string | undefined; again: boolean },
-): Promise<Declared[]> {
+): Promise<Manifests> {
   const files = manifestFiles(path).map((file) => ({ file }));
-  return checkEach(files, async ({ file }) => {
+  const read = await checkEach(files, async ({ file }): Promise<Manifests> => {
+    const access = readAccessManifests(file);
+    if (access !== undefined) return { agents: [], access };
     const request = { ...(await readDeclared(file, namespace)), origin: origins.of(file), again };
-    return { file, request };
+    return { agents: [{ file, request }], access: [] };
   });
+  return {
+    agents: read.flatMap(({ agents }) => agents),
+    access: read.flatMap(({ access }) => access),
+  };
+}
+
+/** Returns the manifest of the agent's namespace, if the same run declares it. It may allow other topics than the stored one. */
+function namespaceOf(
+  { manifest = "" }: Declared["request"],
+  access: readonly AccessManifest[],
+): string | undefined {
+  const parsed = parseMapping(manifest);
+  const metadata = parsed.ok ? (parsed.value["metadata"] as { namespace?: unknown } | null) : null;
+  const name = metadata?.namespace ?? "default";
+  return access.filter((each) => each.kind === "Namespace").find((each) => each.name === name)
+    ?.text;
 }
 
 /** Has the server build each agent and try it on copies of its actors. Throws if it would refuse any. */
 export async function planSteps(
   client: CaxtonClient,
-  declared: readonly Declared[],
+  { agents: declared, access }: Manifests,
   agents: readonly Agent[],
 ): Promise<Step[]> {
   const files = new Map<string, string>();
   return checkEach(declared, async ({ file, request }) => {
     if (process.stderr.isTTY) note(`checking ${file}`);
-    const preview = await client.deploy({ ...request, dryRun: true });
+    const assumedNamespace = namespaceOf(request, access);
+    const preview = await client.deploy({ ...request, dryRun: true, assumedNamespace });
     const agent = fullName(preview.agent!);
     const other = files.get(agent);
     if (other !== undefined) {
@@ -68,7 +94,7 @@ export async function planSteps(
 }
 
 /** Runs a check for each file and prints every failure, so that one run shows all that must be corrected. */
-async function checkEach<T extends { readonly file: string }, R>(
+export async function checkEach<T extends { readonly file: string }, R>(
   items: readonly T[],
   check: (item: T) => Promise<R>,
 ): Promise<R[]> {

@@ -49,16 +49,23 @@ function remainsOf(file: string, steps: readonly Step[]): string | undefined {
 }
 
 /** Other commands don't ask in scripts. This one names no agent, so a script has to say that it means it. */
-export async function confirmPrune(orphans: readonly Orphan[], options: YesOptions): Promise<void> {
-  if (orphans.length === 0 || options.yes) return;
-  const list = orphans.map(({ agent }) => `${fullName(agent)} (${actorsOf(agent)})`).join(", ");
+export async function confirmPrune(
+  orphans: readonly Orphan[],
+  grants: readonly string[],
+  options: YesOptions,
+): Promise<void> {
+  if (orphans.length + grants.length === 0 || options.yes) return;
+  const list = [
+    ...grants.map((grant) => `the grant ${grant}`),
+    ...orphans.map(({ agent }) => `${fullName(agent)} (${actorsOf(agent)})`),
+  ].join(", ");
   if (!process.stdin.isTTY || !process.stderr.isTTY) {
     throw new UsageError(
       `--prune would delete ${list}, and there is no terminal to ask on. Nothing was changed.`,
       "Add --yes.",
     );
   }
-  await confirm(`Delete ${list} and all their state?`, options);
+  await confirm(`Delete ${list}${orphans.length > 0 ? " and all their state" : ""}?`, options);
 }
 
 /** Returns false if the agent was deleted, deployed again or applied from elsewhere since the plan was made. */

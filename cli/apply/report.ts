@@ -3,6 +3,7 @@ import { printableCell } from "../../src/base/printable.ts";
 import type { DeployAgentResponse, Difference } from "../../src/gen/caxton/v1/agent.ts";
 import { many } from "../output.ts";
 import { styled } from "../style.ts";
+import type { AccessManifest } from "./access-manifests.ts";
 import { fullName, type Step } from "./plan.ts";
 import { actorsOf, type Orphan } from "./prune.ts";
 import { unifiedDiff } from "./unified-diff.ts";
@@ -10,15 +11,16 @@ import { unifiedDiff } from "./unified-diff.ts";
 const CONTEXT_LINES = 2;
 /** Maximum number of lines that people get for one file. Programs get all. */
 const SHOWN_LINES_MAX = 200;
+const KEPT = "is no longer declared; 'caxton apply --prune' would delete it";
 
-/** `keep` is for an agent that the folder does not declare any more, and that is not pruned. */
+/** `keep` is for an agent or a grant that the folder does not declare any more, and that is not pruned. */
 type Action = "create" | "update" | "none" | "delete" | "keep";
 
-/** One agent in the output for programs. */
+/** One agent, namespace, role or grant in the output for programs. */
 export interface Change extends Partial<
   Pick<DeployAgentResponse, "upgrade" | "rollout" | "warnings">
 > {
-  readonly kind: "Agent";
+  readonly kind: "Agent" | AccessManifest["kind"];
   readonly name: string;
   readonly file: string;
   readonly action: Action;
@@ -61,17 +63,39 @@ function linesOf({ name, before, after }: Difference): string[] {
   return unifiedDiff(before, after, name === "manifest" ? 0 : CONTEXT_LINES);
 }
 
-/** Returns the styled lines of a dry run for one agent. */
+/** Returns the styled lines of a dry run for one change. */
 export function previewLines(change: Change): string[] {
-  const { name, file, action, differences, rollout } = change;
+  const { kind, file, action, differences, rollout } = change;
   const outcome = {
     create: `would be created from ${file}`,
     update: `would be changed by ${file}${rollout ? `, in a rollout of ${many(rollout.steps, "step")}` : ""}`,
     none: "is unchanged",
-    delete: `would be deleted with ${actorsOf(change)} and all their state`,
-    keep: "is no longer declared; 'caxton apply --prune' would delete it",
+    delete:
+      kind === "Agent"
+        ? `would be deleted with ${actorsOf(change)} and all their state`
+        : "would be revoked",
+    keep: KEPT,
   }[action];
-  return [styled("bold", printableCell(`${name} ${outcome}`)), ...differences.flatMap(diffLines)];
+  return [
+    styled("bold", printableCell(`${titleOf(change)} ${outcome}`)),
+    ...differences.flatMap(diffLines),
+  ];
+}
+
+/** Returns the line for a namespace, a role or a grant that was applied. */
+export function doneLine(change: Change): string {
+  const done = {
+    create: "is created",
+    update: "is changed",
+    none: "is unchanged",
+    delete: "is revoked",
+    keep: KEPT,
+  };
+  return `${titleOf(change)} ${done[change.action]}`;
+}
+
+function titleOf({ kind, name }: Change): string {
+  return kind === "Agent" ? name : `${kind.toLowerCase()} ${name}`;
 }
 
 function diffLines({ name, lines }: Change["differences"][number]): string[] {
@@ -89,7 +113,7 @@ function styledLine(line: string): string {
   return line.startsWith("+") ? styled("green", text) : text;
 }
 
-/** Counts the agents, such as `1 created, 2 unchanged`. */
+/** Counts the changes, such as `1 created, 2 unchanged`. */
 export function summaryOf(changes: readonly Change[], isDryRun: boolean): string {
   const words = isDryRun
     ? { create: "to create", update: "to change", delete: "to delete" }

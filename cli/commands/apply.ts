@@ -5,7 +5,9 @@ import { inSession } from "../session.ts";
 
 export function applyCommand(): Command {
   const command = new Command("apply")
-    .description("make the server match a folder of manifests")
+    .description(
+      "make the server match a folder of manifests: agents, namespaces, roles and grants",
+    )
     .requiredOption("-f, --file <path>", "folder with agents in its subfolders, or one file", once)
     .option("--namespace <namespace>", "put all agents into this namespace")
     .option("--dry-run", "print the differences, but change nothing", false)
@@ -17,7 +19,7 @@ export function applyCommand(): Command {
     )
     .option(
       "--prune",
-      "delete the agents that were applied from the folder and have left it",
+      "delete the agents and grants that were applied from the folder and have left it",
       false,
     )
     .option("--origin <name>", "name of the folder for --prune (default: git repository and path)")

@@ -307,6 +307,8 @@ export interface DeployRequest {
   readonly again?: boolean | undefined;
   /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
   readonly isDryRun?: boolean | undefined;
+  /** A manifest of the agent's namespace, which a dry run uses instead of the stored one. */
+  readonly assumedNamespace?: string | undefined;
   /** Names the file that declares the agent. Only clients interpret it. */
   readonly origin?: string | undefined;
 }

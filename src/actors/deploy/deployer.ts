@@ -25,6 +25,7 @@ import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
 import { differences } from "./differences.ts";
 import type { NamespaceRegistry } from "./namespace-registry.ts";
+import { compileNamespace } from "../agent/namespace.ts";
 import { checkTopics } from "../agent/topic-access.ts";
 import type { Rollouts } from "./rollouts.ts";
 import { Succession } from "./succession.ts";
@@ -91,13 +92,21 @@ export class Deployer {
     return manifest;
   }
 
+  private async checkTopics(request: DeployRequest, manifest: AgentManifest): Promise<void> {
+    const { namespaces } = this.ports;
+    await namespaces.refresh();
+    const text = request.isDryRun === true ? request.assumedNamespace : undefined;
+    const assumed = text === undefined ? undefined : compileNamespace(text);
+    const find = (name: string) => (name === assumed?.name ? assumed : namespaces.find(name));
+    checkTopics({ find }, manifest);
+  }
+
   private async run(request: DeployRequest, manifest: AgentManifest): Promise<Deployed> {
     const { registry, limits, builds, controller } = this.ports;
     const { source } = request;
     await controller.prepare();
     if (manifest.subscribe !== undefined || manifest.publish !== undefined) {
-      await this.ports.namespaces.refresh();
-      checkTopics(this.ports.namespaces, manifest);
+      await this.checkTopics(request, manifest);
     }
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(newestRevision(before)).version;

@@ -87,8 +87,16 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
     throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
   }
-  const { manifest, resetMemory, dryRun: isDryRun, again, origin } = request;
-  const deployment: DeployRequest = { manifest, source, resetMemory, isDryRun, again, origin };
+  const { manifest, resetMemory, dryRun: isDryRun, again, origin, assumedNamespace } = request;
+  const deployment: DeployRequest = {
+    manifest,
+    source,
+    resetMemory,
+    isDryRun,
+    again,
+    origin,
+    assumedNamespace,
+  };
   const result = await api.kernel.agents.deploy(deployment);
   const { namespace, name, manifest: deployed } = result.agent;
   const stable =

@@ -311,7 +311,11 @@ export interface DeployAgentRequest {
    * Names the file that declares the agent, for `caxton apply --prune`. At most 2000 characters. It is not part of the
    * version. A deployment of another version without an origin removes the agent's.
    */
-  origin?: string | undefined;
+  origin?:
+    | string
+    | undefined;
+  /** For a dry run: a manifest of the agent's namespace, which counts instead of the stored one. */
+  assumedNamespace?: string | undefined;
 }
 
 export interface SourceBundle {
@@ -635,6 +639,7 @@ function createBaseDeployAgentRequest(): DeployAgentRequest {
     dryRun: undefined,
     again: undefined,
     origin: undefined,
+    assumedNamespace: undefined,
   };
 }
 
@@ -662,6 +667,9 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     }
     if (message.origin !== undefined) {
       writer.uint32(58).string(message.origin);
+    }
+    if (message.assumedNamespace !== undefined) {
+      writer.uint32(66).string(message.assumedNamespace);
     }
     return writer;
   },
@@ -735,6 +743,14 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
             message.origin = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.assumedNamespace = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -771,6 +787,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
     message.dryRun = object.dryRun ?? undefined;
     message.again = object.again ?? undefined;
     message.origin = object.origin ?? undefined;
+    message.assumedNamespace = object.assumedNamespace ?? undefined;
     return message;
   },
 };
