@@ -153,3 +153,16 @@ groups:
         annotations:
           summary: "{{ $labels.part }} on {{ $labels.instance }} is stopped at its limit of cores"
           description: Calls take longer. Raise CPUQuota of the service or coresMax of this part below cgroup, or add a node.
+      - alert: CaxtonAuditFailing
+        expr: max by (instance) (caxton_audit_failing) > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} can't store audit records"
+          description: It refuses changes, and loses the waiting records if it stops. The log line 'failed to store audit records' has the reason.
+      - alert: CaxtonAuditEvicts
+        expr: increase(caxton_audit_evicted_total{kind=~"changes|refusals"}[1h]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} deletes audit records of {{ $labels.kind }} before audit.keepMs"
+          description: Raise audit.bytesMax, or look for a flood with 'caxton audit list'.

@@ -511,6 +511,7 @@ test("these tests run every command that calls a server", () => {
     ...["list", "use", "set", "remove"].map((name) => `context ${name}`),
     ...["server", "demo", "migrate", "storage", "apply", "agent init", "agent test", ...backups],
     ...cluster.map((name) => `cluster ${name}`),
+    ...["list", "export", "verify"].map((name) => `audit ${name}`),
     ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
     ...["agent versions", "agent rollback", "actor pin", "actor unpin"],
     ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
