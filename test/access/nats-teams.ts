@@ -9,12 +9,13 @@ import {
 import { expect, onTestFinished } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
 
-/** `emit TOPIC TEXT` emits an event. `seen` returns all other messages that the actor has got. */
+/** `emit TOPIC TEXT` emits an event. `slowly` is answered late. `seen` returns all other messages that the actor has got. */
 const SOURCE = `
 const seen = [];
-export function onMessage(message, ctx) {
+export async function onMessage(message, ctx) {
   const [word, topic, text] = message.text.split(" ");
   if (word === "seen") return JSON.stringify(seen);
+  if (word === "slowly") await new Promise((resolve) => setTimeout(resolve, 1000));
   if (word === "emit") ctx.emit(topic, text);
   else seen.push([message.text, message.sender, message.headers["caxton-publisher"] ?? []].flat().join(" "));
   return message.sender;

@@ -7,8 +7,9 @@ import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { startDoorServer } from "../support/gateway-node.ts";
 import { issuersSetting, startProvider, type TestProvider } from "../support/oidc.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
-import { natsClient, Teams } from "./nats-teams.ts";
+import { type Client, natsClient, Teams } from "./nats-teams.ts";
 
+const USERS_MAX = 6;
 const SHARED = "nats:CAXTON";
 const lacks = (subject: string, target: string) =>
   `PERMISSION_DENIED: ${subject} lacks the permission messages.send for ${target}.`;
@@ -20,7 +21,11 @@ let address: string;
 
 beforeAll(async () => {
   provider = await startProvider();
-  const logins = [issuersSetting(provider.issuer), "auth.admins=user:root"];
+  const logins = [
+    issuersSetting(provider.issuer),
+    "auth.admins=user:root",
+    `storage.nats.usersMax=${USERS_MAX}`,
+  ];
   server = await startServerProcess({ sets: ["storage.engine=jetstream", ...logins] });
   teams = await Teams.setUp(server.endpoint, await provider.mint({ sub: "root" }));
   const started = server.log().find(({ msg }) => msg === "started the node's nats-server")!;
@@ -84,6 +89,7 @@ describe("a user", () => {
     await teams.expectRefusal(`${subject} Ask pay/ledger/far PERMISSION_DENIED`);
     await teams.expectRefusal(`${subject} SendMessage pay/ledger/far PERMISSION_DENIED`);
     await teams.expectRefusal(`${subject} PublishTopic pay PERMISSION_DENIED`);
+    await teams.expectRefusal(`${subject} Subscribe pay PERMISSION_DENIED`);
   });
 
   test("needs one permission to send and another to listen", async () => {
@@ -192,6 +198,25 @@ describe("a user", () => {
       .toEqual([`real ${victim.name}`, `changed ${other.name}`, `changed ${SHARED}`]);
   });
 
+  test("never gets the reply to the previous user of its account", async () => {
+    const [gone, { token }] = [await user("caller", "pay"), await teams.token("caller", "shop")];
+    gone.connection.publish("caxton.v1.ask.pay.ledger.late", "slowly", { reply: "_INBOX.gone" });
+    await gone.connection.drain();
+    const clients: Client[] = [];
+    const overheard: string[] = [];
+    while (clients.length < USERS_MAX) {
+      const client = await natsClient(address, { token });
+      client.connection.subscribe("_INBOX.gone", {
+        callback: (_, reply) => void overheard.push(reply.string()),
+      });
+      clients.push(client);
+    }
+    await expect(natsClient(address, { token })).rejects.toThrow(/authorization/i);
+    await expect.poll(() => teams.seen("pay/ledger/late")).toHaveLength(1);
+    for (const client of clients) await client.ask("shop.cart.flush");
+    expect(overheard).toEqual([]);
+  });
+
   test("is disconnected when its token is revoked or expires", async () => {
     const [revoked, expiring] = [await user("reader", "pay"), await user("reader", "pay", 3000)];
     await teams.admin.tokens.revokeToken({ name: revoked.name });
@@ -251,6 +276,9 @@ describe("a client without a token", () => {
     ]);
     await teams.expectRefusal(`${SHARED} Ask pay/ledger/shared PERMISSION_DENIED`);
     await teams.expectRefusal(`${SHARED} SendMessage pay/ledger/shared PERMISSION_DENIED`);
+    await teams.expectRefusal(`${SHARED} Publish pay PERMISSION_DENIED`);
+    expect((await client.listen("events.shop.>")).isRefused).toBe(true);
+    await teams.expectRefusal(`${SHARED} Subscribe shop PERMISSION_DENIED`);
   });
 
   test.each([
@@ -283,10 +311,8 @@ describe("a client without a token", () => {
     const client = await natsClient(address);
     const before = await client.listen("events.late.>");
     await teams.declare("late");
-    expect(await client.ask("late.agent.x").catch(() => "PERMISSION_DENIED")).toMatch(
-      /^PERMISSION_DENIED/,
-    );
     await expect.poll(() => before.isRefused).toBe(true);
+    expect(await client.ask("late.agent.x")).toMatch(/^PERMISSION_DENIED/);
     client.events.length = 0;
     await teams.admin.access.createGrant({ subject: SHARED, role: "deployer", scope: "late" });
     await expect.poll(() => client.events).toContain("reconnect");
@@ -353,7 +379,9 @@ test("on the servers of an operator, the node refuses messages to declared names
   const nats = await startDoorServer();
   const password = join(temporaryFolder(), "password");
   writeFileSync(password, "node");
-  const login = [`servers=${nats.url}`, "user=node", `passwordFile=${password}`].map((set) => `storage.nats.${set}`);
+  const login = [`servers=${nats.url}`, "user=node", `passwordFile=${password}`].map(
+    (set) => `storage.nats.${set}`,
+  );
   const node = await startServerProcess({ sets: ["storage.engine=jetstream", ...login] });
   onTestFinished(async () => {
     await node.dispose();

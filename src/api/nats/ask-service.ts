@@ -2,7 +2,7 @@
  * Passes NATS requests to agents as asks, and answers with the agents' replies. NATS tools can discover this service.
  *
  * Owns the asks in flight.
- * 1. Every request with a reply subject gets one answer.
+ * 1. Every request with a reply subject gets one answer, unless another user has got the account of its user.
  * 2. Answers are published only to subjects that clients may read.
  */
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
@@ -105,14 +105,15 @@ export class AskService {
       if (reply === undefined) throw new CaxtonError("NO_REPLY");
       const headers = headersOf(reply);
       this.checkSize(reply.content.length);
-      request.respond(reply.content, { headers });
+      if (client.isReplaced !== true) request.respond(reply.content, { headers });
       this.info.answered(performance.now() - startedAt);
       record.succeeded();
     } catch (thrown) {
       const error = asCaxtonError(thrown);
       this.info.answered(performance.now() - startedAt, `${error.code}: ${error.message}`);
       record.failed(error);
-      this.refuse(request, subject, error);
+      if (client instanceof CaxtonError || client.isReplaced !== true)
+        this.refuse(request, subject, error);
     }
   }
 

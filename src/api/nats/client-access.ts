@@ -10,19 +10,28 @@
 import { randomBytes } from "node:crypto";
 import { topicOwnerOf } from "../../actors/index.ts";
 import type { Permission } from "../../base/access/permissions.ts";
-import type { ClientPermissions, ClientPolicy } from "../../base/nats/client-policy.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import {
+  type ClientPermissions,
+  type ClientPolicy,
+  PUBLISHED_TOPIC_ROOT,
+  type SubjectViolation,
+} from "../../base/nats/client-policy.ts";
+import { topicSubjectOf } from "../../base/nats/subjects.ts";
 import { newTraceId, parseTraceparent } from "../../base/tracing/trace.ts";
 import type { Caller } from "../auth/caller.ts";
 import { actorAt, type Resource, SERVER } from "../auth/scope.ts";
 import type { Access, AdmittedCall } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
 import { requireRoles } from "../service/granting.ts";
-import { sharedPermissions, userPermissions } from "./client-subjects.ts";
+import { namespaceIn, sharedPermissions, userPermissions } from "./client-subjects.ts";
 
 export interface NatsClient {
   readonly caller: Caller;
   /** Empty for shared clients, because a stream does not store it. */
   readonly address: string;
+  /** True once another user has got the account of this one. That user would get the answers. */
+  isReplaced?: boolean;
 }
 
 /** A message of a client, as the pipeline takes it. */
@@ -39,6 +48,8 @@ export class ClientAccess implements ClientPolicy {
   readonly shared: NatsClient;
   readonly #api: ApiContext;
   readonly #sessions = new Map<string, NatsClient & { seenAtMs: number }>();
+  /** The last user of each account. */
+  readonly #holders = new Map<string, NatsClient | undefined>();
 
   constructor(api: ApiContext, account: string) {
     this.#api = api;
@@ -93,6 +104,12 @@ export class ClientAccess implements ClientPolicy {
     });
   }
 
+  accountTaken(session: string, account: string): void {
+    const previous = this.#holders.get(account);
+    if (previous !== undefined) previous.isReplaced = true;
+    this.#holders.set(account, this.#sessions.get(session));
+  }
+
   userOf(session: string): NatsClient | undefined {
     return this.#sessions.get(session);
   }
@@ -115,6 +132,23 @@ export class ClientAccess implements ClientPolicy {
       unwritable: without("messages.send"),
       agents: appliesDenials ? undefined : kernel.agents.manifests(),
     });
+  }
+
+  violated({ session, address, isPublish, subject }: SubjectViolation): void {
+    const { caller } = this.#sessions.get(session) ?? this.shared;
+    const resource = { namespace: namespaceIn(subject) };
+    const shown = subject.replace(`${PUBLISHED_TOPIC_ROOT}.`, topicSubjectOf(""));
+    const access = {
+      kind: "read",
+      permission: undefined,
+      resource,
+      detail: `subject ${shown}`,
+    } as const;
+    const call = callOf({ caller, address }, isPublish ? "Publish" : "Subscribe");
+    // The server has told the client.
+    this.#api.pipeline
+      .refuse(access, call, new CaxtonError("PERMISSION_DENIED"))
+      .catch(() => undefined);
   }
 
   keepSessions(connected: ReadonlySet<string>): void {

@@ -87,6 +87,13 @@ function subjectsIn({ namespace, agent, key, isPrefix }: Scope): string[] {
   return [eventSubjectOf(`${namespace}/${agent}/${key === undefined ? ">" : escapeKey(key)}`)];
 }
 
+/** Returns the namespace whose events, dead letters or topics a subject selects. Undefined if it has a wildcard there. */
+export function namespaceIn(subject: string): string | undefined {
+  return /^(?:_topic|caxton\.v1\.(?:topic|events(?:\.dead-letter)?))\.([a-z0-9-]{1,63})(?:\.|$)/.exec(
+    subject,
+  )?.[1];
+}
+
 /** Equal permissions must have the same text on all nodes, because connections are compared by its hash. */
 function sorted(subjects: readonly string[]): string[] {
   return [...new Set(subjects)].sort();

@@ -190,7 +190,7 @@ export class UserMessages {
         ? new CaxtonError("MESSAGE_TOO_LARGE", `The NATS server can't take the message: ${reason}.`)
         : new CaxtonError("STORAGE_UNAVAILABLE", `The stream did not answer: ${reason}.`);
     }
-    if (isClientSubject(received.reply ?? "")) received.respond(acknowledgement.data);
+    if (takesAnswer(received, user)) received.respond(acknowledgement.data);
   }
 
   /** Tells the user if `outcome` rejects: in the form of JetStream's refusals, and on its subject for errors. */
@@ -212,7 +212,7 @@ export class UserMessages {
           user: user.caller.name,
         });
       }
-      if (!isClientSubject(received.reply ?? "")) return;
+      if (!takesAnswer(received, user)) return;
       const findings = error.findings.map(({ at, message: text }) => ` ${at} ${text}.`).join("");
       const description = `${error.code}: ${error.message}${findings}`;
       const head = newHeaders();
@@ -227,6 +227,10 @@ export class UserMessages {
     this.#inFlight.add(answering);
     void answering.then(() => this.#inFlight.delete(answering));
   }
+}
+
+function takesAnswer({ reply = "" }: Msg, user: NatsClient | undefined): boolean {
+  return user?.isReplaced !== true && isClientSubject(reply);
 }
 
 function sessionIn(headers: MsgHdrs | undefined): string {

@@ -40,15 +40,28 @@ export const OPEN_PERMISSIONS = {
   sub: { allow: [CLIENT_SUBJECTS, INBOX_SUBJECTS], deny: [ALL_SEND_SUBJECTS, ALL_ASK_SUBJECTS] },
 } as const;
 
+/** A subject that the server has refused to a client. */
+export interface SubjectViolation {
+  readonly session: string;
+  readonly address: string;
+  /** False for a subscription. */
+  readonly isPublish: boolean;
+  readonly subject: string;
+}
+
 export interface ClientPolicy {
   /** False while every client is a shared client with the open permissions. */
   needsLogins(): boolean;
   /** Returns the id of a new session. Rejects with a retryable error if the token can't be checked now. */
   openSession(token: string, address: string): Promise<string>;
+  /** Called before a user gets its account. Answers to the account's previous user must not be published from then on. */
+  accountTaken(session: string, account: string): void;
   /** Returns undefined if the session is unknown, or if its token is no longer valid. */
   userPermissions(session: string): ClientPermissions | undefined;
   /** `appliesDenials` is false for a server that passes denied messages to some subscriptions with wildcards. */
   sharedPermissions(appliesDenials: boolean): ClientPermissions;
+  /** Called about a second after the own server has refused a subject. */
+  violated(violation: SubjectViolation): void;
   /** Called after each check of the own server, with the sessions that have a connection. */
   keepSessions(connected: ReadonlySet<string>): void;
 }

@@ -15,6 +15,8 @@ import {
 } from "../../../base/nats/client-policy.ts";
 import { appliesDenials } from "../client/server-version.ts";
 import { CLIENT_USER, isClientAccount } from "./managed-config.ts";
+import type { ServerPlan } from "./server-plan.ts";
+import { ViolationLog } from "./violation-log.ts";
 
 /** Prefix of the subject on which a node shows that it checks its server. */
 export const CHECKER = "checker-of";
@@ -28,6 +30,49 @@ interface ClientConnection {
   readonly cid: number;
   readonly account?: string;
   readonly authorized_user?: string;
+}
+
+export class ClientChecks {
+  readonly #violations: ViolationLog;
+  readonly #hasPeers: boolean;
+  readonly #failed: (error: unknown) => void;
+  /** Parts of a check that are in flight. A slow server of another node must not delay the check of the own one. */
+  readonly #running: Record<string, Promise<void> | undefined> = {};
+  /** True while a connection may have other permissions than the open ones. */
+  #hasRestricted = true;
+
+  constructor({ logFile, cluster }: ServerPlan, failed: (error: unknown) => void) {
+    this.#violations = new ViolationLog(logFile);
+    this.#hasPeers = cluster !== undefined;
+    this.#failed = failed;
+  }
+
+  /** `system` is the connection of the system user to the own server. Never rejects. */
+  async run(system: NatsConnection, policy: ClientPolicy): Promise<void> {
+    const own = system.info?.server_id;
+    if (own === undefined) return;
+    const part = (name: string, check: () => Promise<void>): Promise<void> =>
+      (this.#running[name] ??= check()
+        .catch((error: unknown) => {
+          if (!system.isClosed()) this.#failed(error);
+        })
+        .finally(() => (this.#running[name] = undefined)));
+    const needsLogins = policy.needsLogins();
+    this.#hasRestricted ||= needsLogins;
+    await Promise.all([
+      part("violations", async () => {
+        for (const violation of await this.#violations.read()) policy.violated(violation);
+      }),
+      this.#hasRestricted &&
+        part("own", async () => {
+          policy.keepSessions(await checkServer(system, own, policy));
+          this.#hasRestricted = needsLogins;
+        }),
+      needsLogins &&
+        this.#hasPeers &&
+        part("others", () => checkServersWithoutNode(system, policy)),
+    ]);
+  }
 }
 
 /** `session` is CLIENT_USER for a shared client. Earlier releases gave all connections that name. */
@@ -59,7 +104,7 @@ export async function kick(system: NatsConnection, serverId: string, cid: number
 }
 
 /** Returns the sessions that are still connected. */
-export async function checkServer(
+async function checkServer(
   system: NatsConnection,
   serverId: string,
   policy: ClientPolicy,
@@ -79,7 +124,7 @@ export async function checkServer(
   return connected;
 }
 
-export async function checkServersWithoutNode(
+async function checkServersWithoutNode(
   system: NatsConnection,
   policy: ClientPolicy,
 ): Promise<void> {

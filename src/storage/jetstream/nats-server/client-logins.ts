@@ -34,8 +34,7 @@ import { passwordLogin } from "../client/nats-login.ts";
 import { appliesDenials } from "../client/server-version.ts";
 import {
   CHECKER,
-  checkServer,
-  checkServersWithoutNode,
+  ClientChecks,
   clientsOf,
   connectionNameOf,
   kick,
@@ -84,16 +83,13 @@ export class ClientLogins implements OwnServerClients {
   readonly started: Promise<void>;
   readonly #options: LoginOptions;
   readonly #signer: LoginSigner;
+  readonly #checks: ClientChecks;
   readonly #warnings = new RateLimiter(WARN_EVERY_MS);
   #connection: NatsConnection | undefined;
   /** Accounts of the own server that were free. */
   readonly #free = new Map<ClientLimit, string[]>();
   #policy: ClientPolicy | undefined;
   #answering: Promise<unknown> = Promise.resolve();
-  /** Checks in flight. A slow server of another node must not delay the check of the own one. */
-  readonly #checks: Partial<Record<"own" | "others", Promise<void> | undefined>> = {};
-  /** True while a connection may have other permissions than the open ones. */
-  #hasRestricted = true;
   #isStopped = false;
   #nextConnection: PromiseWithResolvers<void> = Promise.withResolvers();
 
@@ -101,6 +97,9 @@ export class ClientLogins implements OwnServerClients {
   constructor(plan: ServerPlan, options: LoginOptions) {
     this.#options = options;
     this.userRoot = userRootOf(plan.name);
+    this.#checks = new ClientChecks(plan, (err) =>
+      this.#warn({ err }, "failed to check the NATS clients"),
+    );
     this.#signer = new LoginSigner(plan.password);
     this.started = new Promise(
       (resolve) => void this.#run(systemConnectionOf(plan, options), resolve),
@@ -121,25 +120,7 @@ export class ClientLogins implements OwnServerClients {
 
   async check(): Promise<void> {
     const [system, policy] = [this.#connection, this.#policy];
-    if (system?.info === undefined || policy === undefined) return;
-    const needsLogins = policy.needsLogins();
-    if (!needsLogins && !this.#hasRestricted) return;
-    this.#hasRestricted = true;
-    const { server_id: own } = system.info;
-    const run = (part: "own" | "others", check: () => Promise<void>): Promise<void> =>
-      (this.#checks[part] ??= check()
-        .catch((error: unknown) => {
-          if (!system.isClosed()) this.#warn({ err: error }, "failed to check the NATS clients");
-        })
-        .finally(() => (this.#checks[part] = undefined)));
-    const hasOthers = needsLogins && this.#options.cluster !== undefined;
-    await Promise.all([
-      run("own", async () => {
-        policy.keepSessions(await checkServer(system, own, policy));
-        this.#hasRestricted = needsLogins;
-      }),
-      hasOthers && run("others", () => checkServersWithoutNode(system, policy)),
-    ]);
+    if (system !== undefined && policy !== undefined) await this.#checks.run(system, policy);
   }
 
   async stop(): Promise<void> {
@@ -266,6 +247,7 @@ export class ClientLogins implements OwnServerClients {
       this.#warn({ [limit]: this.#options.nats[limit] }, `refused a NATS client: ${text}`);
       return answer({ error: text });
     }
+    if (limit === "usersMax") this.#policy?.accountTaken(session, account);
     // With a name, the client reconnects after a reload of the server. Without one, it would change its account.
     const claims = { sub, aud: account, name: connectionNameOf(session, permissions) };
     const jwt = this.#signer.signed(claims, { type: "user", ...permissions, ...UNLIMITED });
