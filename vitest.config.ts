@@ -95,6 +95,7 @@ export default defineConfig({
           "test/contract/storage/jetstream*.test.ts",
           "test/unit/storage/jetstream/**/*.test.ts",
           "test/integration/nats/**/*.test.ts",
+          "test/access/nats.test.ts",
         ],
         // full-disk-unseen needs a server that is silent after a failed write. The oldest one reports the error.
         exclude: ["**/{script,nats-documents,full-disk-unseen}.test.ts"],
