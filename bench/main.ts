@@ -316,8 +316,14 @@ await yargs(hideBin(process.argv))
   .command("neighbours", "asks beside an agent that uses all it may", {}, (args) =>
     runOnAllCores("neighbours", args as unknown as CommonArguments, neighbours),
   )
-  .command("access", "asks with logins, roles and the audit log", accessOptions, ({ before, ...args }) =>
-    run("access", args as unknown as CommonArguments, (options) => access({ ...options, before })),
+  .command(
+    "access",
+    "asks with logins, roles and the audit log",
+    accessOptions,
+    ({ before, ...args }) =>
+      run("access", args as unknown as CommonArguments, (options) =>
+        access({ ...options, before }),
+      ),
   )
   .command("outside", "agents that wait for HTTP servers and people", outsideOptions, (args) => {
     const { calls, people, ...common } = args as unknown as OutsideArguments;

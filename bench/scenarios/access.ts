@@ -91,7 +91,11 @@ async function setUpTeams(admin: CaxtonClient): Promise<string> {
   await admin.namespaces.setNamespace({ manifest });
   await deployEcho(admin);
   for (let i = 0; i < OTHER_GRANTS; i++) {
-    await admin.access.createGrant({ subject: `group:team-${i}`, role: "caller", scope: `team-${i}` });
+    await admin.access.createGrant({
+      subject: `group:team-${i}`,
+      role: "caller",
+      scope: `team-${i}`,
+    });
   }
   const allowed = { role: "caller", scope: "default/echo" };
   await admin.access.createGrant({ subject: "group:team-0", ...allowed });
@@ -114,7 +118,7 @@ async function alternately(
   round: (ask: Call) => Promise<number[]>,
 ): Promise<number[]> {
   const samples = ways.map((): number[] => []);
-  for (const end = performance.now() + seconds * ways.length * 1000; performance.now() < end; ) {
+  for (const end = performance.now() + seconds * ways.length * 1000; performance.now() < end;) {
     for (const i of shuffled(ways.length)) samples[i]!.push(...(await round(ways[i]!.ask)));
   }
   return samples.map((each) => percentile(each, 0.5));

@@ -45,7 +45,8 @@ export function tokenCommand(): Command {
     .action((name: string, { expires, role = "", scope = "" }: CreateOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         // A node of an earlier release would ignore the role, and make an admin.
-        if (role !== "" || scope !== "") await requireServer(client, "--role", TEAMS_CLUSTER_VERSION);
+        if (role !== "" || scope !== "")
+          await requireServer(client, "--role", TEAMS_CLUSTER_VERSION);
         const answer = await client.tokens.createToken({ name, lifetimeMs: expires, role, scope });
         printer.sentence(answer.secret, answer);
         for (const warning of answer.warnings) note(`warning: ${warning}`);

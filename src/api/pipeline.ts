@@ -62,13 +62,18 @@ export class Pipeline {
 
   /** Returns the caller, in the same step if the gate knows its credentials. A refusal is always a rejected promise. */
   admit(credentials: Credentials, origin: CallOrigin): Caller | Promise<Caller> {
-    const refuse = (error: unknown): Promise<never> => this.refuse(LOGIN, { origin }, error);
+    const refuse = (error: unknown): Promise<never> => this.turnAway(origin, error);
     try {
       const caller = this.gate.admit(credentials);
       return caller instanceof Promise ? caller.catch(refuse) : caller;
     } catch (error) {
       return refuse(error);
     }
+  }
+
+  /** Like `refuse`, for a call that has no caller yet. */
+  turnAway(origin: CallOrigin, thrown: unknown): Promise<never> {
+    return this.refuse(LOGIN, { origin }, thrown);
   }
 
   /** Runs `work` if the caller may, and resolves with its answer. */
@@ -192,7 +197,7 @@ function auditedOf(
   return { origin, caller: subject, kind, permission, resource, detail, grant, repairs };
 }
 
-function isRefusal({ code }: CaxtonError): boolean {
+export function isRefusal({ code }: CaxtonError): boolean {
   const { grpc } = ERRORS[code];
   return grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
 }

@@ -73,7 +73,12 @@ export function overRest(
   for (const { jsonName } of queryFields) {
     if (jsonName in request) url.searchParams.set(jsonName, request[jsonName] as string);
   }
-  return overHttp(url, verb, body === "" ? undefined : body === "*" ? request : request[body], token);
+  return overHttp(
+    url,
+    verb,
+    body === "" ? undefined : body === "*" ? request : request[body],
+    token,
+  );
 }
 
 export async function overHttp(

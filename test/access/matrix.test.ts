@@ -58,6 +58,7 @@ describe.for(["one node", "a forwarding node"])("on %s", (setting) => {
   const isCluster = setting !== "one node";
   const rows = rowsFor(isCluster);
   const tokens = new Map<string, string>();
+  const refusals = new Map<string, number>();
   let cluster: TestCluster | undefined;
   let server: ServerProcess;
   let callers: Callers;
@@ -95,7 +96,11 @@ describe.for(["one node", "a forwarding node"])("on %s", (setting) => {
       // Nobody gives a role a permission without access.grant.
       const own = permission === "server.configure" ? [permission, "access.grant"] : [permission];
       await add(`only-${permission}`, own, isServerWide(permission) ? "*" : "pay");
-      await add(`all-but-${permission}`, PERMISSIONS.filter((each) => each !== permission), "*");
+      await add(
+        `all-but-${permission}`,
+        PERMISSIONS.filter((each) => each !== permission),
+        "*",
+      );
     }
     await add("all-audit.read", ["audit.read"], "*");
     await add("only-login", [], "pay");
@@ -123,13 +128,19 @@ describe.for(["one node", "a forwarding node"])("on %s", (setting) => {
       const lacking = await call(tokens.get(`all-but-${needs}`));
       expect(lacking.code).toBe("PERMISSION_DENIED");
       expect(lacking.text).toContain(`lacks the permission ${needs}`);
+      // The audit log counts a repeat instead of listing it.
+      const caller = `token:all-but-${needs.replaceAll(".", "-")}`;
+      const { records } = await callers.admin.audit.listAuditRecords({ caller, pageSize: 1000 });
+      refusals.set(caller, (refusals.get(caller) ?? 0) + 1);
+      expect(records.reduce((sum, { count }) => sum + count, 0)).toBe(refusals.get(caller));
       const foreign = await call(tokens.get("shop"));
       expect(foreign.code).toBe(row.isFiltered ? "OK" : "PERMISSION_DENIED");
       if (row.isFiltered) expect(foreign.text).not.toMatch(/pay|ledger/);
     }
     const { code, text } = await call(tokens.get(`${row.isForAll ? "all" : "only"}-${needs}`));
     expect(code, text).toEqual(fails);
-    if (needs !== "contents.read" && needs !== "server.operate") expect(text).not.toContain(PRIVATE);
+    if (needs !== "contents.read" && needs !== "server.operate")
+      expect(text).not.toContain(PRIVATE);
   }
 
   const requestOf = ({ request = {} }: Row) =>

@@ -51,7 +51,18 @@ describe("an end user", () => {
     await admin.access.createGrant(grant);
     expect(await codeOf(alice.ask("shop/cart/alice/x", "hi"))).toBe("OK");
     // A reply that streams needs no permission to read.
-    expect(await codeOf(alice.ask("shop/cart/alice", "hi", { onPart: () => undefined }))).toBe("OK");
+    expect(await codeOf(alice.ask("shop/cart/alice", "hi", { onPart: () => undefined }))).toBe(
+      "OK",
+    );
+  });
+
+  test("can't take the subscriptions of all", async () => {
+    const bob = await callers.as("bob", "caller", "shop/cart/{sub}");
+    const open = () => bob.messages.subscribeMessages({ repliesFrom: "shop/cart/bob" });
+    const streams = Array.from({ length: 20 }, open);
+    await Promise.all(streams.map(({ opened }) => opened));
+    expect(await codeOf(Array.fromAsync(open()))).toBe("OVERLOADED");
+    for (const stream of streams) stream.close();
   });
 
   test("gets full pages of their own actors, whose tokens name no others", async () => {
@@ -59,7 +70,7 @@ describe("an end user", () => {
     await Promise.all(keys.map((key) => admin.ask(`shop/cart/${key}`, "hi")));
     const carol = await callers.as("carol", "viewer", "shop/cart/{sub}-*");
     const sizes = [];
-    for (let pageToken = ""; ; ) {
+    for (let pageToken = ""; ;) {
       const page = await carol.actors.listActors({ pageSize: 2, pageToken });
       expect(page.actors.filter(({ address }) => !address.includes("carol"))).toEqual([]);
       sizes.push(page.actors.length);
@@ -174,7 +185,9 @@ test("refuses a change that would leave the server without an admin", async () =
     expect(first.warnings).toEqual(["The token has no role, so it is an admin of everything."]);
     const root = own.with(first.secret);
     const web = own.with((await root.tokens.createToken(limited)).secret);
-    expect(await codeOf(root.tokens.revokeToken({ name: "root", evenLast: true }))).toBe("LAST_ADMIN");
+    expect(await codeOf(root.tokens.revokeToken({ name: "root", evenLast: true }))).toBe(
+      "LAST_ADMIN",
+    );
     const grant = { subject: "token:web", role: "admin", scope: "*" };
     await root.access.createGrant(grant);
     await root.tokens.revokeToken({ name: "root" });
@@ -202,7 +215,9 @@ test("the command line manages roles and grants", async () => {
   );
   await caxton("auth role set support contents.read agents.view");
   expect(await caxton("auth role list")).toMatch(/\nsupport +own +agents.view contents.read\n/);
-  expect(await caxton("auth grant group:help suport shop")).toMatch(/^3 .*"support".*ROLE_NOT_FOUND/s);
+  expect(await caxton("auth grant group:help suport shop")).toMatch(
+    /^3 .*"support".*ROLE_NOT_FOUND/s,
+  );
   expect(await caxton("auth grant help support shop")).toMatch(/^6 .*group:NAME/s);
   expect(await caxton("auth grant group:help support shop/cart/{sub}*")).toMatch(/^6 .*separator/s);
   expect(await caxton("auth grant group@default:help support shop/*")).toBe(
@@ -216,7 +231,9 @@ test("the command line manages roles and grants", async () => {
   await caxton("auth revoke-grant group:help support shop");
   expect(await caxton("auth revoke-grant group:help support shop")).toContain("GRANT_NOT_FOUND");
   expect(await caxton("auth role delete support")).toBe("0 Deleted the role support.\n");
-  const [, token] = (await caxton("auth token create dev --role deployer --scope shop")).split(/\s/);
+  const [, token] = (await caxton("auth token create dev --role deployer --scope shop")).split(
+    /\s/,
+  );
   expect(await caxton("auth whoami", token)).toMatch(/subject: +token:dev\n.*deployer +shop\n$/s);
   expect(await caxton("auth can-i agents.deploy pay", token)).toBe(`${EXIT.denied} no\n`);
   expect(await caxton("health", token)).toBe("0 ready\n");

@@ -32,13 +32,21 @@ async function refusals() {
 }
 
 test.for<[string, string, () => Promise<unknown>]>([
-  ["GetState", "pay/ledger/main", () => shop.state.getState({ address: "pay/ledger/main", key: "last" })],
+  [
+    "GetState",
+    "pay/ledger/main",
+    () => shop.state.getState({ address: "pay/ledger/main", key: "last" }),
+  ],
   ["GetAgent", "pay/ledger", () => shop.agents.getAgent(LEDGER)],
   ["DeleteAgent", "pay/ledger", () => shop.agents.deleteAgent(LEDGER)],
   ["RevokeToken", "pay", () => shop.tokens.revokeToken({ name: "pay" })],
   ["CreateBackup", "*", () => Array.fromAsync(shop.node.createBackup({}))],
   ["CreateToken", "*", () => shop.tokens.createToken({ name: "pay" })],
-  ["CreateToken", "shop", () => shop.tokens.createToken({ name: "pay", role: "caller", scope: "shop" })],
+  [
+    "CreateToken",
+    "shop",
+    () => shop.tokens.createToken({ name: "pay", role: "caller", scope: "shop" }),
+  ],
 ])("refuses %s for %s, and has it in the audit log by then", async ([method, target, attempt]) => {
   const result = "PERMISSION_DENIED";
   await expect(attempt()).rejects.toMatchObject({ code: result });
@@ -48,15 +56,19 @@ test.for<[string, string, () => Promise<unknown>]>([
 test("refuses an ask of the team's agent, and audits it", async () => {
   const result = "CALLER_NOT_ALLOWED";
   expect((await shop.ask("shop/cart/a", "ask pay/ledger/main")).text).toBe(result);
-  await expect.poll(refusals).toContainEqual(
-    expect.objectContaining({ caller: expect.stringContaining("shop/cart"), result }),
-  );
+  await expect
+    .poll(refusals)
+    .toContainEqual(
+      expect.objectContaining({ caller: expect.stringContaining("shop/cart"), result }),
+    );
 });
 
 test("refuses the page of an agent, which has no origin of its own, and audits it", async () => {
   const url = `http://127.0.0.1:${server.restPort}/api/v1/agents`;
   expect((await fetch(url, { headers: { origin: "null" } })).status).toBe(403);
-  expect(await refusals()).toContainEqual(expect.objectContaining({ result: "ORIGIN_NOT_ALLOWED" }));
+  expect(await refusals()).toContainEqual(
+    expect.objectContaining({ result: "ORIGIN_NOT_ALLOWED" }),
+  );
 });
 
 test("keeps contents out of the audit log", async () => {

@@ -28,7 +28,15 @@ const SPEC = {
   supervision: { restartsMax: 1000 },
   flags: { fast: true, prompt: { split: { long: 50, short: 50 } } },
   schedules: [{ name: "yearly", cron: "0 0 1 1 *" }],
-  tools: [{ name: "note", description: "Keeps a note.", input: { type: "object", properties: { key: { type: "string" } }, required: ["key"] }, key: "{key}", content: "noted" }],
+  tools: [
+    {
+      name: "note",
+      description: "Keeps a note.",
+      input: { type: "object", properties: { key: { type: "string" } }, required: ["key"] },
+      key: "{key}",
+      content: "noted",
+    },
+  ],
   http: [
     { path: "/notes/{key}", key: "{key}" },
     { path: "/open", public: true },

@@ -83,7 +83,6 @@ async function answerMetrics(
 ): Promise<TextResponse> {
   const { config, metrics, readiness } = options;
   const pipeline = await options.pipeline;
-  refuseForeignPages(request, config.current, pipeline.gate.needsToken);
   const address = addressOfRequest(request, config.current);
   const origin = {
     protocol: "metrics",
@@ -91,6 +90,11 @@ async function answerMetrics(
     address,
     traceId: newTraceId(),
   } as const;
+  try {
+    refuseForeignPages(request, config.current, pipeline.gate.needsToken);
+  } catch (error) {
+    return pipeline.turnAway(origin, error);
+  }
   const caller = await pipeline.admit(credentialsIn(request), origin);
   return pipeline.run(METRICS, { caller, origin }, async () => {
     const { kernel } = readiness;

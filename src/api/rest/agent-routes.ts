@@ -114,9 +114,14 @@ export class AgentRoutes {
     request: IncomingMessage,
     record: RequestRecord,
   ): Promise<IncomingCall> {
-    if (isOpen(route)) return strangerCall(this.#api, "route", request, record);
-    const { gate, config } = this.#api;
-    refuseForeignPages(request, config.current, gate.needsToken);
+    const stranger = strangerCall(this.#api, "route", request, record);
+    if (isOpen(route)) return stranger;
+    const { gate, config, pipeline } = this.#api;
+    try {
+      refuseForeignPages(request, config.current, gate.needsToken);
+    } catch (error) {
+      return pipeline.turnAway(stranger.origin, error);
+    }
     return admitRequest(this.#api, "route", request, record);
   }
 

@@ -12,6 +12,7 @@ import {
   RequestRecord,
   SETTLE_EVENT,
 } from "../request.ts";
+import { isRefusal } from "../pipeline.ts";
 import { announceDeprecations } from "../http/deprecation-headers.ts";
 import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
@@ -133,7 +134,7 @@ export class RestHandler {
       }
       match = this.#router.find(verb, url.pathname);
     } catch (error) {
-      this.#refuse(response, new RequestRecord(this.#api, "unknown", traceparent), error);
+      await this.#refuseUnknown(request, response, asCaxtonError(error));
       return;
     }
     const record = new RequestRecord(this.#api, match.rule.method.name, traceparent);
@@ -166,6 +167,18 @@ export class RestHandler {
         postponeEvents(response, record, error);
       else this.#refuse(response, record, error, match.rule);
     }
+  }
+
+  /** Refuses a request whose method is not known yet. */
+  async #refuseUnknown(
+    request: IncomingMessage,
+    response: ServerResponse,
+    error: CaxtonError,
+  ): Promise<void> {
+    const record = new RequestRecord(this.#api, "unknown", request.headers.traceparent);
+    const { origin } = strangerCall(this.#api, "rest", request, record);
+    if (isRefusal(error)) await this.#api.pipeline.turnAway(origin, error).catch(() => undefined);
+    this.#refuse(response, record, error);
   }
 
   /** Returns true if the reader of a stream should connect again by itself. Other programs than browsers get a status. */

@@ -1,9 +1,12 @@
 /** Methods of the API as functions, independent of gRPC and REST. */
 import type { Subscriber } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import type { Rights } from "../auth/rights.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 
 const SUBSCRIBE_RETRY_AFTER_MS = 1000;
+const TEAM_SHARE = 1 / 2;
+const END_USER_SHARE = 1 / 50;
 
 export type UnaryMethod<Q, A> = (request: Q, call: CallInfo) => Promise<A>;
 
@@ -59,14 +62,21 @@ export interface StreamSource<Q, A, F, E> {
 
 export function streamOf<Q, A, F, E>(
   source: StreamSource<Q, A, F, E>,
-  { config }: ApiContext,
+  { config, gate }: ApiContext,
 ): StreamMethod<Q, A> {
   let open = 0;
+  const openBy = new Map<string, number>();
   const encode = rememberLast((event: E) => source.encode(event));
   return (request, reader, call) => {
     const { subscriberBytesMax, subscriptionsMax } = config.current.limits;
     if (open >= subscriptionsMax) {
       const text = `${open} subscriptions are open; limits.subscriptionsMax is ${subscriptionsMax}.`;
+      throw new CaxtonError("OVERLOADED", text, { retryAfterMs: SUBSCRIBE_RETRY_AFTER_MS });
+    }
+    const { subject } = call.caller;
+    const own = openBy.get(subject) ?? 0;
+    if (own >= subscriptionsMax * shareOf(gate.rightsOf(call.caller))) {
+      const text = `${subject} has ${own} open subscriptions, which is its share of limits.subscriptionsMax.`;
       throw new CaxtonError("OVERLOADED", text, { retryAfterMs: SUBSCRIBE_RETRY_AFTER_MS });
     }
     const filter = source.filterOf(request, call);
@@ -77,12 +87,23 @@ export function streamOf<Q, A, F, E>(
     const leave = source.subscribe(subscriber, request);
     if (leave === undefined) return { earlier, leave };
     open++;
+    openBy.set(subject, own + 1);
     const leaveOnce = (): void => {
       open--;
+      const left = openBy.get(subject)! - 1;
+      if (left > 0) openBy.set(subject, left);
+      else openBy.delete(subject);
       leave();
     };
     return { earlier, leave: () => subscriber.left(leaveOnce), resumeToken };
   };
+}
+
+/** Returns the share of all subscriptions that one caller may have, so that it can't lock out the others. */
+function shareOf(rights: Rights): number {
+  const scopes = [...rights.scopesOf("contents.read"), ...rights.scopesOf("messages.send")];
+  if (scopes.some(({ namespace }) => namespace === undefined)) return 1;
+  return scopes.every(({ key }) => key !== undefined) ? END_USER_SHARE : TEAM_SHARE;
 }
 
 /**

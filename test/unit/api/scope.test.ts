@@ -46,12 +46,22 @@ test.for(["shop/*", "shop/*/*", "shop"])("stores the scope %s as the namespace",
   expect(pathOf(parseScope(text) as Scope)).toBe("shop");
 });
 
-test.for(["", "/", "Shop", "shop/", "sh*", "*/cart", "shop/*/a", "shop/cart/", "shop/cart/a*b", "shop/cart/{user}", "{sub}", "shop/cart/{sub}{sub}"])(
-  "refuses the scope %j",
-  (text) => {
-    expect(parseScope(text)).toBeTypeOf("string");
-  },
-);
+test.for([
+  "",
+  "/",
+  "Shop",
+  "shop/",
+  "sh*",
+  "*/cart",
+  "shop/*/a",
+  "shop/cart/",
+  "shop/cart/a*b",
+  "shop/cart/{user}",
+  "{sub}",
+  "shop/cart/{sub}{sub}",
+])("refuses the scope %j", (text) => {
+  expect(parseScope(text)).toBeTypeOf("string");
+});
 
 test("gives each login a client name of its own, which is no address and no suffix of another", () => {
   const long = "x".repeat(200);
