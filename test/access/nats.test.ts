@@ -360,15 +360,22 @@ describe("an agent", () => {
 });
 
 test("sends over a rate wait, and arrive in order", async () => {
-  await teams.deploy("open/slow", { quota: { messagesPerSecond: 20 } });
-  const texts = Array.from({ length: 30 }, (_, i) => `m${i}`);
+  await teams.deploy("open/slow", { quota: { messagesPerSecond: 5 } });
+  const delays = async () => {
+    const headers = { authorization: `Bearer ${await provider.mint({ sub: "root" })}` };
+    const response = await fetch(`http://127.0.0.1:${server.httpPort}/metrics`, { headers });
+    return Number(/^caxton_rate_refusals_total.*"agent".* (\d+)$/m.exec(await response.text())![1]);
+  };
+  const texts = Array.from({ length: 10 }, (_, i) => `m${i}`);
   const [client, shared] = [await user("caller", "open"), await natsClient(address)];
   for (const [{ publish }, key] of [
     [client, "user"],
     [shared, "shared"],
   ] as const) {
+    const before = await delays();
     const outcomes = await Promise.all(texts.map((text) => publish(`send.open.slow.${key}`, text)));
     expect(new Set(outcomes)).toEqual(new Set(["stored"]));
+    await expect.poll(delays).toBeGreaterThan(before);
     const seen = async () =>
       (await teams.seen(`open/slow/${key}`)).map((line) => line.split(" ")[0]);
     await expect.poll(seen, { interval: 500 }).toEqual(texts);
