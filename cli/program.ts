@@ -5,6 +5,7 @@ import { warnOfDeprecatedArguments } from "../src/base/deprecated-arguments.ts";
 import { EXIT, EXIT_TEXT, type ExitName } from "../src/base/exit-codes.ts";
 import { VERSION } from "../src/base/version.ts";
 import { actorCommand } from "./commands/actor.ts";
+import { adviseCommand } from "./commands/advise.ts";
 import { agentCommand } from "./commands/agent.ts";
 import { applyCommand } from "./commands/apply.ts";
 import { auditCommand } from "./commands/audit.ts";
@@ -94,6 +95,7 @@ export function createProgram(showGlobalOptions = true): Command {
     backupCommand(),
     configCommand(),
     topCommand(),
+    adviseCommand(),
     supportCommand(),
     migrateCommand(),
     healthCommand(),

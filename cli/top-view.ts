@@ -1,6 +1,6 @@
 /** Formats the data of `caxton top` as lines of text. */
 import { printableCell } from "../src/base/printable.ts";
-import { type Column, exactTimeText, many, tableLines } from "./output.ts";
+import { type Column, durationText, exactTimeText, many, tableLines } from "./output.ts";
 import { bold, statusStyled, styled } from "./style.ts";
 import type { NodeStatus } from "../src/gen/caxton/v1/node.ts";
 import type { AgentRow, LoadRow, NodeRow, TopData } from "./top-data.ts";
@@ -151,11 +151,4 @@ function bytesText(bytes: number): string {
   const units = ["B", "KB", "MB", "GB", "TB"];
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${count(bytes / 1024 ** power)} ${units[power]}`;
-}
-
-function durationText(ms: number): string {
-  const minutes = Math.floor(ms / 60_000);
-  const [days, hours] = [Math.floor(minutes / 1440), Math.floor(minutes / 60) % 24];
-  if (days > 0) return `${days}d ${hours}h`;
-  return hours > 0 ? `${hours}h ${minutes % 60}m` : `${minutes}m ${Math.floor(ms / 1000) % 60}s`;
 }

@@ -99,3 +99,5 @@ export {
   NUMBERS_PER_ROUTER,
   type SendTicket,
 } from "./partition/state/routed-sends.ts";
+export type { ObservedAgent, Peaks, ProcessPeaks } from "./contract/observations.ts";
+export type { AgentLimits } from "./agent/manifest.ts";

@@ -136,6 +136,7 @@ export class LocalKernel implements RunningKernel {
     if (open.length > 0) await this.agents.removeUnused();
     this.namespaces.start();
     this.#runtime.runSchedules();
+    this.node.processWatch.start();
     this.#upkeep.start();
     this.#rolloutDriver.start();
     this.quotas.keeper.start();
@@ -143,6 +144,7 @@ export class LocalKernel implements RunningKernel {
 
   async stop(): Promise<void> {
     this.namespaces.stop();
+    this.node.processWatch.stop();
     this.#upkeep.stop();
     this.#rolloutDriver.stop();
     this.quotas.keeper.stop();

@@ -513,7 +513,7 @@ test("these tests run every command that calls a server", () => {
     ...cluster.map((name) => `cluster ${name}`),
     ...["list", "export", "verify"].map((name) => `audit ${name}`),
     ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
-    ...["agent versions", "agent rollback", "actor pin", "actor unpin"],
+    ...["agent versions", "agent rollback", "actor pin", "actor unpin", "advise"],
     ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
   ];
   const byBash = ["completion", "__complete"];

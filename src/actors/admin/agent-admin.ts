@@ -7,6 +7,7 @@ import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
 import { isRolling } from "../deploy/record-changes.ts";
 import type { Rollouts } from "../deploy/rollouts.ts";
+import type { ObservedAgent } from "../contract/observations.ts";
 import type {
   AgentInfo,
   AgentOperations,
@@ -21,6 +22,7 @@ import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
 import { splitAgent } from "../message/address.ts";
+import { observedAgent } from "./observed-agent.ts";
 
 export interface AgentAdminPorts {
   readonly registry: AgentRegistry;
@@ -92,6 +94,18 @@ export class AgentAdmin implements AgentOperations {
   async get(namespace: string, name: string): Promise<AgentInfo> {
     await this.announcer.refresh();
     return this.agentInfo(this.registry.get(namespace, name));
+  }
+
+  async observed(namespace?: string, name?: string): Promise<ObservedAgent[]> {
+    await this.announcer.refresh();
+    const shares = (await this.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
+    if (namespace !== undefined && name !== undefined) this.registry.get(namespace, name);
+    const byAgent = Map.groupBy(shares, (share) => share.name);
+    return this.manifests()
+      .filter((each) => (namespace ?? each.namespace) === each.namespace)
+      .filter((each) => (name ?? each.name) === each.name)
+      .sort((a, b) => (fullName(a) < fullName(b) ? -1 : 1))
+      .map((manifest) => observedAgent(manifest, byAgent.get(fullName(manifest)) ?? []));
   }
 
   private async agentInfo(record: AgentRecord): Promise<AgentInfo> {

@@ -25,6 +25,7 @@ import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
 import { flagReports } from "./flag-report.ts";
+import { ProcessWatch } from "./process-watch.ts";
 
 /**
  * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
@@ -50,6 +51,7 @@ export interface NodeAdminOptions {
 }
 
 export class NodeAdmin implements NodeOperations {
+  readonly processWatch = new ProcessWatch();
   private readonly config: Config;
   private readonly storage: Storage;
   private readonly pool: WorkerPool;
@@ -152,6 +154,7 @@ export class NodeAdmin implements NodeOperations {
       },
       limits: { ...this.limits() },
       process: processStatus(),
+      peaks: this.processWatch.peaks(),
     };
   }
 

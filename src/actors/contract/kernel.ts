@@ -8,6 +8,7 @@ import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { TextField } from "../message/envelope-codes.ts";
 import type { Message } from "../message/message.ts";
 import type { CaxtonError, ErrorCode, Finding } from "../../base/errors.ts";
+import type { ObservedAgent, ProcessPeaks } from "./observations.ts";
 import type { AgentCounts, NodeCounts } from "./counts.ts";
 import type { UpgradePreview } from "./upgrades.ts";
 import type { EventOperations } from "./events.ts";
@@ -416,6 +417,8 @@ export interface NodeStatus {
   readonly notReady: readonly NotReadyReason[];
   /** Faults that leave the node ready. Nodes of earlier releases don't report them. */
   readonly warnings?: readonly string[];
+  /** Missing for nodes of earlier releases. */
+  readonly peaks?: ProcessPeaks;
   readonly workers: number;
   readonly partitions: readonly PartitionStatus[];
   readonly counts: NodeCounts;
@@ -469,6 +472,8 @@ export interface AgentOperations {
   delete(namespace: string, name: string): Promise<void>;
   suspend(namespace: string, name: string, reason: string): Promise<AgentInfo>;
   resume(namespace: string, name: string): Promise<AgentInfo>;
+  /** Returns the observed use of all agents, of those of a namespace, or of one. Rejects with AGENT_NOT_FOUND for an unknown one. */
+  observed(namespace?: string, name?: string): Promise<ObservedAgent[]>;
   /** Returns the manifests of all agents. */
   manifests(): AgentManifest[];
   /** Returns the manifest of `namespace/name`, or undefined. Fast enough for each message. */

@@ -6,6 +6,7 @@ import { scheduledActor } from "../agent/scheduled-message.ts";
 import type { Schedule } from "../agent/schedules.ts";
 import { hashAddressText } from "../message/address.ts";
 import { decodeMessage } from "../message/envelope.ts";
+import type { Peaks } from "../contract/observations.ts";
 import type {
   ActorInfo,
   ActorStatus,
@@ -121,6 +122,8 @@ export interface AgentShareInfo {
   readonly memoryBytes: number;
   /** Histograms of the agent's turns, in the format of `TurnMetrics.values`. */
   readonly turnMetrics: Float64Array | undefined;
+  /** Of the stable revision. Missing before its first turn, and from nodes of earlier releases. */
+  readonly peaks?: Peaks | undefined;
   readonly flagGeneration?: number;
   /** Missing in a brief answer. */
   readonly flags?: readonly FlagCounts[] | undefined;
@@ -282,6 +285,7 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     canaryPercent: share.canary?.percent,
     usage: structuredClone(share.usage),
     turnMetrics: share.metrics?.values,
+    peaks: share.peaks?.revision === share.revision.id ? structuredClone(share.peaks) : undefined,
     flagGeneration: flagGenerationOf(share),
     flags: isBrief ? undefined : share.flags?.tests.map(({ counts }) => structuredClone(counts)),
   }));

@@ -175,6 +175,13 @@ export const NODE_RULES: AccessRules<NodeServiceService> = {
   reloadConfig: { ...change("server.operate", server), repairs: true },
   getDiagnostics: read("server.operate", server),
   createBackup: change("server.backup", server),
+  getAdvice: {
+    ...list("agents.view", selected),
+    filter: (advice, rights) => ({
+      agents: advice.agents.filter((each) => rights.allows("agents.view", agent(each))),
+      server: rights.allows("server.view", SERVER) ? advice.server : undefined,
+    }),
+  },
   getVersion: read("none", server),
 };
 

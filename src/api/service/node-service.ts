@@ -9,6 +9,7 @@ import type { GetTreeRequest, SupervisorServiceService } from "../../gen/caxton/
 import { ensureError } from "../../base/errors.ts";
 import { ABI_VERSION, API_VERSION, VERSION } from "../../base/version.ts";
 import type { ApiContext } from "../request.ts";
+import { getAdvice } from "./advice.ts";
 import { encodeNodeStatus, encodeSupervisorNode } from "./encode.ts";
 import { clusterVersionOf } from "./granting.ts";
 import type { Methods, StreamSink } from "./method.ts";
@@ -46,6 +47,7 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
       void sendPieces(pieces, reader);
       return { earlier: [], leave: () => void pieces.return() };
     },
+    getAdvice: (request) => getAdvice(api, request),
     getVersion: async () => ({
       version: VERSION,
       apiVersion: API_VERSION,

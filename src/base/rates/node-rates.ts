@@ -6,7 +6,7 @@ import { systemScheduler } from "../scheduler.ts";
 import { LedgerExchange } from "./ledger-exchange.ts";
 import { type AgentMessages, MessageMeter } from "./message-meter.ts";
 import { Rates } from "./rates.ts";
-import { RedisLedger } from "./redis-ledger.ts";
+import type { RedisLedger } from "./redis-ledger.ts";
 
 const CHECK_MS = 1000;
 
@@ -38,7 +38,9 @@ export class NodeRates {
   /** Does not wait for Redis. Throws INVALID_CONFIG if a file of the configuration can't be read. */
   static async open({ rates: { redis }, storage, node }: Config, log: Logger): Promise<NodeRates> {
     if (redis.url === undefined) return new NodeRates(log);
-    return new NodeRates(log, await RedisLedger.open(redis, storage.nats.cluster, node.id));
+    // Loading ioredis would lengthen every start.
+    const ledgers = await import("./redis-ledger.ts");
+    return new NodeRates(log, await ledgers.RedisLedger.open(redis, storage.nats.cluster, node.id));
   }
 
   constructor(log: Logger, redis?: RedisLedger) {

@@ -3,7 +3,7 @@
  * All times are those of Redis, so the clocks of nodes may differ. A bucket expires when it is full and has no users.
  */
 import { readFile } from "node:fs/promises";
-import type { Redis, RedisOptions } from "ioredis";
+import { Redis, type RedisOptions } from "ioredis";
 import type { RedisConfig } from "../config/config-rates.ts";
 import { invalidConfig, unreadableFile } from "../errors.ts";
 import type { Ledger } from "./ledger-exchange.ts";
@@ -51,8 +51,7 @@ export class RedisLedger implements Ledger {
   /** Does not wait for Redis. Throws INVALID_CONFIG if a file of the configuration can't be read. */
   static async open(config: RedisConfig, cluster: string, node: string): Promise<RedisLedger> {
     const options = await connectionOf(config);
-    const { Redis: Client } = await import("ioredis");
-    const redis = new Client({
+    const redis = new Redis({
       ...options,
       lazyConnect: true,
       retryStrategy: () => RECONNECT_MS,

@@ -2,6 +2,7 @@ import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { isInCanary } from "../../agent/canary.ts";
 import { namespaceOf } from "../../message/address.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
+import type { TurnPeaks } from "./turn-peaks.ts";
 import type { Actor } from "./actor.ts";
 import type { Meter } from "./meter.ts";
 import { Usage } from "./usage.ts";
@@ -56,6 +57,7 @@ export class AgentShare {
   schedules: ReadonlyMap<string, ScheduleProgress> = new Map();
   /** Metrics of the agent's turns. Undefined until the agent's first turn since this node took over the partition. */
   metrics: TurnMetrics | undefined = undefined;
+  peaks: TurnPeaks | undefined = undefined;
 
   constructor(name: string, revision: AgentRevision) {
     this.name = name;

@@ -249,7 +249,7 @@ export class Turns {
       shares.wrote(account, writtenBytes, this.frames.openFrame.written);
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
-      countTurn(batch, i);
+      countTurn(batch, i, wallMs);
       const { accepted } = batch.messages[i]!;
       if (status === TURN_FAILED) metrics.countFailure();
       else if (accepted !== undefined) metrics.countLatency(wallMs - accepted.wallMs);

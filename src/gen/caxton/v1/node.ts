@@ -212,6 +212,53 @@ export interface GetVersionResponse {
   clusterVersion: number;
 }
 
+export interface GetAdviceRequest {
+  /** Only the agents of this namespace. Empty for all agents and the server. */
+  namespace: string;
+  /** Only this agent of the namespace. */
+  agent: string;
+}
+
+export interface GetAdviceResponse {
+  /** The agents that the caller may view, sorted by name. */
+  agents: AgentAdvice[];
+  /** Missing if the request names a namespace, or if the caller may not view the server. */
+  server: ServerAdvice | undefined;
+}
+
+export interface AgentAdvice {
+  namespace: string;
+  name: string;
+  /** Turns of the present version that the owners of the partitions have run. */
+  turns: number;
+  /** Time since the first of them. */
+  observedMs: number;
+  /** Reasons to doubt the advice, such as too little data. */
+  notes: string[];
+  /** Their keys are below spec in the manifest. */
+  recommendations: Recommendation[];
+  /** The recommendations as YAML, with their reasons as comments. */
+  manifestLines: string[];
+}
+
+export interface ServerAdvice {
+  turns: number;
+  /** Time since the youngest node has started. */
+  observedMs: number;
+  /** Reasons to doubt the advice, such as too little data. */
+  notes: string[];
+  /** Their keys are settings, except for nodes, which is the number of nodes. */
+  recommendations: Recommendation[];
+}
+
+export interface Recommendation {
+  key: string;
+  value: number;
+  /** 0 if there is no limit. */
+  current: number;
+  reason: string;
+}
+
 function createBaseGetStatusRequest(): GetStatusRequest {
   return {};
 }
@@ -2229,6 +2276,451 @@ export const GetVersionResponse: MessageFns<GetVersionResponse> = {
   },
 };
 
+function createBaseGetAdviceRequest(): GetAdviceRequest {
+  return { namespace: "", agent: "" };
+}
+
+export const GetAdviceRequest: MessageFns<GetAdviceRequest> = {
+  encode(message: GetAdviceRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.agent !== "") {
+      writer.uint32(18).string(message.agent);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetAdviceRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetAdviceRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.agent = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetAdviceRequest>): GetAdviceRequest {
+    return GetAdviceRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetAdviceRequest>): GetAdviceRequest {
+    const message = createBaseGetAdviceRequest();
+    message.namespace = object.namespace ?? "";
+    message.agent = object.agent ?? "";
+    return message;
+  },
+};
+
+function createBaseGetAdviceResponse(): GetAdviceResponse {
+  return { agents: [], server: undefined };
+}
+
+export const GetAdviceResponse: MessageFns<GetAdviceResponse> = {
+  encode(message: GetAdviceResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.agents) {
+      AgentAdvice.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.server !== undefined) {
+      ServerAdvice.encode(message.server, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetAdviceResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetAdviceResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agents.push(AgentAdvice.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.server = ServerAdvice.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetAdviceResponse>): GetAdviceResponse {
+    return GetAdviceResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetAdviceResponse>): GetAdviceResponse {
+    const message = createBaseGetAdviceResponse();
+    message.agents = object.agents?.map((e) => AgentAdvice.fromPartial(e)) || [];
+    message.server = (object.server !== undefined && object.server !== null)
+      ? ServerAdvice.fromPartial(object.server)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAgentAdvice(): AgentAdvice {
+  return { namespace: "", name: "", turns: 0, observedMs: 0, notes: [], recommendations: [], manifestLines: [] };
+}
+
+export const AgentAdvice: MessageFns<AgentAdvice> = {
+  encode(message: AgentAdvice, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.turns !== 0) {
+      writer.uint32(24).int64(message.turns);
+    }
+    if (message.observedMs !== 0) {
+      writer.uint32(32).int64(message.observedMs);
+    }
+    for (const v of message.notes) {
+      writer.uint32(42).string(v!);
+    }
+    for (const v of message.recommendations) {
+      Recommendation.encode(v!, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.manifestLines) {
+      writer.uint32(58).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentAdvice {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentAdvice();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.turns = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.observedMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.notes.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.recommendations.push(Recommendation.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.manifestLines.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AgentAdvice>): AgentAdvice {
+    return AgentAdvice.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AgentAdvice>): AgentAdvice {
+    const message = createBaseAgentAdvice();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    message.turns = object.turns ?? 0;
+    message.observedMs = object.observedMs ?? 0;
+    message.notes = object.notes?.map((e) => e) || [];
+    message.recommendations = object.recommendations?.map((e) => Recommendation.fromPartial(e)) || [];
+    message.manifestLines = object.manifestLines?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseServerAdvice(): ServerAdvice {
+  return { turns: 0, observedMs: 0, notes: [], recommendations: [] };
+}
+
+export const ServerAdvice: MessageFns<ServerAdvice> = {
+  encode(message: ServerAdvice, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.turns !== 0) {
+      writer.uint32(8).int64(message.turns);
+    }
+    if (message.observedMs !== 0) {
+      writer.uint32(16).int64(message.observedMs);
+    }
+    for (const v of message.notes) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.recommendations) {
+      Recommendation.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerAdvice {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServerAdvice();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.turns = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.observedMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.notes.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.recommendations.push(Recommendation.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ServerAdvice>): ServerAdvice {
+    return ServerAdvice.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ServerAdvice>): ServerAdvice {
+    const message = createBaseServerAdvice();
+    message.turns = object.turns ?? 0;
+    message.observedMs = object.observedMs ?? 0;
+    message.notes = object.notes?.map((e) => e) || [];
+    message.recommendations = object.recommendations?.map((e) => Recommendation.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseRecommendation(): Recommendation {
+  return { key: "", value: 0, current: 0, reason: "" };
+}
+
+export const Recommendation: MessageFns<Recommendation> = {
+  encode(message: Recommendation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).int64(message.value);
+    }
+    if (message.current !== 0) {
+      writer.uint32(24).int64(message.current);
+    }
+    if (message.reason !== "") {
+      writer.uint32(34).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Recommendation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecommendation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.current = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Recommendation>): Recommendation {
+    return Recommendation.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Recommendation>): Recommendation {
+    const message = createBaseRecommendation();
+    message.key = object.key ?? "";
+    message.value = object.value ?? 0;
+    message.current = object.current ?? 0;
+    message.reason = object.reason ?? "";
+    return message;
+  },
+};
+
 export type NodeServiceService = typeof NodeServiceService;
 export const NodeServiceService = {
   /** The status of the node that answers. */
@@ -2301,6 +2793,16 @@ export const NodeServiceService = {
       Buffer.from(CreateBackupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateBackupResponse => CreateBackupResponse.decode(value),
   },
+  /** Recommends limits and quotas for agents, and nodes and memory for the server, from the use that all nodes have observed. */
+  getAdvice: {
+    path: "/caxton.v1.NodeService/GetAdvice" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetAdviceRequest): Buffer => Buffer.from(GetAdviceRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetAdviceRequest => GetAdviceRequest.decode(value),
+    responseSerialize: (value: GetAdviceResponse): Buffer => Buffer.from(GetAdviceResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetAdviceResponse => GetAdviceResponse.decode(value),
+  },
   getVersion: {
     path: "/caxton.v1.NodeService/GetVersion" as const,
     requestStream: false as const,
@@ -2331,6 +2833,8 @@ export interface NodeServiceServer extends UntypedServiceImplementation {
   getDiagnostics: handleUnaryCall<GetDiagnosticsRequest, GetDiagnosticsResponse>;
   /** A consistent copy of messages, state and agents, taken while the node runs. The pieces make up one file. gRPC only. */
   createBackup: handleServerStreamingCall<CreateBackupRequest, CreateBackupResponse>;
+  /** Recommends limits and quotas for agents, and nodes and memory for the server, from the use that all nodes have observed. */
+  getAdvice: handleUnaryCall<GetAdviceRequest, GetAdviceResponse>;
   getVersion: handleUnaryCall<GetVersionRequest, GetVersionResponse>;
 }
 
@@ -2431,6 +2935,22 @@ export interface NodeServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<CreateBackupResponse>;
+  /** Recommends limits and quotas for agents, and nodes and memory for the server, from the use that all nodes have observed. */
+  getAdvice(
+    request: GetAdviceRequest,
+    callback: (error: ServiceError | null, response: GetAdviceResponse) => void,
+  ): ClientUnaryCall;
+  getAdvice(
+    request: GetAdviceRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetAdviceResponse) => void,
+  ): ClientUnaryCall;
+  getAdvice(
+    request: GetAdviceRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetAdviceResponse) => void,
+  ): ClientUnaryCall;
   getVersion(
     request: GetVersionRequest,
     callback: (error: ServiceError | null, response: GetVersionResponse) => void,

@@ -1,0 +1,40 @@
+/** Watches how much processor time and memory the node's process needs at most. */
+import { usableCores } from "../../base/config/usable-cores.ts";
+import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { ProcessPeaks } from "../contract/observations.ts";
+
+const MINUTE_MS = 60_000;
+
+export class ProcessWatch extends PeriodicCheck {
+  readonly #usableCores = usableCores();
+  /** Begins when the kernel is created, so that loading the program is left out. */
+  #last = times();
+  #busiest: number | undefined;
+
+  constructor() {
+    super(MINUTE_MS);
+  }
+
+  check(): void {
+    this.#busiest = Math.max(this.#busiest ?? 0, this.#busyCores());
+    this.#last = times();
+  }
+
+  peaks(): ProcessPeaks {
+    return {
+      rssBytes: process.resourceUsage().maxRSS * 1024,
+      busyCores: this.#busiest ?? this.#busyCores(),
+      usableCores: this.#usableCores,
+    };
+  }
+
+  #busyCores(): number {
+    const { usedMs, atMs } = times();
+    return (usedMs - this.#last.usedMs) / Math.max(1, atMs - this.#last.atMs);
+  }
+}
+
+function times(): { readonly usedMs: number; readonly atMs: number } {
+  const { user, system } = process.cpuUsage();
+  return { usedMs: (user + system) / 1000, atMs: process.uptime() * 1000 };
+}

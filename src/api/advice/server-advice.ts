@@ -1,0 +1,86 @@
+/** Recommends nodes, memory and disk for the server from the use of its nodes. A pure function. docs/sizing.md lists the rules. */
+import type { NodeStatus, ProcessPeaks } from "../../actors/index.ts";
+import type { Recommendation, ServerAdvice } from "../../gen/caxton/v1/node.ts";
+import { bytesText, counted, doubtsAbout, MIB, powerOfTwoFrom, TURNS_MIN } from "./amounts.ts";
+
+/** Share of its cores that a node should use in its busiest minute. Above it, messages wait noticeably. */
+const BUSY_SHARE = 0.6;
+const CLUSTER_NODES_MIN = 3;
+
+export interface NodeFacts extends Pick<NodeStatus, "startedAtMs"> {
+  readonly turns: number;
+  readonly peaks: ProcessPeaks;
+  readonly memoryBytesMax: number;
+  readonly storage: Pick<NodeStatus["storage"], "bytes" | "bytesMax">;
+}
+
+export interface ServerFacts {
+  /** At least one. */
+  readonly nodes: readonly NodeFacts[];
+  /** Ids of nodes that have not answered, or that run an earlier release. */
+  readonly silent: readonly string[];
+  readonly isCluster: boolean;
+  readonly partitions: number;
+  readonly nowMs: number;
+}
+
+export function adviseServer(facts: ServerFacts): ServerAdvice {
+  const { nodes, silent, nowMs } = facts;
+  const turns = nodes.reduce((sum, node) => sum + node.turns, 0);
+  const observedMs = Math.max(0, nowMs - Math.max(...nodes.map((node) => node.startedAtMs)));
+  const notes = doubtsAbout(turns, observedMs);
+  if (silent.length > 0) notes.push(`No figures from ${silent.join(", ")}.`);
+  if (turns < TURNS_MIN) return { turns, observedMs, notes, recommendations: [] };
+  const count = nodesFor(facts);
+  const recommendations = [count, memoryFor(nodes, count.value), diskFor(nodes)];
+  return { turns, observedMs, notes, recommendations };
+}
+
+function nodesFor({ nodes, silent, isCluster, partitions }: ServerFacts): Recommendation {
+  const busy = nodes.reduce((sum, { peaks }) => sum + peaks.busyCores, 0);
+  const cores = Math.min(...nodes.map(({ peaks }) => peaks.usableCores));
+  const needed = Math.max(1, Math.ceil(busy / (cores * BUSY_SHARE)));
+  const reasons = [
+    `Up to ${busy.toFixed(2)} cores were busy. That needs ${counted(needed, "node")} of ${counted(cores, "core")}, used to ${100 * BUSY_SHARE} %.`,
+  ];
+  let value = 1;
+  if (isCluster || needed > 1) {
+    value = Math.max(CLUSTER_NODES_MIN, Math.min(needed, partitions) + 1);
+    reasons.push("A cluster needs one more for a failure, and at least three.");
+  }
+  if (!isCluster && needed > 1) reasons.push("More cores in the one node do as well.");
+  if (needed > partitions) {
+    reasons.push(`Only ${partitions} nodes can have a partition, so give them more cores.`);
+  }
+  return { key: "nodes", value, current: nodes.length + silent.length, reason: reasons.join(" ") };
+}
+
+function memoryFor(nodes: readonly NodeFacts[], count: number): Recommendation {
+  const largest = Math.max(...nodes.map(({ peaks }) => peaks.rssBytes));
+  const sum = nodes.reduce((total, { peaks }) => total + peaks.rssBytes, 0);
+  const needed = Math.max(largest, sum / Math.max(1, count - 1));
+  const value = Math.max(2, Math.ceil((1.5 * needed) / (256 * MIB))) * 256 * MIB;
+  const takeover = needed > largest ? `, and needs ${bytesText(needed)} after a failure` : "";
+  return {
+    key: "limits.memoryBytesMax",
+    value,
+    current: Math.min(...nodes.map((node) => node.memoryBytesMax)),
+    reason: `A node had up to ${bytesText(largest)}${takeover}. This allows at least half as much again. Give each machine ${bytesText(value / 0.75)}, besides what nats-server and builds need.`,
+  };
+}
+
+/** Is never lowered, because unused space costs nothing. */
+function diskFor(nodes: readonly NodeFacts[]): Recommendation {
+  const bytes = Math.max(...nodes.map(({ storage }) => storage.bytes));
+  const current = Math.min(...nodes.map(({ storage }) => storage.bytesMax));
+  const isTight = 2 * bytes > current;
+  const verdict = isTight
+    ? "more than half of its space. Check the free disk too"
+    : "so its space is enough";
+  return {
+    key: "storage.sizeBytesMax",
+    value: isTight ? powerOfTwoFrom(2 * bytes) : current,
+    current,
+    reason: `The storage has ${bytesText(bytes)} now, ${verdict}.`,
+  };
+}
