@@ -507,6 +507,8 @@ test("these tests run every command that calls a server", () => {
     ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
   ];
   const elsewhere = [
+    ...["grant", "revoke-grant", "grants", "whoami", "can-i"].map((name) => `auth ${name}`),
+    ...["list", "set", "delete"].map((name) => `auth role ${name}`),
     ...["login", "logout", "tls init", "tls server", "tls client"],
     ...["list", "use", "set", "remove"].map((name) => `context ${name}`),
     ...["server", "demo", "migrate", "storage", "apply", "agent init", "agent test", ...backups],
