@@ -4,7 +4,8 @@
  *
  * Owns the tokens that are valid now, and the policy.
  * 1. Without any token, issuer or authority of clients, every call is accepted. Once there is one, every call needs a login.
- *    This is also true if all tokens have expired. Otherwise, the node would accept every call from that moment on.
+ *    This is also true if all tokens have expired. Otherwise, the node would accept every call from that moment on. It is also true if the
+ *    storage has grants for logins, so that a node whose issuers were left out of its settings stays closed.
  * 2. A token or a grant that was revoked on any node of the storage stops working after a few seconds.
  * 3. The node stores only the hashes of tokens, and compares hashes. So the duration of a comparison reveals nothing about
  *    a token.
@@ -47,6 +48,15 @@ interface Changed {
   readonly grants?: readonly Grant[];
 }
 
+/** Results that hold for one `version` of the gate. */
+interface Known {
+  readonly version: number;
+  /** Callers of valid tokens, by their hashes. */
+  readonly callers: Map<string, Caller>;
+  readonly rights: WeakMap<Caller, Rights>;
+  expectsLogins?: boolean;
+}
+
 export class Gate extends PeriodicCheck {
   readonly tokens: TokenList;
   readonly policy: Policy;
@@ -55,12 +65,7 @@ export class Gate extends PeriodicCheck {
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
   readonly #listeners: (() => void)[] = [];
-  /** Callers of valid tokens by their hashes, and the rights of callers. Both hold for one `version`. */
-  #known = {
-    version: -1,
-    callers: new Map<string, Caller>(),
-    rights: new WeakMap<Caller, Rights>(),
-  };
+  #known: Known = { version: -1, callers: new Map(), rights: new WeakMap() };
 
   private constructor(
     { records, config }: GateOptions,
@@ -86,6 +91,11 @@ export class Gate extends PeriodicCheck {
       await Logins.open(config.current, certificate, log),
     );
     await gate.refresh();
+    if (gate.policy.expectsLogins && !gate.hasLogins) {
+      log.warn(
+        "found grants for logins, but no auth.issuers and no api.tls.clientCa; calls need a token",
+      );
+    }
     checkListeners(config.current, gate.hasOtherLogins || !gate.tokens.isEmpty, log);
     gate.start();
     return gate;
@@ -108,7 +118,11 @@ export class Gate extends PeriodicCheck {
   }
 
   get needsToken(): boolean {
-    return this.hasOtherLogins || !this.tokens.isEmpty || this.#isExposed;
+    return this.hasOtherLogins || !this.tokens.isEmpty || this.#isExposed || this.#expectsLogins;
+  }
+
+  get #expectsLogins(): boolean {
+    return (this.#current.expectsLogins ??= this.policy.expectsLogins);
   }
 
   /** Rises whenever the rights of a caller may have changed. */
@@ -182,7 +196,7 @@ export class Gate extends PeriodicCheck {
     return holder === undefined ? [] : [grantOf(holder), ...granted];
   }
 
-  get #current(): { callers: Map<string, Caller>; rights: WeakMap<Caller, Rights> } {
+  get #current(): Known {
     const { version } = this;
     if (version !== this.#known.version) {
       this.#known = { version, callers: new Map(), rights: new WeakMap() };

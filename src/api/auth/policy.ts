@@ -15,6 +15,8 @@ export interface StoredGrant extends Grant {
   readonly createdAtMs: number;
   /** Names the file that declares the grant. Only clients interpret it. */
   readonly origin: string;
+  /** True if a node with issuers or a client authority has made the grant. */
+  readonly isForLogins?: boolean | undefined;
 }
 
 export interface StoredRole {
@@ -52,6 +54,11 @@ export class Policy {
   get configured(): Grant[] {
     const subjects = itemsOf(this.#config.current.auth.admins);
     return subjects.map((subject) => adminGrant(canonicalSubject(subject)!));
+  }
+
+  /** True if the data belongs to a server with logins, whatever the settings of this node say. */
+  get expectsLogins(): boolean {
+    return !this.grants.isEmpty && this.grants.all.some(({ isForLogins }) => isForLogins === true);
   }
 
   /** Reads the changes of other nodes. */

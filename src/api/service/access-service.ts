@@ -119,7 +119,8 @@ async function createGrant(
   requireToGive(policy, rights, wanted);
   const existing = policy.grants.find(grantId(wanted));
   const origin = request.origin || (existing?.origin ?? "");
-  const grant = { ...wanted, origin, createdAtMs: existing?.createdAtMs ?? Date.now() };
+  const made = { createdAtMs: Date.now(), isForLogins: gate.hasLogins || undefined };
+  const grant = { ...made, ...existing, ...wanted, origin };
   const added = (all: readonly StoredGrant[]): StoredGrant[] =>
     checkedSize([...all.filter((each) => grantId(each) !== grantId(grant)), grant], grant);
   if (request.dryRun) added(policy.grants.all);

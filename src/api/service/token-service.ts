@@ -44,7 +44,11 @@ export function tokenService(api: ApiContext): Methods<TokenServiceService> {
         requireOwnName(gate, rights, request.name, all);
         const left = without(all, request);
         revoked = all.length - left.length;
-        if (left.some((each) => !hasExpired(each)) || gate.hasOtherLogins) {
+        if (
+          left.some((each) => !hasExpired(each)) ||
+          gate.hasOtherLogins ||
+          gate.policy.expectsLogins
+        ) {
           gate.requireAdminLeft({ tokens: left });
           return left;
         }

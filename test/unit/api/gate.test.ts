@@ -97,6 +97,15 @@ test("stays closed for other machines when the last token is revoked", async () 
   expect(answer(await open())).toBe("anonymous");
 });
 
+test("stays closed without its issuers if the storage has grants for logins", async () => {
+  const gate = await open();
+  const grant = { subject: "group:shop", role: "admin", scope: "*", createdAtMs: 0, origin: "" };
+  await gate.policy.grants.change(() => [grant]);
+  expect(answer(gate)).toBe("anonymous");
+  await gate.policy.grants.change(() => [{ ...grant, isForLogins: true }]);
+  expect(answer(await open())).toBe("UNAUTHENTICATED");
+});
+
 test("refuses an operator's token that could be guessed", async () => {
   const opening = open({ env: { CAXTON_OPERATOR_TOKEN: "hunter2" } });
   await expect(opening).rejects.toMatchObject({ findings: [{ at: "CAXTON_OPERATOR_TOKEN" }] });
