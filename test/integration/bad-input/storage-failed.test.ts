@@ -9,8 +9,10 @@ import { startKernel } from "../../../src/actors/index.ts";
 import {
   apiServices,
   ApiMetrics,
+  AuditLog,
   Gate,
   OpenCalls,
+  Pipeline,
   ReadinessProbe,
   Receiving,
   startGrpc,
@@ -70,12 +72,19 @@ async function start(fileSystem?: FileSystem): Promise<Node> {
   const { records } = storage;
   const gate = await lifecycle.start(
     "tokens",
-    () => Gate.open({ records, openCalls, config: live, env: {}, log }),
+    () => Gate.open({ records, config: live, env: {}, log }),
     (opened) => opened.stop(),
   );
+  const revealsToken = (text: string): boolean => gate.revealsToken(text);
+  const audit = await lifecycle.start(
+    "audit",
+    () => new AuditLog({ records, config: live, log, revealsToken, now: () => Date.now() }).start(),
+    (started) => started.stop(),
+  );
+  const guarded = { pipeline: new Pipeline(gate, audit), audit: audit.reader };
   const absent = { certificate: undefined, cluster: undefined, spans: undefined };
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, gate };
-  const api = { kernel, servers: storage, ...shared, ...absent };
+  const api = { kernel, servers: storage, ...shared, ...guarded, ...absent };
   const { port } = await lifecycle.start(
     "api",
     () => startGrpc(config.api.grpc, api, apiServices(api), readiness),
