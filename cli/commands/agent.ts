@@ -4,6 +4,7 @@ import { agentName } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import { type Column, pairs, timeText } from "../output.ts";
 import { enumName } from "../plain.ts";
+import { useFacts } from "../quota-text.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 import { deployCommand } from "./agent-deploy.ts";
 import { initCommand } from "./agent-init.ts";
@@ -70,13 +71,14 @@ export function agentCommand(): Command {
 function addNamedCommands(command: Command): void {
   const argument = ["<agent>", "name, or namespace/name"] as const;
   withWatch(command.command("inspect"))
-    .description("show an agent and its limits")
+    .description("show an agent, its limits, and its use beside its quota")
     .argument(...argument)
     .action((text: string, _: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        const { agent } = await client.agents.getAgent(agentName(text));
+        const { agent, use } = await client.agents.getAgent(agentName(text));
         const canary = agent!.canaryVersion === "" ? [] : [CANARY];
-        printer.facts(agent!, [...FACTS, ...canary, ...agent!.outdatedActors.map(outdatedFact)]);
+        const outdated = agent!.outdatedActors.map(outdatedFact);
+        printer.facts({ ...agent!, use }, [...FACTS, ...useFacts({ use }), ...canary, ...outdated]);
       }),
     );
   withYes(command.command("delete"))

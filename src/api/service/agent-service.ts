@@ -15,6 +15,7 @@ import { logSource } from "./agent-log.ts";
 import type { ApiContext } from "../request.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";
+import { readUse } from "./quota-use.ts";
 import { agentFilter, checkAgentName, refuse } from "./validate.ts";
 
 interface AgentName {
@@ -53,7 +54,12 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
     },
     getAgent: async (request: AgentName) => {
       checkAgentName(request);
-      return { agent: encodeAgent(await kernel.agents.get(request.namespace, request.name)) };
+      const agent = await kernel.agents.get(request.namespace, request.name);
+      const useOf = await readUse(api);
+      return {
+        agent: encodeAgent(agent),
+        use: useOf(`${agent.namespace}/${agent.name}`, agent.manifest.quota),
+      };
     },
     deleteAgent: async (request: AgentName) => {
       checkAgentName(request);

@@ -21,6 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { Finding } from "./error.ts";
+import { QuotaUse } from "./quota.ts";
 import { Rollout } from "./release.ts";
 
 export const DeployStageName = {
@@ -570,7 +571,11 @@ export interface GetAgentRequest {
 }
 
 export interface GetAgentResponse {
-  agent: Agent | undefined;
+  agent:
+    | Agent
+    | undefined;
+  /** What its actors use, beside its quota. */
+  use: QuotaUse[];
 }
 
 export interface DeleteAgentRequest {
@@ -3339,13 +3344,16 @@ export const GetAgentRequest: MessageFns<GetAgentRequest> = {
 };
 
 function createBaseGetAgentResponse(): GetAgentResponse {
-  return { agent: undefined };
+  return { agent: undefined, use: [] };
 }
 
 export const GetAgentResponse: MessageFns<GetAgentResponse> = {
   encode(message: GetAgentResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.agent !== undefined) {
       Agent.encode(message.agent, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.use) {
+      QuotaUse.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -3371,6 +3379,14 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
             message.agent = Agent.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.use.push(QuotaUse.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3389,6 +3405,7 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
   fromPartial(object: DeepPartial<GetAgentResponse>): GetAgentResponse {
     const message = createBaseGetAgentResponse();
     message.agent = (object.agent !== undefined && object.agent !== null) ? Agent.fromPartial(object.agent) : undefined;
+    message.use = object.use?.map((e) => QuotaUse.fromPartial(e)) || [];
     return message;
   },
 };
