@@ -33,6 +33,7 @@ export interface SizingOptions extends ScenarioOptions {
 
 const AGENTS = join(import.meta.dirname, "../agents");
 const CONCURRENT_ASKS = 64;
+const POLL_MS = 250;
 const PARTITIONS = 16;
 const CHECKPOINTS_MS_MAX = 300_000;
 
@@ -121,9 +122,10 @@ async function writeImages(directory: string): Promise<number> {
   try {
     // Only a partition that has changed writes a checkpoint, and a deployment changes all.
     await deployTypeScript(wire, join(AGENTS, "echo-ts"));
-    for (const until = Date.now() + CHECKPOINTS_MS_MAX; Date.now() < until; await wait(250)) {
+    for (const until = Date.now() + CHECKPOINTS_MS_MAX; Date.now() < until;) {
       const { checkpoints, imageBytes } = await readTotals(server);
       if (checkpoints >= PARTITIONS) return imageBytes;
+      await wait(POLL_MS);
     }
     throw new Error("the partitions write no checkpoints");
   } finally {

@@ -76,7 +76,7 @@ test("puts the node and its nats-server into children whose limits follow the un
 });
 
 test("keeps the unit's exposure, and lets the node write no other cgroup", async () => {
-  expect(await run("systemd-analyze security caxton | tail -n 1")).toContain(": 1.6 OK");
+  expect(await run("systemd-analyze security caxton | tail -n 1")).toContain(": 1.7 OK");
   const mounts = await run(`grep cgroup2 /proc/${await property("MainPID")}/mounts`);
   const writable = mounts.split("\n").filter((line) => line.includes(" rw,"));
   expect(writable.map((line) => line.split(" ")[1])).toEqual([UNIT]);

@@ -1,10 +1,9 @@
 #!/bin/sh
 # Boots Debian with systemd and cgroup v2 in an emulated machine without network. The release FOLDER is at /opt/caxton.
 # Each line of the standard input is a script in base64. The machine runs it as root, and prints its output and then
-# "@@ EXIT_CODE". Needs root. Usage: guest.sh ROOT KERNEL FOLDER WORK [KERNEL_PARAMETER...]
+# "@@ EXIT_CODE". Needs root. Usage: guest.sh ROOT KERNEL FOLDER WORK
 set -eu
 root=$1 kernel=$2 folder=$3 work=$4
-shift 4
 cp -a "$root" "$work/root"
 cp -a "$folder" "$work/root/opt/caxton"
 cat >"$work/root/root/serve.sh" <<'END'
@@ -42,4 +41,4 @@ rm -rf "$work/root"
 exec qemu-system-x86_64 -accel tcg -cpu Nehalem -smp 1 -m 2G -nodefaults -display none -no-reboot -kernel "$kernel" \
   -serial stdio -serial "file:$work/console.log" \
   -drive "file=$work/disk,format=raw,cache=unsafe,if=none,id=disk" -device nvme,drive=disk,serial=1 \
-  -append "root=/dev/nvme0n1 rw rootwait console=ttyS1 quiet panic=-1 mitigations=off init=/lib/systemd/systemd systemd.unit=serve.service $*"
+  -append "root=/dev/nvme0n1 rw rootwait console=ttyS1 quiet panic=-1 mitigations=off init=/lib/systemd/systemd systemd.unit=serve.service"

@@ -34,7 +34,7 @@ describe("delegation", () => {
     ["login session", { path: "/user.slice/user-0.slice/session-c2.scope" }],
     ["not delegated", { ownsTree: false }],
     ["not delegated", { ownsLimits: true, unitDelegates: () => false }],
-    ["other processes", { otherProcesses: 1, ownsLimits: true }],
+    ["has other processes", { otherProcesses: 1 }],
     ["other processes", { busyChildren: ["nats", "init.scope"] }],
     ["lacks the controller cpu", { controllers: ["memory", "cpuset"] }],
     ["read-only", { isWritable: false }],
