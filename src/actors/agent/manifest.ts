@@ -11,11 +11,10 @@ import { type EgressRule, egressRulesSchema } from "../egress/egress-rules.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import { compileFlags, type FlagRule } from "./flags.ts";
 import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.ts";
-import { callersSchema } from "./namespace.ts";
+import { callersSchema, topicsSchema } from "./namespace.ts";
 import { type Quota, quotaSchema } from "./quota.ts";
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
-import { isTopicPattern } from "./topics.ts";
 import { type UpgradeSettings, upgradeSchema } from "./upgrade-settings.ts";
 
 /** A valid manifest with all defaults filled in. The object is frozen. */
@@ -114,7 +113,6 @@ const DAY_MS = 86_400_000;
 const CONFIG_LENGTH_MAX = 64 * 1024;
 /** Maximum length of an actor's key in characters. The check of the whole address also limits the bytes. */
 const KEY_LENGTH_MAX = 256;
-const TOPIC_LENGTH_MAX = 200;
 
 /** Returns the schema of a limit whose default and maximum are in the node's configuration. */
 function nodeBound(name: "messageBytesMax" | "effectsBytesMax", description: string) {
@@ -130,11 +128,7 @@ function nodeBound(name: "messageBytesMax" | "effectsBytesMax", description: str
 }
 
 function topics(description: string) {
-  const pattern = z.string().max(TOPIC_LENGTH_MAX).refine(isTopicPattern, {
-    error:
-      "must be words of A-Z, a-z, 0-9, _, ~ and - joined by dots; * matches one word, > at the end all that follow",
-  });
-  return z.array(pattern).max(100).optional().meta({ description, defaultText: "none" });
+  return topicsSchema.optional().meta({ description, defaultText: "none" });
 }
 
 const limitsSchema = z

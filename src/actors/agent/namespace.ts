@@ -38,11 +38,18 @@ export const callersSchema = z
   )
   .max(ITEMS_MAX);
 
+/** The lists of topic patterns in both kinds of manifests. */
+export const topicsSchema = z
+  .array(
+    z.string().max(TOPIC_LENGTH_MAX).refine(isTopicPattern, {
+      error:
+        "must be words of A-Z, a-z, 0-9, _, ~ and - joined by dots; * matches one word, > at the end all that follow",
+    }),
+  )
+  .max(ITEMS_MAX);
+
 function topics(description: string) {
-  const pattern = z.string().max(TOPIC_LENGTH_MAX).refine(isTopicPattern, {
-    error: "must be a pattern of topics, such as orders.* or orders.>",
-  });
-  return z.array(pattern).max(ITEMS_MAX).default([]).meta({ description });
+  return topicsSchema.default([]).meta({ description });
 }
 
 export const namespaceSchema = z.strictObject({
