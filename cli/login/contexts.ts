@@ -64,7 +64,7 @@ export interface Contexts {
   readonly all: Map<string, Context>;
 }
 
-export function contextsFile(): string {
+function contextsFile(): string {
   const { CAXTON_CONTEXTS_FILE: named = "", XDG_CONFIG_HOME: folder = "" } = process.env;
   if (named !== "") return named;
   return join(isAbsolute(folder) ? folder : join(home(), ".config"), "caxton", "contexts.json");

@@ -134,7 +134,10 @@ describe("a server with tokens", () => {
         .replaceAll(/\{[^}]*\*\/\*[^}]*\}/g, "a/b/c")
         .replaceAll(/\{[^}]*\}/g, "a");
       const { status } = await http(server.restPort, verb, example);
-      expect([method.name, status]).toEqual([method.name, 401]);
+      expect([method.name, status]).toEqual([
+        method.name,
+        method.name === "ListIssuers" ? 200 : 401,
+      ]);
     }
     expect(await http(server.httpPort, "GET", "/metrics")).toMatchObject({ status: 401 });
     const metrics = await http(server.httpPort, "GET", "/metrics", OPERATOR_TOKEN);

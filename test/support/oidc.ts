@@ -21,8 +21,8 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { SignJWT } from "jose";
 
-export const AUDIENCE = "caxton";
-export const CLIENT_ID = "caxton-cli";
+const AUDIENCE = "caxton";
+const CLIENT_ID = "caxton-cli";
 const DEVICE_GRANT = "urn:ietf:params:oauth:grant-type:device_code";
 
 export interface ProviderOptions {

@@ -49,7 +49,7 @@ export const REQUEST_ERRORS = define({
     http: 401,
     retryable: false,
     text: "The call has no valid token.",
-    hint: "Log in with 'caxton login' if the server has an issuer, or name a file with your token in CAXTON_TOKEN_FILE or --token-file; in a program, pass it to the client library as 'token'; over HTTP send the header 'Authorization: Bearer TOKEN'. An operator makes a token with 'caxton auth token create'.",
+    hint: "Name a file with your token in CAXTON_TOKEN_FILE or --token-file; in a program, pass it to the client library as 'token'; over HTTP send the header 'Authorization: Bearer TOKEN'. An operator makes a token with 'caxton auth token create'. If the server has an issuer, run 'caxton login'.",
   },
   ISSUER_UNAVAILABLE: {
     grpc: "UNAVAILABLE",
