@@ -124,8 +124,9 @@ function quotaFor(facts: AgentFacts, peaks: Peaks, actorBytesMax: number): Lines
       `The agent has ${counted(actors, "actor")}. This allows at least four times as many.`,
     ],
     storedBytesMax: [
-      powerOfTwoFrom(Math.max(64 * MIB, 4 * storedBytes)),
-      `The agent stores ${bytesText(storedBytes)}. This allows at least four times as much.`,
+      // Live actors may not have written their images yet.
+      powerOfTwoFrom(Math.max(64 * MIB, 4 * storedBytes + memoryBytes)),
+      `The agent stores ${bytesText(storedBytes)}. This allows four times as much, and images of the live actors.`,
     ],
     ...(messages.perSecondPeak > 0 && {
       messagesPerSecond: [

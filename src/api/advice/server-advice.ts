@@ -59,13 +59,14 @@ function memoryFor(nodes: readonly NodeFacts[], count: number): Recommendation {
   const largest = Math.max(...nodes.map(({ peaks }) => peaks.rssBytes));
   const sum = nodes.reduce((total, { peaks }) => total + peaks.rssBytes, 0);
   const needed = Math.max(largest, sum / Math.max(1, count - 1));
-  const value = Math.max(2, Math.ceil((1.5 * needed) / (256 * MIB))) * 256 * MIB;
+  // Twice, because live actors may have only half of the limit.
+  const value = Math.max(2, Math.ceil((2 * needed) / (256 * MIB))) * 256 * MIB;
   const takeover = needed > largest ? `, and needs ${bytesText(needed)} after a failure` : "";
   return {
     key: "limits.memoryBytesMax",
     value,
     current: Math.min(...nodes.map((node) => node.memoryBytesMax)),
-    reason: `A node had up to ${bytesText(largest)}${takeover}. This allows at least half as much again. Give each machine ${bytesText(value / 0.75)}, besides what nats-server and builds need.`,
+    reason: `A node had up to ${bytesText(largest)}${takeover}. This allows at least twice as much. Give each machine ${bytesText(value / 0.75)}.`,
   };
 }
 

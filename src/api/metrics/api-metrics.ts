@@ -112,7 +112,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly #agents = new AgentMetrics(this.#registry);
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 20 });
   readonly #kernelMetrics = KERNEL_METRICS.map((metric) => register(metric, this.#registry));
-  readonly #setQuotas = registerQuotaMetrics(this.#registry);
+  readonly #setQuotas = registerQuotaMetrics(this.#registry, () => this.rates.messages);
   readonly #setCgroups = registerCgroupMetrics(this.#registry);
   readonly #health = new Gauge({
     name: "caxton_health",

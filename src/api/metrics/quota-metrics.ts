@@ -1,10 +1,12 @@
 /** Metrics of quotas. They have series for each namespace, and for each agent that has a quota of its own. */
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { QuotaUse } from "../../actors/index.ts";
+import { type AgentMessages, perSecondByScope } from "../../base/rates/message-meter.ts";
 
 /** Creates the metrics. Returns a function that sets their values, from the use by agent and namespace. */
 export function registerQuotaMetrics(
   registry: Registry,
+  messages: () => readonly AgentMessages[],
 ): (uses: ReadonlyMap<string, QuotaUse>) => void {
   const options = { labelNames: ["scope", "quota"], registers: [registry] };
   const limit = new Gauge({
@@ -24,6 +26,7 @@ export function registerQuotaMetrics(
   });
   return (uses) => {
     for (const metric of [limit, used, waited]) metric.reset();
+    const perSecond = perSecondByScope(messages());
     for (const [scope, use] of uses) {
       const limits = Object.entries(use.quota);
       if (limits.length === 0 && scope.includes("/")) continue;
@@ -32,6 +35,7 @@ export function registerQuotaMetrics(
       used.set({ scope, quota: "memoryBytesMax" }, use.memoryBytes);
       used.set({ scope, quota: "actorsMax" }, use.actors);
       used.set({ scope, quota: "storedBytesMax" }, use.storedBytes);
+      used.set({ scope, quota: "messagesPerSecond" }, perSecond.get(scope) ?? 0);
       waited.inc({ scope, quota: "fuelPerSecond" }, use.waitedForFuelMs / 1000);
       waited.inc({ scope, quota: "memoryBytesMax" }, use.waitedForMemoryMs / 1000);
     }

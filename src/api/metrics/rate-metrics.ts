@@ -26,7 +26,7 @@ export class RateMetrics {
       registers,
       collect: () => {
         messages.reset();
-        this.#report?.().messages.forEach(({ agent: name, allowed, refused }, i) => {
+        this.messages.forEach(({ agent: name, allowed, refused }, i) => {
           const agent = i < AGENTS_MAX ? name : OTHER_AGENTS;
           messages.inc({ agent, outcome: "allowed" }, allowed);
           messages.inc({ agent, outcome: "refused" }, refused);
@@ -39,6 +39,10 @@ export class RateMetrics {
       registers,
       collect: () => divided.set(Number(this.#report?.().alert !== undefined)),
     });
+  }
+
+  get messages(): RatesReport["messages"] {
+    return this.#report?.().messages ?? [];
   }
 
   follow(report: () => RatesReport): void {

@@ -52,3 +52,14 @@ export class MessageMeter {
     }));
   }
 }
+
+/** Returns the messages per second by `namespace/name` and by `namespace`. */
+export function perSecondByScope(agents: Iterable<AgentMessages>): Map<string, number> {
+  const sums = new Map<string, number>();
+  for (const { agent, perSecond } of agents) {
+    for (const scope of [agent, agent.split("/")[0]!]) {
+      sums.set(scope, (sums.get(scope) ?? 0) + perSecond);
+    }
+  }
+  return sums;
+}

@@ -35,7 +35,7 @@ test("recommends round limits and quotas above the observed use", () => {
     "quota.fuelPerSecond": 1e9,
     "quota.memoryBytesMax": 256 * MIB,
     "quota.actorsMax": 2000,
-    "quota.storedBytesMax": 128 * MIB,
+    "quota.storedBytesMax": 256 * MIB,
     "quota.messagesPerSecond": 200,
   });
 });
@@ -91,11 +91,11 @@ function serverWith(busyCores: number[], more: Partial<NodeFacts> = {}, silent: 
 }
 
 test.each([
-  [[2], 1, 1536],
-  [[3], 3, 1536],
-  [[0.1, 0.1, 0.1], 3, 2304],
-  [[3, 3, 3], 5, 1536],
-  [[4, 4, 4, 4], 5, 1536],
+  [[2], 1, 2048],
+  [[3], 3, 2048],
+  [[0.1, 0.1, 0.1], 3, 3072],
+  [[3, 3, 3], 5, 2048],
+  [[4, 4, 4, 4], 5, 2048],
 ])("nodes with %j busy cores should be %i with %i MiB", (busy, nodes, mib) => {
   expect(valuesOf(serverWith(busy))).toEqual({
     nodes,

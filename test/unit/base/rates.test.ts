@@ -1,8 +1,10 @@
 /** Rates of several nodes on a seeded clock, with a ledger that is slow, fails and forgets. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { createLogger } from "../../../src/base/log/log.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { LedgerExchange } from "../../../src/base/rates/ledger-exchange.ts";
 import { MessageMeter } from "../../../src/base/rates/message-meter.ts";
+import { NodeRates } from "../../../src/base/rates/node-rates.ts";
 import {
   type Balance,
   BUCKETS_MAX,
@@ -22,7 +24,7 @@ class World {
   readonly nodes: Rates[];
   readonly exchanges: LedgerExchange[];
   readonly stored = new Map<string, { level: number; atMs: number; users: Map<number, number> }>();
-  ledger: "up" | "down" | "hangs" = "up";
+  ledger: "up" | "down" | "silent" = "up";
   reports = 0;
 
   constructor(seed: number, count: number, hasLedger = true) {
@@ -135,7 +137,7 @@ test("the only user of a rate may use all of it at once, and nodes that begin to
   expect(burst(world.nodes[0]!, 100)).toBe(60);
 });
 
-test.each(["down", "hangs"] as const)(
+test.each(["down", "silent"] as const)(
   "nodes take their shares while the ledger is %s, and recover",
   async (fault) => {
     const world = new World(1, 3);
@@ -214,4 +216,29 @@ test("the meter has the average of five seconds and the busiest second", () => {
   expect(meter.read()).toEqual([
     { agent: "a/b", allowed: 70, refused: 0, perSecond: 6, perSecondPeak: 40 },
   ]);
+});
+
+test("a cluster without Redis warns once when it uses a rate, and finds the other users", async () => {
+  vi.useFakeTimers();
+  const log = createLogger({ level: "silent", format: "json" });
+  const warn = vi.spyOn(log, "warn");
+  const rates = new NodeRates(log);
+  const others = [["a"], ["b"]].map((keysOfActors) => ({
+    alert: undefined,
+    keysOfActors,
+    messages: [],
+  }));
+  rates.follow({
+    livingNodes: () => 3,
+    otherReports: () => Promise.resolve(others),
+    hasAgent: () => true,
+  });
+  expect(rates.alert).toBeUndefined();
+  rates.buckets.use({ ...RATE, isForActors: true }, 1);
+  await vi.advanceTimersByTimeAsync(3000);
+  rates.stop();
+  vi.useRealTimers();
+  expect(rates.alert).toContain("rates.redis.url is not set");
+  expect(warn).toHaveBeenCalledTimes(1);
+  expect(rates.buckets.otherUsers.get("a")).toBe(1);
 });
