@@ -104,6 +104,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     ReloadConfig: { needs: "server.operate" },
     GetDiagnostics: { needs: "server.operate" },
     CreateBackup: { needs: "server.backup", ...(isCluster && { fails: "BACKUP_UNAVAILABLE" }) },
+    GetAdvice: { needs: "agents.view", isFiltered: true },
     GetVersion: { needs: "login" },
     GetCluster: { needs: "server.view" },
     DrainNode: steering,
