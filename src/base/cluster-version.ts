@@ -5,7 +5,7 @@
  * 1: the formats of releases that had no cluster version
  * 2: frame 5 and checkpoint 8
  * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
- * 4: roles, grants, namespaces and quotas
+ * 4: checkpoint 10; roles, grants, namespaces and quotas
  */
 import { CaxtonError } from "./errors.ts";
 
