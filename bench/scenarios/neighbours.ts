@@ -1,6 +1,6 @@
 /**
  * Measures how long an agent takes to answer while another agent uses all that its limits allow. For comparison, the same
- * asks are measured before, without the other agent.
+ * asks are measured before, without the other agent. Before that, crowd.ts does the same with a namespace of 50 agents.
  */
 import { join } from "node:path";
 import { withChild } from "../harness/child.ts";
@@ -11,12 +11,12 @@ import type { Report } from "../harness/report.ts";
 import { deployRing, ringAddress } from "../harness/ring.ts";
 import { ServerProcess } from "../harness/server-process.ts";
 import { deployTypeScript, Wire } from "../harness/wire.ts";
+import { besideCrowd, GREEDY, HOSTILE } from "./crowd.ts";
 import type { ScenarioOptions } from "./options.ts";
 
 /** Messages to the other agent. Each tells it what to do. */
 const DEEDS = ["computes", "fails", "logs", "stores", "sends"] as const;
-const HOSTILE = join(import.meta.dirname, "../agents/hostile-ts");
-const GREEDY = join(import.meta.dirname, "../greedy/main.ts");
+const LANES = 8;
 const ACTORS = 64;
 const CALLS_PER_ROUND = 20;
 /** The server compiles its code while it handles its first messages. */
@@ -30,8 +30,6 @@ export async function neighbours(
   const seconds = options.seconds / (2 * DEEDS.length);
   const server = await ServerProcess.start(join(directory, "data"), [], allCores);
   const wire = new Wire(server.endpoint);
-  const figures: Record<string, number> = {};
-  const ratios: Record<string, number> = {};
   try {
     await deployRing(wire, "c", "durable");
     await deployTypeScript(wire, HOSTILE);
@@ -40,11 +38,14 @@ export async function neighbours(
       await wire.ask(ringAddress(actor++ % ACTORS), CONTENT);
     };
     await asksFor(WARM_UP_SECONDS, ask);
+    const measure = (time: number): Promise<number[]> => asksFor(time, ask);
+    const crowd = await besideCrowd({ ...options, endpoint: server.endpoint, wire, measure });
+    const [figures, ratios] = [{ ...crowd.figures }, { ...crowd.ratios }];
     for (const deed of DEEDS) {
       say(`alone, and beside an agent that ${deed}`);
       const alone = percentile(await asksFor(seconds, ask), 0.99);
       const beside = await withChild(
-        [GREEDY, server.endpoint, deed],
+        [GREEDY, server.endpoint, String(LANES), String(ACTORS), `default/hostile=${deed}`],
         async () => percentile(await asksFor(seconds, ask), 0.99),
         allCores,
       );

@@ -5,7 +5,7 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
-import { bytes, refusal, Wire } from "../support/wire.ts";
+import { bytes, refusal, Wire, type WireError } from "../support/wire.ts";
 
 const PROGRAM = `
 const kept = [];
@@ -67,7 +67,7 @@ class Node {
   codeOf(receiver: string, text = "count") {
     return this.ask(receiver, text).then(
       () => "OK",
-      (error: { detail?: { code: string } }) => error.detail?.code,
+      (error: unknown) => (error as WireError).detail?.code,
     );
   }
 
@@ -101,7 +101,7 @@ async function expectHeldToQuota(nodes: readonly Node[], agent: string, fuelPerS
   const [before, startMs] = [await fuelUsed(), performance.now()];
   let isEnough = false;
   const lanes = keys(12).map(async (key, i) => {
-    while (!isEnough) await nodes[i % nodes.length]!.ask(`${agent}/${key}`, "work 3000");
+    while (!isEnough) await nodes[i % nodes.length]!.ask(`${agent}/${key}`, "work 300");
   });
   await until(async () => (await fuelUsed()) - before > 4 * fuelPerSecond);
   isEnough = true;
@@ -218,7 +218,7 @@ describe("a node", () => {
       await node.ask("few/a/k0", `send ${to}`);
     }
     await until(async () => (await node.letters("few")).length === strangers.length);
-    const [{ id, code }] = (await node.letters("few")) as [{ id: string; code: string }];
+    const { id, code } = (await node.letters("few"))[0]!;
     expect(code).toBe("ACTOR_QUOTA_EXCEEDED");
     expect((await caxton("dead-letter", "retry", id)).stderr).toContain(
       "The namespace few has 10 actors",

@@ -8,6 +8,7 @@
  * 2. Answers wait until they are durable, so little data may wait for the disk while several agents have work. When turns
  *    have written a certain number of bytes that are not durable yet, those that wrote a large part of them must wait.
  * 3. The thread for long turns goes to the namespace that has used it least.
+ * 4. Other namespaces would wait for each turn of some milliseconds. So a busy namespace runs these on a further thread.
  */
 import { namespaceOf } from "../../message/address.ts";
 import type { Written } from "../frames/open-frame.ts";
@@ -68,7 +69,9 @@ class NamespaceAccount {
   longMs = -Infinity;
   unsavedBytes = 0;
   readonly agents = new Lowest();
-  /** Numbers of the first and the newest batch of the present series for which the namespace had ready actors. */
+  /** Number of the newest batch for which the namespace had ready actors. */
+  readyBatch = -1;
+  /** Numbers of the first and the newest batch of the present series with ready actors that don't compute for long. */
   firstBatch = 0;
   lastBatch = -1;
 }
@@ -100,6 +103,8 @@ export class FairShares {
   private mixedAtFrame = -ALONE_FRAMES;
   /** Account whose long turn runs on the other thread. Until it ends, the agents that compute for a long time must wait. */
   private long: Account | undefined;
+  /** The same for medium turns, which never wait for a long one. */
+  private medium: Account | undefined;
 
   /** `unsavedBytesMax` is the number of bytes that turns may write before they wait for the disk. */
   constructor(unsavedBytesMax: number) {
@@ -126,7 +131,7 @@ export class FairShares {
     account.usedMs += turnMs + TURN_OVERHEAD_MS;
     namespace.usedMs += turnMs + TURN_OVERHEAD_MS;
     // Some agents can't use the other thread. Their namespace would otherwise stay the first in line for it.
-    if (this.computesLong(account)) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
+    if (account.shortTurnsLeft > 0) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
     if (fuel >= LONG_TURN_FUEL) account.shortTurnsLeft = SHORT_TURNS;
     else if (account.shortTurnsLeft > 0) account.shortTurnsLeft--;
     const isMedium = fuel >= MEDIUM_TURN_FUEL && fuel >= memoryBytes * COPY_FUEL_PER_BYTE;
@@ -168,15 +173,16 @@ export class FairShares {
     }
   }
 
-  beginLong(account: Account): void {
-    this.long = account;
-  }
-
-  /** Charges a turn of the other thread. Its namespace keeps its share of the worker's own thread. */
-  endLong(account: Account, turnMs: number): void {
-    this.long = undefined;
-    account.usedMs += turnMs;
-    account.namespace.longMs += turnMs + TURN_OVERHEAD_MS;
+  /** Called when a turn starts on another thread. Returns the function to call with its duration when it has ended. */
+  beginLong(account: Account): (turnMs: number) => void {
+    const thread = account.shortTurnsLeft > 0 ? "long" : "medium";
+    this[thread] = account;
+    return (turnMs) => {
+      this[thread] = undefined;
+      account.usedMs += turnMs;
+      // A namespace with long turns keeps its share of the worker's own thread.
+      account.namespace[thread === "long" ? "longMs" : "usedMs"] += turnMs + TURN_OVERHEAD_MS;
+    };
   }
 
   /** Whether several agents have had turns recently. */
@@ -201,15 +207,13 @@ export class FairShares {
   }
 
   /**
-   * Whether the agent's turns run on another thread (see long-turns.ts), because it has had long turns recently. Medium
-   * turns of a busy namespace go there too, since other namespaces would wait for them. They never wait for the long turn
-   * of another namespace, though.
+   * Whether the agent's turns run on another thread (see long-turns.ts), because it has had long turns recently, or
+   * medium ones while its namespace is busy beside another one.
    */
   computesLong({ shortTurnsLeft, tinyTurnsLeft, namespace }: Account): boolean {
     if (shortTurnsLeft > 0) return true;
     if (tinyTurnsLeft === 0 || !this.isMixed) return false;
-    const isBusy = namespace.lastBatch - namespace.firstBatch >= BUSY_BATCHES;
-    return isBusy && (this.long?.namespace ?? namespace) === namespace;
+    return namespace.lastBatch - namespace.firstBatch >= BUSY_BATCHES;
   }
 
   /**
@@ -217,7 +221,8 @@ export class FairShares {
    * bytes are its own or those of its namespace.
    */
   isWaiting(account: Account): boolean {
-    if (this.long !== undefined && this.computesLong(account)) return true;
+    const running = account.shortTurnsLeft > 0 ? this.long : this.medium;
+    if (running !== undefined && this.computesLong(account)) return true;
     const bytesMax = this.writtenBytesMax;
     if (this.unsavedBytes < bytesMax) return false;
     return (this.isMixed ? account.namespace : account).unsavedBytes >= bytesMax * SMALL_PART;
@@ -231,10 +236,10 @@ export class FairShares {
     this.batch++;
     this.lowest.reset();
     this.lowestLong.reset();
-    for (const { namespace } of held) this.noteReady(namespace);
-    for (const { namespace } of ready) this.noteReady(namespace);
+    for (const account of held) this.noteReady(account);
+    for (const account of ready) this.noteReady(account);
     for (const account of ready) {
-      if (!this.computesLong(account) || this.isWaiting(account)) continue;
+      if (account.shortTurnsLeft === 0 || this.isWaiting(account)) continue;
       account.namespace.longMs = this.lowestLong.compete(account.namespace.longMs);
     }
     for (const account of ready) {
@@ -245,16 +250,17 @@ export class FairShares {
     }
   }
 
-  private noteReady(namespace: NamespaceAccount): void {
-    if (namespace.lastBatch === this.batch) return;
-    if (namespace.lastBatch !== this.batch - 1) namespace.firstBatch = this.batch;
+  private noteReady({ namespace, shortTurnsLeft }: Account): void {
+    if (namespace.readyBatch !== this.batch) namespace.agents.reset();
+    namespace.readyBatch = this.batch;
+    if (shortTurnsLeft > 0) return;
+    if (namespace.lastBatch < this.batch - 1) namespace.firstBatch = this.batch;
     namespace.lastBatch = this.batch;
-    namespace.agents.reset();
   }
 
   private isEligible(account: Account): boolean {
     if (this.isWaiting(account)) return false;
-    return !this.computesLong(account) || account.namespace.longMs <= this.lowestLong.ms;
+    return account.shortTurnsLeft === 0 || account.namespace.longMs <= this.lowestLong.ms;
   }
 
   /**

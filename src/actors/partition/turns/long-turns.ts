@@ -2,7 +2,7 @@
  * Runs the turns of agents that compute for a long time on another thread. A turn can't be interrupted, so other agents
  * would have to wait until it ends.
  *
- * FairShares decides which agents these are, and lets a worker run one such turn at a time.
+ * FairShares decides which agents these are, and lets a worker run one long and one medium turn at a time.
  * 1. The actor's memory and state do not change while its turn runs. They change when the result is planned in a batch,
  *    where it is treated like a turn that ran in this batch.
  * 2. If the actor has changed meanwhile, for example because its agent was deployed, the result is dropped and the
@@ -55,12 +55,12 @@ export class LongTurns {
     };
     const before = { phase, live, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = executor.runLong(turn, (result) => {
-      shares.endLong(account, result.tookMs);
+      charge(result.tookMs);
       chargeFuel(actor.agent, result.fuel);
       this.ended.set(actor, { ...turn, ...before, result });
     });
     if (!isStarted) return false;
-    shares.beginLong(account);
+    const charge = shares.beginLong(account);
     actor.phase = phase;
     // Reserves numbers for the messages that the turn may send. Each message adds more than one byte to the effects.
     state.nextSendNo += revision.manifest.limits.effectsBytesMax;

@@ -5,7 +5,6 @@
  */
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
-import { invariant } from "../../../base/assert.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { templateKeyOf } from "../../agent/agent-revision.ts";
 import type { LongTurn, LongTurnResult } from "../../partition/turns/turn-batch.ts";
@@ -28,20 +27,24 @@ export class LongTurnThread {
   /** Key of the module that the thread has. */
   #module: string | undefined;
   #thread: Worker | undefined;
+  #further: LongTurnThread | undefined;
   #ended: ((result: LongTurnResult) => void) | undefined;
 
   constructor(start: LongTurnThreadStart) {
     this.#start = start;
   }
 
-  /** Runs a turn. `memory` is the actor's memory before the turn. No other turn may be running. */
+  /** Runs a turn. `memory` is the actor's memory before the turn. If this thread is busy, a further one runs it. */
   run(
     turn: LongTurn,
     module: LoadedModule,
     memory: MemoryImage | undefined,
     ended: (result: LongTurnResult) => void,
   ): void {
-    invariant(this.#ended === undefined, "one long turn runs at a time");
+    if (this.#ended !== undefined) {
+      (this.#further ??= new LongTurnThread(this.#start)).run(turn, module, memory, ended);
+      return;
+    }
     this.#ended = ended;
     const key = templateKeyOf(turn.revision);
     // The worker maps stack traces to the author's files, so the thread needs no source map.

@@ -117,7 +117,7 @@ describe("namespaces that have work", () => {
   test("get equal time on the thread for long turns", () => {
     const { shares, run } = busy([...crowd, "small/agent"]);
     for (const agent of [...crowd, "small/agent"]) shares.charge(agent, 0, LONG_TURN_FUEL, 0);
-    const turns = run(100, (agent) => shares.endLong(shares.accountOf(agent), 1000));
+    const turns = run(100, (agent) => shares.beginLong(shares.accountOf(agent))(1000));
     expect(turns.filter((agent) => agent === "small/agent")).toHaveLength(50);
   });
 
@@ -140,7 +140,9 @@ describe("namespaces that have work", () => {
     expect(shares.computesLong(account)).toBe(false);
     const other = medium("small/agent");
     expect([account, other].map((each) => shares.computesLong(each))).toEqual([true, false]);
-    shares.beginLong(other);
+    shares.beginLong(shares.charge("crowd/long", 0, LONG_TURN_FUEL, 0));
     expect(shares.isWaiting(account)).toBe(false);
+    shares.beginLong(account);
+    expect([account, other].map((each) => shares.isWaiting(each))).toEqual([true, false]);
   });
 });
