@@ -85,6 +85,8 @@ describe("a user", () => {
     ]) {
       expect((await client.listen(foreign)).isRefused, foreign).toBe(true);
     }
+    const statistics = await client.connection.request("$SRV.STATS", "", { timeout: 20_000 });
+    expect(statistics.json()).toMatchObject({ endpoints: [{ last_error: "PERMISSION_DENIED" }] });
     expect(await teams.seen("pay/ledger/far")).toEqual([]);
     await teams.expectRefusal(`${subject} Ask pay/ledger/far PERMISSION_DENIED`);
     await teams.expectRefusal(`${subject} SendMessage pay/ledger/far PERMISSION_DENIED`);

@@ -110,7 +110,9 @@ export class AskService {
       record.succeeded();
     } catch (thrown) {
       const error = asCaxtonError(thrown);
-      this.info.answered(performance.now() - startedAt, `${error.code}: ${error.message}`);
+      // Every client can read the statistics, and the text of an error may quote a message.
+      const shown = api.gate.needsToken ? error.code : `${error.code}: ${error.message}`;
+      this.info.answered(performance.now() - startedAt, shown);
       record.failed(error);
       if (client instanceof CaxtonError || client.isReplaced !== true)
         this.refuse(request, subject, error);

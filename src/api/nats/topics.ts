@@ -74,6 +74,7 @@ export class Topics {
         this.passed.add(sent);
       } catch (error) {
         const refused = api.pipeline.refuse(access, call, error);
+        // The dead letter has no agent, and belongs to the namespace of the topic.
         return refused.catch(() => this.fail(message, `${topicOwnerOf(topic)}/`, error));
       }
     }
