@@ -45,7 +45,7 @@ export async function verifyAudit(
 
 async function readHeads(file: string): Promise<ChainHead[]> {
   const text = await readFile(file, "utf8").catch(unreadable(file));
-  const heads = text.split("\n").flatMap((line, i) => {
+  const heads = text.split(/\r\n?|\n/).flatMap((line, i) => {
     if (line.trim() === "") return [];
     const [, chain, sequence, hash = ""] = HEAD_LINE.exec(line.trim()) ?? [];
     if (chain !== undefined) return [{ chain, sequence: Number(sequence), hash }];

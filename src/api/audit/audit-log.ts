@@ -28,13 +28,15 @@ const ANSWER_WAIT_MS = 2000;
 /** Size of the intents of running changes. They must fit into the head. */
 const INTENT_BYTES_MAX = 512 * 1024;
 const UPKEEP_MS = 10_000;
+/** Interval of the upkeep for nodes that are gone. There may be many. */
+const FOREIGN_UPKEEP_MS = 3_600_000;
 const RETRY = { retryAfterMs: 1000 };
 /** Changes that free space or save the data. They run on a full disk, and their records follow. */
 const NEEDED_WHEN_FULL = new Set(["DeleteAgent", "CreateBackup"]);
 const READS_CONTENTS = new Set<string | undefined>(["contents.read", "audit.read"]);
 
 const PROMPT: Pace = { timeShare: 0.05, delayMsMin: 0, delayMsMax: 500 };
-const BATCHED: Pace = { timeShare: 0.005, delayMsMin: 1000, delayMsMax: 5000 };
+const BATCHED: Pace = { timeShare: 0.005, delayMsMin: 3000, delayMsMax: 5000 };
 const MANY: Allowances = { caller: 600, chain: 6000 };
 
 /** `share` is the chain's part of audit.bytesMax. */
@@ -80,6 +82,7 @@ export class AuditLog implements Audit {
   #included = { text: "", items: new Set<string>() };
   #timer: NodeJS.Timeout | undefined;
   #upkeep: Promise<void> | undefined;
+  #foreignUpkeepMs = 0;
 
   constructor(options: AuditOptions) {
     const { records, config, now } = options;
@@ -172,10 +175,13 @@ export class AuditLog implements Audit {
 
   async #keepUp(): Promise<void> {
     const chains = Object.values(this.#chains);
-    for (const { repeats } of chains) repeats.turn(this.#options.now());
+    const nowMs = this.#options.now();
+    for (const { repeats } of chains) repeats.turn(nowMs);
+    const isForeignDue = Math.abs(nowMs - this.#foreignUpkeepMs) > FOREIGN_UPKEEP_MS;
+    if (isForeignDue) this.#foreignUpkeepMs = nowMs;
     for (const { number, isOwn, hasLapsed } of await this.#writers.all()) {
       if (isOwn) await Promise.all(chains.map(({ commits }) => commits.request()));
-      else if (hasLapsed) {
+      else if (hasLapsed && isForeignDue) {
         for (const kind of KINDS) await this.#writerOf(kind, async () => number).write();
       }
     }

@@ -75,10 +75,10 @@ export class Repeats {
     return false;
   }
 
-  /** Begins the next minute if it is time. Returns true if the chain has to be written. */
-  turn(nowMs: number): boolean {
+  /** Begins the next minute if it is time. */
+  turn(nowMs: number): void {
     const minutes = Math.abs(nowMs - (this.#windowMs ??= nowMs)) / WINDOW_MS;
-    if (minutes < 1) return false;
+    if (minutes < 1) return;
     this.#windowMs = nowMs;
     this.#seen.clear();
     this.#spent = Math.max(0, this.#spent - minutes * this.#allowances.chain);
@@ -87,7 +87,7 @@ export class Repeats {
       if (left > 0) this.#spentByCaller.set(source, left);
       else this.#spentByCaller.delete(source);
     }
-    return this.close();
+    this.close();
   }
 
   /** Chains the counts. Returns true if there were any. */

@@ -97,6 +97,8 @@ async function follow(
       await new Promise<void>((written) => sink.write({ record, resumeToken }, written));
     }
     scanned = isLast ? cursor.ends : cursor.scanned;
+    // From here on the positions decide, because the clocks of other nodes may be behind.
+    if (isLast) query.sinceMs = 0;
     await pause(isLast ? POLL_MS : 0, undefined, { signal });
   }
 }
