@@ -125,7 +125,8 @@ const BLOBS_PER_CHECKPOINT = 2;
  * once.
  */
 const DEPLOYS_SPAN = 2;
-const RECORDS_PER_DEPLOY = 2;
+/** Two of them are those of the audit log. */
+const RECORDS_PER_DEPLOY = 4;
 /** Time after which a server that still runs has missed its point. */
 const KILL_MS_MAX = 120_000;
 const LOOK_MS = 20;

@@ -147,9 +147,7 @@ export class AuditLog implements Audit {
 
   async refused(access: AuditedAccess, result: string, count = 1): Promise<void> {
     const kind = access.caller === "" ? "strangers" : "refusals";
-    const written = this.#add(kind, factsOf(access), result, count);
-    // A message that exceeds a rate is answered at once, because the answer says how long to wait.
-    if (access.kind !== "message" || REFUSALS.has(result)) await this.#stored(kind, written);
+    await this.#stored(kind, this.#add(kind, factsOf(access), result, count));
   }
 
   allowed(access: AuditedAccess, result: string): void {
