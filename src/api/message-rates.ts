@@ -78,9 +78,9 @@ export class MessageRates {
   }
 
   /** A caller's own override comes first, then the highest one of its groups. */
-  #rateOfCaller({ subject, memberOf }: Caller): MessageRate | undefined {
-    // Strangers have no subject, and the clients of a shared NATS account have one without a kind.
-    if (!subject.includes(":")) return undefined;
+  #rateOfCaller({ kind, subject, memberOf }: Caller): MessageRate | undefined {
+    // Strangers can't be told apart, and neither can the clients of a shared NATS account.
+    if (subject === "" || kind === "nats") return undefined;
     const overrides = this.#overrides;
     let amount = overrides.get(subject);
     if (amount === undefined && overrides.size > 0) {

@@ -1,7 +1,6 @@
 /** Which rates a message uses, on a clock that stands still. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { loginCaller } from "../../../src/api/auth/caller.ts";
 import { MessageRates, type MessageRatesParts } from "../../../src/api/message-rates.ts";
 import { RateMetrics } from "../../../src/api/metrics/rate-metrics.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
@@ -32,7 +31,8 @@ function senderWith(...sets: string[]) {
     let allowed = 0;
     for (let i = 0; i < 100; i++) {
       try {
-        rates.take(loginCaller({ subject, sub: "", memberOf }), { namespace, agent });
+        const kind = subject.startsWith("nats:") ? "nats" : "login";
+        rates.take({ kind, name: subject, subject, sub: "", memberOf }, { namespace, agent });
         allowed++;
       } catch (error) {
         if (!hasCode(error, "RATE_EXCEEDED")) throw error;
@@ -64,6 +64,7 @@ test("a caller has its own override, or else the highest of its groups", () => {
   expect(send("user@ci:repo:x", "free/a")).toBe(100);
   expect(send("cert:x", "free/a")).toBe(5);
   expect(send("", "free/a")).toBe(100);
+  expect(send("nats:APP", "free/a")).toBe(100);
 });
 
 test.each([

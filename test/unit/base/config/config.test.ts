@@ -45,6 +45,7 @@ function besides(path: string): Record<string, string> {
   if (path === "api.tls.cert") return { CAXTON_API_TLS_KEY: "key.pem" };
   if (path === "api.tls.clientCa") return { CAXTON_API_TLS_CERT: "a", CAXTON_API_TLS_KEY: "b" };
   if (path === "api.tls.key") return { CAXTON_API_TLS_CERT: "cert.pem" };
+  if (path === "rates.redis.caFile") return { CAXTON_RATES_REDIS_URL: "rediss://localhost" };
   const engine = { CAXTON_STORAGE_ENGINE: "jetstream" };
   const peers = { ...engine, CAXTON_CLUSTER_PEERS: "a,b,c" };
   if (/^cluster\.(peers|host)$/.test(path)) return peers;
@@ -67,6 +68,9 @@ function besides(path: string): Record<string, string> {
 function textFor(path: string): string {
   if (path === "cluster.peers") return "a,b,localhost";
   if (path === "audit.include") return "reads";
+  if (path === "auth.admins") return "group:ops";
+  if (path === "rates.callerOverrides") return "users=5";
+  if (path === "rates.redis.url") return "redis://localhost";
   if (path === "egress.allowedAddresses") return "127.0.0.1";
   if (path === "egress.vaultUrl") return "http://localhost/v1/secret/data/caxton";
   return /^tracing\.endpoint$|^egress\.proxy$|Origins$/.test(path)
