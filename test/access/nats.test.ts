@@ -336,8 +336,8 @@ describe("an agent", () => {
     await teams.emit("pay/ledger/k", "pay.paid", "private");
     await expect.poll(() => has("pay/ledger", "private")).toBe(true);
     for (const agent of ["shop/cart", "open/spy"]) {
-      await teams.expectRefusal(`agent:${agent} SubscribeTopic pay TOPIC_NOT_ALLOWED`);
       expect(await has(agent, "private"), agent).toBe(false);
+      await teams.expectRefusal(`agent:${agent} SubscribeTopic pay TOPIC_NOT_ALLOWED`);
     }
     expect(await has("pay/ledger", "forged")).toBe(false);
 
