@@ -19,12 +19,16 @@ const byteOrderMark = "\ufeff"
 
 // Client is safe for use by several goroutines. Its fields offer all methods of the API.
 type Client struct {
+	Access      caxtonv1.AccessServiceClient
 	Actors      caxtonv1.ActorServiceClient
 	Agents      caxtonv1.AgentServiceClient
+	Audit       caxtonv1.AuditServiceClient
 	Cluster     caxtonv1.ClusterServiceClient
 	DeadLetters caxtonv1.DeadLetterServiceClient
 	Flags       caxtonv1.FlagServiceClient
+	Logins      caxtonv1.LoginServiceClient
 	Messages    caxtonv1.MessageServiceClient
+	Namespaces  caxtonv1.NamespaceServiceClient
 	Node        caxtonv1.NodeServiceClient
 	Releases    caxtonv1.ReleaseServiceClient
 	Schedules   caxtonv1.ScheduleServiceClient
@@ -101,12 +105,16 @@ func New(endpoints string, options ...Option) (*Client, error) {
 	}
 	ch := &channel{settings: s, nodes: nodes, closed: make(chan struct{})}
 	return &Client{
+		Access:      caxtonv1.NewAccessServiceClient(ch),
 		Actors:      caxtonv1.NewActorServiceClient(ch),
 		Agents:      caxtonv1.NewAgentServiceClient(ch),
+		Audit:       caxtonv1.NewAuditServiceClient(ch),
 		Cluster:     caxtonv1.NewClusterServiceClient(ch),
 		DeadLetters: caxtonv1.NewDeadLetterServiceClient(ch),
 		Flags:       caxtonv1.NewFlagServiceClient(ch),
+		Logins:      caxtonv1.NewLoginServiceClient(ch),
 		Messages:    caxtonv1.NewMessageServiceClient(ch),
+		Namespaces:  caxtonv1.NewNamespaceServiceClient(ch),
 		Node:        caxtonv1.NewNodeServiceClient(ch),
 		Releases:    caxtonv1.NewReleaseServiceClient(ch),
 		Schedules:   caxtonv1.NewScheduleServiceClient(ch),

@@ -29,7 +29,7 @@ export interface SpawnedAgent {
 export async function deployFiles(
   path: string | URL,
   options: SpawnOptions,
-  { endpoint, token, ca, tlsName }: ConnectOptions & { readonly endpoint: string },
+  { endpoint, token, ca, cert, key, tlsName }: ConnectOptions & { readonly endpoint: string },
 ): Promise<SpawnedAgent> {
   const args = ["agent", "deploy", "--output=json", `--endpoint=${endpoint}`];
   for (const name of ["name", "namespace", "manifest"] as const) {
@@ -39,13 +39,17 @@ export async function deployFiles(
   args.push("--", path instanceof URL ? fileURLToPath(path) : path);
   const folder = await mkdtemp(join(tmpdir(), "caxton-embedded-"));
   try {
-    const caFile = join(folder, "ca.pem");
-    if (ca !== undefined) await writeFile(caFile, ca);
+    const fileWith = async (name: string, pem: string | undefined): Promise<string | undefined> => {
+      if (pem !== undefined) await writeFile(join(folder, name), pem, { mode: 0o600 });
+      return pem && join(folder, name);
+    };
     const env = {
-      CAXTON_TOKEN: token,
+      CAXTON_TOKEN: typeof token === "function" ? await token() : token,
       CAXTON_TOKEN_FILE: undefined,
       CAXTON_TLS_NAME: tlsName,
-      CAXTON_CA_FILE: ca && caFile,
+      CAXTON_CA_FILE: await fileWith("ca.pem", ca),
+      CAXTON_CERT_FILE: await fileWith("cert.pem", cert),
+      CAXTON_KEY_FILE: await fileWith("key.pem", key),
     };
     const child = spawnCaxton(args, env);
     const [output, errors] = await Promise.all([

@@ -16,9 +16,9 @@ export {
   type RequestSignature,
   routeWarnings,
 } from "./agent/http-routes.ts";
-export { compileNamespace, type NamespaceSpec, namespaceText } from "./agent/namespace.ts";
-export type { AgentRefusal, NamespaceInfo } from "./contract/namespaces.ts";
-export type { DeclaredNamespace } from "./deploy/namespace-registry.ts";
+export { compileNamespace, namespaceText } from "./agent/namespace.ts";
+export type { AgentRefusal } from "./message/agent-refusal.ts";
+export type { NamespaceInfo } from "./contract/namespaces.ts";
 export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
@@ -57,7 +57,7 @@ export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export { mayUseTopic, topicOwnerOf, type TopicUse } from "./agent/topic-access.ts";
-export { type AgentTopics, isTopic, matchesTopic } from "./agent/topics.ts";
+export { isTopic, matchesTopic } from "./agent/topics.ts";
 export { NODE_COMPONENTS, SOURCE_LANGUAGES } from "./contract/kernel.ts";
 export {
   type AgentLogFilter,

@@ -5,7 +5,7 @@ import type { NodeRates } from "../base/rates/node-rates.ts";
 import type { SpanSink } from "../base/tracing/trace.ts";
 import type { Storage, StorageAvailability } from "../storage/index.ts";
 import type { KernelWatcher } from "./contract/kernel-watcher.ts";
-import type { AgentRefusal } from "./contract/namespaces.ts";
+import type { AgentRefusal } from "./message/agent-refusal.ts";
 import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";
 
 export interface KernelOptions {

@@ -4,7 +4,14 @@ import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
-import { Callers, deployTeam, OPERATOR_TOKEN, PRIVATE, WITH_OPERATOR } from "../support/teams.ts";
+import {
+  Callers,
+  deployTeam,
+  OPERATOR_TOKEN,
+  PRIVATE,
+  readAll,
+  WITH_OPERATOR,
+} from "../support/teams.ts";
 import { until } from "../support/until.ts";
 
 const HOUR_MS = 3_600_000;
@@ -61,7 +68,7 @@ describe("an end user", () => {
     const open = () => bob.messages.subscribeMessages({ repliesFrom: "shop/cart/bob" });
     const streams = Array.from({ length: 20 }, open);
     await Promise.all(streams.map(({ opened }) => opened));
-    expect(await codeOf(Array.fromAsync(open()))).toBe("OVERLOADED");
+    expect(await codeOf(readAll(open()))).toBe("OVERLOADED");
     for (const stream of streams) stream.close();
   });
 
@@ -101,14 +108,14 @@ describe("a stream", () => {
     const events = client.subscribe({});
     await events.opened;
     const asked = codeOf(client.ask("shop/cart/waiting", "wait"));
-    const ended = codeOf(Array.fromAsync(events));
+    const ended = codeOf(readAll(events));
     const state = { address: "shop/cart/waiting", key: "event" };
     await until(async () => (await codeOf(admin.state.getState(state))) === "OK");
     await admin.access.revokeGrant(grant);
     const path = Buffer.from((await admin.state.getState(state)).entry!.value).toString();
     await fetch(`http://127.0.0.1:${server.restPort}${path}`, { method: "POST" });
     expect(await asked).toBe("PERMISSION_DENIED");
-    let code;
+    let code = "open";
     void ended.then((each) => (code = each));
     await expect.poll(() => code, { timeout: 10_000 }).toBe("PERMISSION_DENIED");
   });

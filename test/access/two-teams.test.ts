@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
-import { Callers, deployTeam, PRIVATE, WITH_OPERATOR } from "../support/teams.ts";
+import { Callers, deployTeam, PRIVATE, readAll, WITH_OPERATOR } from "../support/teams.ts";
 
 const HOUR_MS = 3_600_000;
 const LEDGER = { namespace: "pay", name: "ledger" };
@@ -40,7 +40,7 @@ test.for<[string, string, () => Promise<unknown>]>([
   ["GetAgent", "pay/ledger", () => shop.agents.getAgent(LEDGER)],
   ["DeleteAgent", "pay/ledger", () => shop.agents.deleteAgent(LEDGER)],
   ["RevokeToken", "pay", () => shop.tokens.revokeToken({ name: "pay" })],
-  ["CreateBackup", "*", () => Array.fromAsync(shop.node.createBackup({}))],
+  ["CreateBackup", "*", () => readAll(shop.node.createBackup({}))],
   ["CreateToken", "*", () => shop.tokens.createToken({ name: "pay" })],
   [
     "CreateToken",

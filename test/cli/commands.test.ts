@@ -11,6 +11,7 @@ import { EXIT } from "../../src/base/exit-codes.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { type Outcome, runCommand } from "../support/command-line.ts";
 import { fixtureModule, fixturePath } from "../support/wire.ts";
+import { TESTED_ELSEWHERE } from "./tested-elsewhere.ts";
 
 let server: ServerProcess;
 const folder = mkdtempSync(join(tmpdir(), "caxton-cli-"));
@@ -501,30 +502,11 @@ test("declares, shows and deletes a namespace", async () => {
 });
 
 test("these tests run every command that calls a server", () => {
-  const backups = ["backup create", "backup verify", "backup restore"];
-  const cluster = [
-    ...["nodes", "partitions", "drain", "undrain"],
-    ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
-  ];
-  const elsewhere = [
-    ...["grant", "revoke-grant", "grants", "whoami", "can-i"].map((name) => `auth ${name}`),
-    ...["list", "set", "delete"].map((name) => `auth role ${name}`),
-    ...["login", "logout", "tls init", "tls server", "tls client"],
-    ...["list", "use", "set", "remove"].map((name) => `context ${name}`),
-    ...["server", "demo", "migrate", "storage", "apply", "agent init", "agent test", ...backups],
-    ...cluster.map((name) => `cluster ${name}`),
-    ...["list", "export", "verify"].map((name) => `audit ${name}`),
-    ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
-    ...["agent versions", "agent rollback", "actor pin", "actor unpin", "advise"],
-    ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
-  ];
-  const byBash = ["completion", "__complete"];
-  const known = [...elsewhere, ...byBash];
   const leaves = (command: Command, path: string): string[] =>
     command.commands.length === 0
       ? [path]
       : command.commands.flatMap((inner) => leaves(inner, `${path} ${inner.name()}`.trim()));
-  const expected = leaves(createProgram(), "").filter((path) => !known.includes(path));
+  const expected = leaves(createProgram(), "").filter((path) => !TESTED_ELSEWHERE.includes(path));
   expect(
     expected.filter((path) => !given.some((line) => `${line} `.startsWith(`${path} `))),
   ).toEqual([]);

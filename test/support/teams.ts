@@ -92,3 +92,9 @@ export class Callers {
     for (const client of this.#clients) client.close();
   }
 }
+
+export async function readAll<T>(stream: AsyncIterable<T>): Promise<T[]> {
+  const events: T[] = [];
+  for await (const event of stream) events.push(event);
+  return events;
+}

@@ -270,9 +270,11 @@ type DeployAgentRequest struct {
 	Again *bool `protobuf:"varint,6,opt,name=again,proto3,oneof" json:"again,omitempty"`
 	// Names the file that declares the agent, for `caxton apply --prune`. At most 2000 characters. It is not part of the
 	// version. A deployment of another version without an origin removes the agent's.
-	Origin        *string `protobuf:"bytes,7,opt,name=origin,proto3,oneof" json:"origin,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Origin *string `protobuf:"bytes,7,opt,name=origin,proto3,oneof" json:"origin,omitempty"`
+	// For a dry run: a manifest of the agent's namespace, which counts instead of the stored one.
+	AssumedNamespace *string `protobuf:"bytes,8,opt,name=assumed_namespace,json=assumedNamespace,proto3,oneof" json:"assumed_namespace,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DeployAgentRequest) Reset() {
@@ -361,6 +363,13 @@ func (x *DeployAgentRequest) GetAgain() bool {
 func (x *DeployAgentRequest) GetOrigin() string {
 	if x != nil && x.Origin != nil {
 		return *x.Origin
+	}
+	return ""
+}
+
+func (x *DeployAgentRequest) GetAssumedNamespace() string {
+	if x != nil && x.AssumedNamespace != nil {
+		return *x.AssumedNamespace
 	}
 	return ""
 }
@@ -1913,8 +1922,10 @@ func (x *GetAgentRequest) GetName() string {
 }
 
 type GetAgentResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	// What its actors use, beside its quota.
+	Use           []*QuotaUse `protobuf:"bytes,2,rep,name=use,proto3" json:"use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1952,6 +1963,13 @@ func (*GetAgentResponse) Descriptor() ([]byte, []int) {
 func (x *GetAgentResponse) GetAgent() *Agent {
 	if x != nil {
 		return x.Agent
+	}
+	return nil
+}
+
+func (x *GetAgentResponse) GetUse() []*QuotaUse {
+	if x != nil {
+		return x.Use
 	}
 	return nil
 }
@@ -2425,7 +2443,7 @@ var File_caxton_v1_agent_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/agent.proto\x12\tcaxton.v1\x1a\x15caxton/v1/error.proto\x1a\x17caxton/v1/release.proto\x1a\x1cgoogle/api/annotations.proto\"\xa1\x02\n" +
+	"\x15caxton/v1/agent.proto\x12\tcaxton.v1\x1a\x15caxton/v1/error.proto\x1a\x15caxton/v1/quota.proto\x1a\x17caxton/v1/release.proto\x1a\x1cgoogle/api/annotations.proto\"\xe9\x02\n" +
 	"\x12DeployAgentRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x18\n" +
 	"\x06module\x18\x02 \x01(\fH\x00R\x06module\x121\n" +
@@ -2433,12 +2451,14 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\freset_memory\x18\x04 \x01(\bR\vresetMemory\x12\x1c\n" +
 	"\adry_run\x18\x05 \x01(\bH\x01R\x06dryRun\x88\x01\x01\x12\x19\n" +
 	"\x05again\x18\x06 \x01(\bH\x02R\x05again\x88\x01\x01\x12\x1b\n" +
-	"\x06origin\x18\a \x01(\tH\x03R\x06origin\x88\x01\x01B\b\n" +
+	"\x06origin\x18\a \x01(\tH\x03R\x06origin\x88\x01\x01\x120\n" +
+	"\x11assumed_namespace\x18\b \x01(\tH\x04R\x10assumedNamespace\x88\x01\x01B\b\n" +
 	"\x06sourceB\n" +
 	"\n" +
 	"\b_dry_runB\b\n" +
 	"\x06_againB\t\n" +
-	"\a_origin\"\xe3\x01\n" +
+	"\a_originB\x14\n" +
+	"\x12_assumed_namespace\"\xe3\x01\n" +
 	"\fSourceBundle\x12\x1a\n" +
 	"\blanguage\x18\x01 \x01(\tR\blanguage\x128\n" +
 	"\x05files\x18\x02 \x03(\v2\".caxton.v1.SourceBundle.FilesEntryR\x05files\x125\n" +
@@ -2595,9 +2615,10 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x06agents\x18\x01 \x03(\v2\x10.caxton.v1.AgentR\x06agents\"C\n" +
 	"\x0fGetAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\":\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"a\n" +
 	"\x10GetAgentResponse\x12&\n" +
-	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\"F\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12%\n" +
+	"\x03use\x18\x02 \x03(\v2\x13.caxton.v1.QuotaUseR\x03use\"F\n" +
 	"\x12DeleteAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x15\n" +
@@ -2723,6 +2744,7 @@ var file_caxton_v1_agent_proto_goTypes = []any{
 	nil,                            // 38: caxton.v1.EgressRule.HeadersEntry
 	(*Finding)(nil),                // 39: caxton.v1.Finding
 	(*Rollout)(nil),                // 40: caxton.v1.Rollout
+	(*QuotaUse)(nil),               // 41: caxton.v1.QuotaUse
 }
 var file_caxton_v1_agent_proto_depIdxs = []int32{
 	5,  // 0: caxton.v1.DeployAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
@@ -2754,29 +2776,30 @@ var file_caxton_v1_agent_proto_depIdxs = []int32{
 	20, // 26: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
 	12, // 27: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
 	12, // 28: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
-	12, // 29: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
-	12, // 30: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
-	3,  // 31: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
-	3,  // 32: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
-	4,  // 33: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
-	21, // 34: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
-	23, // 35: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
-	25, // 36: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
-	27, // 37: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
-	29, // 38: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
-	31, // 39: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
-	7,  // 40: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
-	22, // 41: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
-	24, // 42: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
-	26, // 43: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
-	28, // 44: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
-	30, // 45: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
-	32, // 46: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
-	40, // [40:47] is the sub-list for method output_type
-	33, // [33:40] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	41, // 29: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
+	12, // 30: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
+	12, // 31: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
+	3,  // 32: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
+	3,  // 33: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
+	4,  // 34: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
+	21, // 35: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
+	23, // 36: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
+	25, // 37: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
+	27, // 38: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
+	29, // 39: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
+	31, // 40: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
+	7,  // 41: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
+	22, // 42: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
+	24, // 43: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
+	26, // 44: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
+	28, // 45: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
+	30, // 46: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
+	32, // 47: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
+	41, // [41:48] is the sub-list for method output_type
+	34, // [34:41] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_agent_proto_init() }
@@ -2785,6 +2808,7 @@ func file_caxton_v1_agent_proto_init() {
 		return
 	}
 	file_caxton_v1_error_proto_init()
+	file_caxton_v1_quota_proto_init()
 	file_caxton_v1_release_proto_init()
 	file_caxton_v1_agent_proto_msgTypes[0].OneofWrappers = []any{
 		(*DeployAgentRequest_Module)(nil),

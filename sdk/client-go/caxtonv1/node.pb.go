@@ -196,8 +196,10 @@ type NodeStatus struct {
 	Partitions []*PartitionStatus `protobuf:"bytes,7,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	Storage    *StorageStatus     `protobuf:"bytes,8,opt,name=storage,proto3" json:"storage,omitempty"`
 	// The current value of every setting below limits, by name.
-	Limits        map[string]float64 `protobuf:"bytes,9,rep,name=limits,proto3" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
-	Process       *ProcessStatus     `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
+	Limits  map[string]float64 `protobuf:"bytes,9,rep,name=limits,proto3" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	Process *ProcessStatus     `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
+	// Faults that leave the node ready, such as a Redis that is down.
+	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +304,13 @@ func (x *NodeStatus) GetProcess() *ProcessStatus {
 	return nil
 }
 
+func (x *NodeStatus) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // Resources that the server's process uses, over all threads.
 type ProcessStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -310,7 +319,9 @@ type ProcessStatus struct {
 	// Used JavaScript heap of the main thread.
 	HeapBytes int64 `protobuf:"varint,2,opt,name=heap_bytes,json=heapBytes,proto3" json:"heap_bytes,omitempty"`
 	// Since the process started.
-	CpuSeconds    float64 `protobuf:"fixed64,3,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	CpuSeconds float64 `protobuf:"fixed64,3,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	// Empty unless the node has divided a delegated cgroup v2.
+	Cgroups       []*CgroupStatus `protobuf:"bytes,4,rep,name=cgroups,proto3" json:"cgroups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +377,183 @@ func (x *ProcessStatus) GetCpuSeconds() float64 {
 	return 0
 }
 
+func (x *ProcessStatus) GetCgroups() []*CgroupStatus {
+	if x != nil {
+		return x.Cgroups
+	}
+	return nil
+}
+
+// What the kernel reports about a cgroup, since the cgroup was created.
+type CgroupStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "node", "builds", "nats", or "total" for the delegated cgroup, which includes the others.
+	Part string `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
+	// Includes the page cache, which the kernel frees before it kills.
+	MemoryBytes    int64   `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	MemoryBytesMax int64   `protobuf:"varint,3,opt,name=memory_bytes_max,json=memoryBytesMax,proto3" json:"memory_bytes_max,omitempty"`
+	CpuSeconds     float64 `protobuf:"fixed64,4,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	// 0 stands for no limit.
+	CoresMax float64 `protobuf:"fixed64,5,opt,name=cores_max,json=coresMax,proto3" json:"cores_max,omitempty"`
+	// Time for which the cgroup was stopped at its own limit of cores, added up over the cores.
+	ThrottledSeconds float64 `protobuf:"fixed64,6,opt,name=throttled_seconds,json=throttledSeconds,proto3" json:"throttled_seconds,omitempty"`
+	// Processes that were killed for lack of memory.
+	OomKills int64 `protobuf:"varint,7,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`
+	// Empty if the kernel does not measure pressure.
+	Pressure      []*CgroupPressure `protobuf:"bytes,8,rep,name=pressure,proto3" json:"pressure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CgroupStatus) Reset() {
+	*x = CgroupStatus{}
+	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CgroupStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CgroupStatus) ProtoMessage() {}
+
+func (x *CgroupStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CgroupStatus.ProtoReflect.Descriptor instead.
+func (*CgroupStatus) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CgroupStatus) GetPart() string {
+	if x != nil {
+		return x.Part
+	}
+	return ""
+}
+
+func (x *CgroupStatus) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetMemoryBytesMax() int64 {
+	if x != nil {
+		return x.MemoryBytesMax
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetCpuSeconds() float64 {
+	if x != nil {
+		return x.CpuSeconds
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetCoresMax() float64 {
+	if x != nil {
+		return x.CoresMax
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetThrottledSeconds() float64 {
+	if x != nil {
+		return x.ThrottledSeconds
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetOomKills() int64 {
+	if x != nil {
+		return x.OomKills
+	}
+	return 0
+}
+
+func (x *CgroupStatus) GetPressure() []*CgroupPressure {
+	if x != nil {
+		return x.Pressure
+	}
+	return nil
+}
+
+// Time in which at least one thread has waited for a resource.
+type CgroupPressure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "memory", "cpu" or "io".
+	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	// Share of the last minute, from 0 to 1.
+	Share         float64 `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`
+	Seconds       float64 `protobuf:"fixed64,3,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CgroupPressure) Reset() {
+	*x = CgroupPressure{}
+	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CgroupPressure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CgroupPressure) ProtoMessage() {}
+
+func (x *CgroupPressure) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CgroupPressure.ProtoReflect.Descriptor instead.
+func (*CgroupPressure) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CgroupPressure) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *CgroupPressure) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *CgroupPressure) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
 type PartitionStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Partition       uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -388,7 +576,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	mi := &file_caxton_v1_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +588,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	mi := &file_caxton_v1_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +601,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PartitionStatus) GetPartition() uint32 {
@@ -521,7 +709,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	mi := &file_caxton_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +721,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	mi := &file_caxton_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +734,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StorageStatus) GetEngine() string {
@@ -627,7 +815,7 @@ type GetConfigRequest struct {
 
 func (x *GetConfigRequest) Reset() {
 	*x = GetConfigRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[8]
+	mi := &file_caxton_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +827,7 @@ func (x *GetConfigRequest) String() string {
 func (*GetConfigRequest) ProtoMessage() {}
 
 func (x *GetConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[8]
+	mi := &file_caxton_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +840,7 @@ func (x *GetConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetConfigRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{10}
 }
 
 type GetConfigResponse struct {
@@ -664,7 +852,7 @@ type GetConfigResponse struct {
 
 func (x *GetConfigResponse) Reset() {
 	*x = GetConfigResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[9]
+	mi := &file_caxton_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +864,7 @@ func (x *GetConfigResponse) String() string {
 func (*GetConfigResponse) ProtoMessage() {}
 
 func (x *GetConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[9]
+	mi := &file_caxton_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +877,7 @@ func (x *GetConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigResponse.ProtoReflect.Descriptor instead.
 func (*GetConfigResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetConfigResponse) GetSettings() []*Setting {
@@ -715,7 +903,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_caxton_v1_node_proto_msgTypes[10]
+	mi := &file_caxton_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +915,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[10]
+	mi := &file_caxton_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +928,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Setting) GetKey() string {
@@ -779,7 +967,7 @@ type ReloadConfigRequest struct {
 
 func (x *ReloadConfigRequest) Reset() {
 	*x = ReloadConfigRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[11]
+	mi := &file_caxton_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +979,7 @@ func (x *ReloadConfigRequest) String() string {
 func (*ReloadConfigRequest) ProtoMessage() {}
 
 func (x *ReloadConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[11]
+	mi := &file_caxton_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +992,7 @@ func (x *ReloadConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadConfigRequest.ProtoReflect.Descriptor instead.
 func (*ReloadConfigRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 type ReloadConfigResponse struct {
@@ -819,7 +1007,7 @@ type ReloadConfigResponse struct {
 
 func (x *ReloadConfigResponse) Reset() {
 	*x = ReloadConfigResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[12]
+	mi := &file_caxton_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1019,7 @@ func (x *ReloadConfigResponse) String() string {
 func (*ReloadConfigResponse) ProtoMessage() {}
 
 func (x *ReloadConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[12]
+	mi := &file_caxton_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1032,7 @@ func (x *ReloadConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadConfigResponse.ProtoReflect.Descriptor instead.
 func (*ReloadConfigResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReloadConfigResponse) GetApplied() []*SettingChange {
@@ -873,7 +1061,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_caxton_v1_node_proto_msgTypes[13]
+	mi := &file_caxton_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1073,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[13]
+	mi := &file_caxton_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1086,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SettingChange) GetKey() string {
@@ -930,7 +1118,7 @@ type GetDiagnosticsRequest struct {
 
 func (x *GetDiagnosticsRequest) Reset() {
 	*x = GetDiagnosticsRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[14]
+	mi := &file_caxton_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1130,7 @@ func (x *GetDiagnosticsRequest) String() string {
 func (*GetDiagnosticsRequest) ProtoMessage() {}
 
 func (x *GetDiagnosticsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[14]
+	mi := &file_caxton_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1143,7 @@ func (x *GetDiagnosticsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDiagnosticsRequest.ProtoReflect.Descriptor instead.
 func (*GetDiagnosticsRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 type GetDiagnosticsResponse struct {
@@ -976,7 +1164,7 @@ type GetDiagnosticsResponse struct {
 
 func (x *GetDiagnosticsResponse) Reset() {
 	*x = GetDiagnosticsResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[15]
+	mi := &file_caxton_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1176,7 @@ func (x *GetDiagnosticsResponse) String() string {
 func (*GetDiagnosticsResponse) ProtoMessage() {}
 
 func (x *GetDiagnosticsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[15]
+	mi := &file_caxton_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1189,7 @@ func (x *GetDiagnosticsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDiagnosticsResponse.ProtoReflect.Descriptor instead.
 func (*GetDiagnosticsResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetDiagnosticsResponse) GetMetrics() string {
@@ -1061,7 +1249,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[16]
+	mi := &file_caxton_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1261,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[16]
+	mi := &file_caxton_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1274,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 type CreateBackupResponse struct {
@@ -1098,7 +1286,7 @@ type CreateBackupResponse struct {
 
 func (x *CreateBackupResponse) Reset() {
 	*x = CreateBackupResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[17]
+	mi := &file_caxton_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1298,7 @@ func (x *CreateBackupResponse) String() string {
 func (*CreateBackupResponse) ProtoMessage() {}
 
 func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[17]
+	mi := &file_caxton_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1311,7 @@ func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupResponse.ProtoReflect.Descriptor instead.
 func (*CreateBackupResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateBackupResponse) GetData() []byte {
@@ -1141,7 +1329,7 @@ type GetVersionRequest struct {
 
 func (x *GetVersionRequest) Reset() {
 	*x = GetVersionRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[18]
+	mi := &file_caxton_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1341,7 @@ func (x *GetVersionRequest) String() string {
 func (*GetVersionRequest) ProtoMessage() {}
 
 func (x *GetVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[18]
+	mi := &file_caxton_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1354,7 @@ func (x *GetVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVersionRequest.ProtoReflect.Descriptor instead.
 func (*GetVersionRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 type GetVersionResponse struct {
@@ -1176,14 +1364,16 @@ type GetVersionResponse struct {
 	// Version of this API, such as "caxton.v1".
 	ApiVersion string `protobuf:"bytes,2,opt,name=api_version,json=apiVersion,proto3" json:"api_version,omitempty"`
 	// Version of the agent ABI.
-	AbiVersion    uint32 `protobuf:"varint,3,opt,name=abi_version,json=abiVersion,proto3" json:"abi_version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AbiVersion uint32 `protobuf:"varint,3,opt,name=abi_version,json=abiVersion,proto3" json:"abi_version,omitempty"`
+	// The cluster version, which says what all nodes support. 0 in releases before cluster version 4.
+	ClusterVersion uint32 `protobuf:"varint,4,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetVersionResponse) Reset() {
 	*x = GetVersionResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[19]
+	mi := &file_caxton_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1385,7 @@ func (x *GetVersionResponse) String() string {
 func (*GetVersionResponse) ProtoMessage() {}
 
 func (x *GetVersionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[19]
+	mi := &file_caxton_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1398,7 @@ func (x *GetVersionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVersionResponse.ProtoReflect.Descriptor instead.
 func (*GetVersionResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetVersionResponse) GetVersion() string {
@@ -1232,6 +1422,358 @@ func (x *GetVersionResponse) GetAbiVersion() uint32 {
 	return 0
 }
 
+func (x *GetVersionResponse) GetClusterVersion() uint32 {
+	if x != nil {
+		return x.ClusterVersion
+	}
+	return 0
+}
+
+type GetAdviceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only the agents of this namespace. Empty for all agents and the server.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Only this agent of the namespace.
+	Agent         string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAdviceRequest) Reset() {
+	*x = GetAdviceRequest{}
+	mi := &file_caxton_v1_node_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAdviceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAdviceRequest) ProtoMessage() {}
+
+func (x *GetAdviceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAdviceRequest.ProtoReflect.Descriptor instead.
+func (*GetAdviceRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *GetAdviceRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *GetAdviceRequest) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+type GetAdviceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The agents that the caller may view, sorted by name.
+	Agents []*AgentAdvice `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
+	// Missing if the request names a namespace, or if the caller may not view the server.
+	Server        *ServerAdvice `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAdviceResponse) Reset() {
+	*x = GetAdviceResponse{}
+	mi := &file_caxton_v1_node_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAdviceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAdviceResponse) ProtoMessage() {}
+
+func (x *GetAdviceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAdviceResponse.ProtoReflect.Descriptor instead.
+func (*GetAdviceResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GetAdviceResponse) GetAgents() []*AgentAdvice {
+	if x != nil {
+		return x.Agents
+	}
+	return nil
+}
+
+func (x *GetAdviceResponse) GetServer() *ServerAdvice {
+	if x != nil {
+		return x.Server
+	}
+	return nil
+}
+
+type AgentAdvice struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Turns of the present version that the owners of the partitions have run.
+	Turns int64 `protobuf:"varint,3,opt,name=turns,proto3" json:"turns,omitempty"`
+	// Time since the first of them.
+	ObservedMs int64 `protobuf:"varint,4,opt,name=observed_ms,json=observedMs,proto3" json:"observed_ms,omitempty"`
+	// Reasons to doubt the advice, such as too little data.
+	Notes []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Their keys are below spec in the manifest.
+	Recommendations []*Recommendation `protobuf:"bytes,6,rep,name=recommendations,proto3" json:"recommendations,omitempty"`
+	// The recommendations as YAML, with their reasons as comments.
+	ManifestLines []string `protobuf:"bytes,7,rep,name=manifest_lines,json=manifestLines,proto3" json:"manifest_lines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentAdvice) Reset() {
+	*x = AgentAdvice{}
+	mi := &file_caxton_v1_node_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentAdvice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentAdvice) ProtoMessage() {}
+
+func (x *AgentAdvice) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentAdvice.ProtoReflect.Descriptor instead.
+func (*AgentAdvice) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *AgentAdvice) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AgentAdvice) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AgentAdvice) GetTurns() int64 {
+	if x != nil {
+		return x.Turns
+	}
+	return 0
+}
+
+func (x *AgentAdvice) GetObservedMs() int64 {
+	if x != nil {
+		return x.ObservedMs
+	}
+	return 0
+}
+
+func (x *AgentAdvice) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *AgentAdvice) GetRecommendations() []*Recommendation {
+	if x != nil {
+		return x.Recommendations
+	}
+	return nil
+}
+
+func (x *AgentAdvice) GetManifestLines() []string {
+	if x != nil {
+		return x.ManifestLines
+	}
+	return nil
+}
+
+type ServerAdvice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Turns int64                  `protobuf:"varint,1,opt,name=turns,proto3" json:"turns,omitempty"`
+	// Time since the youngest node has started.
+	ObservedMs int64 `protobuf:"varint,2,opt,name=observed_ms,json=observedMs,proto3" json:"observed_ms,omitempty"`
+	// Reasons to doubt the advice, such as too little data.
+	Notes []string `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Their keys are settings, except for nodes, which is the number of nodes.
+	Recommendations []*Recommendation `protobuf:"bytes,4,rep,name=recommendations,proto3" json:"recommendations,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ServerAdvice) Reset() {
+	*x = ServerAdvice{}
+	mi := &file_caxton_v1_node_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServerAdvice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServerAdvice) ProtoMessage() {}
+
+func (x *ServerAdvice) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServerAdvice.ProtoReflect.Descriptor instead.
+func (*ServerAdvice) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ServerAdvice) GetTurns() int64 {
+	if x != nil {
+		return x.Turns
+	}
+	return 0
+}
+
+func (x *ServerAdvice) GetObservedMs() int64 {
+	if x != nil {
+		return x.ObservedMs
+	}
+	return 0
+}
+
+func (x *ServerAdvice) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *ServerAdvice) GetRecommendations() []*Recommendation {
+	if x != nil {
+		return x.Recommendations
+	}
+	return nil
+}
+
+type Recommendation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value int64                  `protobuf:"varint,2,opt,name=value,proto3" json:"value,omitempty"`
+	// 0 if there is no limit.
+	Current       int64  `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recommendation) Reset() {
+	*x = Recommendation{}
+	mi := &file_caxton_v1_node_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recommendation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recommendation) ProtoMessage() {}
+
+func (x *Recommendation) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recommendation.ProtoReflect.Descriptor instead.
+func (*Recommendation) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *Recommendation) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Recommendation) GetValue() int64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Recommendation) GetCurrent() int64 {
+	if x != nil {
+		return x.Current
+	}
+	return 0
+}
+
+func (x *Recommendation) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_caxton_v1_node_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_node_proto_rawDesc = "" +
@@ -1242,7 +1784,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\v2\x15.caxton.v1.NodeStatusR\x06status\"\x12\n" +
 	"\x10ListNodesRequest\"@\n" +
 	"\x11ListNodesResponse\x12+\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x15.caxton.v1.NodeStatusR\x05nodes\"\xca\x03\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x15.caxton.v1.NodeStatusR\x05nodes\"\xe6\x03\n" +
 	"\n" +
 	"NodeStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
@@ -1257,16 +1799,32 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\astorage\x18\b \x01(\v2\x18.caxton.v1.StorageStatusR\astorage\x129\n" +
 	"\x06limits\x18\t \x03(\v2!.caxton.v1.NodeStatus.LimitsEntryR\x06limits\x122\n" +
 	"\aprocess\x18\n" +
-	" \x01(\v2\x18.caxton.v1.ProcessStatusR\aprocess\x1a9\n" +
+	" \x01(\v2\x18.caxton.v1.ProcessStatusR\aprocess\x12\x1a\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\x1a9\n" +
 	"\vLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"l\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\x9f\x01\n" +
 	"\rProcessStatus\x12\x1b\n" +
 	"\trss_bytes\x18\x01 \x01(\x03R\brssBytes\x12\x1d\n" +
 	"\n" +
 	"heap_bytes\x18\x02 \x01(\x03R\theapBytes\x12\x1f\n" +
 	"\vcpu_seconds\x18\x03 \x01(\x01R\n" +
-	"cpuSeconds\"\xfc\x02\n" +
+	"cpuSeconds\x121\n" +
+	"\acgroups\x18\x04 \x03(\v2\x17.caxton.v1.CgroupStatusR\acgroups\"\xae\x02\n" +
+	"\fCgroupStatus\x12\x12\n" +
+	"\x04part\x18\x01 \x01(\tR\x04part\x12!\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\x12(\n" +
+	"\x10memory_bytes_max\x18\x03 \x01(\x03R\x0ememoryBytesMax\x12\x1f\n" +
+	"\vcpu_seconds\x18\x04 \x01(\x01R\n" +
+	"cpuSeconds\x12\x1b\n" +
+	"\tcores_max\x18\x05 \x01(\x01R\bcoresMax\x12+\n" +
+	"\x11throttled_seconds\x18\x06 \x01(\x01R\x10throttledSeconds\x12\x1b\n" +
+	"\toom_kills\x18\a \x01(\x03R\boomKills\x125\n" +
+	"\bpressure\x18\b \x03(\v2\x19.caxton.v1.CgroupPressureR\bpressure\"\\\n" +
+	"\x0eCgroupPressure\x12\x1a\n" +
+	"\bresource\x18\x01 \x01(\tR\bresource\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x18\n" +
+	"\aseconds\x18\x03 \x01(\x01R\aseconds\"\xfc\x02\n" +
 	"\x0fPartitionStatus\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\rR\x06worker\x12\x14\n" +
@@ -1329,20 +1887,48 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x13CreateBackupRequest\"*\n" +
 	"\x14CreateBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x13\n" +
-	"\x11GetVersionRequest\"p\n" +
+	"\x11GetVersionRequest\"\x99\x01\n" +
 	"\x12GetVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vapi_version\x18\x02 \x01(\tR\n" +
 	"apiVersion\x12\x1f\n" +
 	"\vabi_version\x18\x03 \x01(\rR\n" +
-	"abiVersion2\xd9\x05\n" +
+	"abiVersion\x12'\n" +
+	"\x0fcluster_version\x18\x04 \x01(\rR\x0eclusterVersion\"F\n" +
+	"\x10GetAdviceRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
+	"\x05agent\x18\x02 \x01(\tR\x05agent\"t\n" +
+	"\x11GetAdviceResponse\x12.\n" +
+	"\x06agents\x18\x01 \x03(\v2\x16.caxton.v1.AgentAdviceR\x06agents\x12/\n" +
+	"\x06server\x18\x02 \x01(\v2\x17.caxton.v1.ServerAdviceR\x06server\"\xf8\x01\n" +
+	"\vAgentAdvice\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05turns\x18\x03 \x01(\x03R\x05turns\x12\x1f\n" +
+	"\vobserved_ms\x18\x04 \x01(\x03R\n" +
+	"observedMs\x12\x14\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\x12C\n" +
+	"\x0frecommendations\x18\x06 \x03(\v2\x19.caxton.v1.RecommendationR\x0frecommendations\x12%\n" +
+	"\x0emanifest_lines\x18\a \x03(\tR\rmanifestLines\"\xa0\x01\n" +
+	"\fServerAdvice\x12\x14\n" +
+	"\x05turns\x18\x01 \x01(\x03R\x05turns\x12\x1f\n" +
+	"\vobserved_ms\x18\x02 \x01(\x03R\n" +
+	"observedMs\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes\x12C\n" +
+	"\x0frecommendations\x18\x04 \x03(\v2\x19.caxton.v1.RecommendationR\x0frecommendations\"j\n" +
+	"\x0eRecommendation\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x18\n" +
+	"\acurrent\x18\x03 \x01(\x03R\acurrent\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason2\xb9\x06\n" +
 	"\vNodeService\x12\\\n" +
 	"\tGetStatus\x12\x1b.caxton.v1.GetStatusRequest\x1a\x1c.caxton.v1.GetStatusResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/node\x12]\n" +
 	"\tListNodes\x12\x1b.caxton.v1.ListNodesRequest\x1a\x1c.caxton.v1.ListNodesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/nodes\x12c\n" +
 	"\tGetConfig\x12\x1b.caxton.v1.GetConfigRequest\x1a\x1c.caxton.v1.GetConfigResponse\"\x1b\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/node/config\x12v\n" +
 	"\fReloadConfig\x12\x1e.caxton.v1.ReloadConfigRequest\x1a\x1f.caxton.v1.ReloadConfigResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/node/config:reload\x12w\n" +
 	"\x0eGetDiagnostics\x12 .caxton.v1.GetDiagnosticsRequest\x1a!.caxton.v1.GetDiagnosticsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/node/diagnostics\x12S\n" +
-	"\fCreateBackup\x12\x1e.caxton.v1.CreateBackupRequest\x1a\x1f.caxton.v1.CreateBackupResponse\"\x000\x01\x12b\n" +
+	"\fCreateBackup\x12\x1e.caxton.v1.CreateBackupRequest\x1a\x1f.caxton.v1.CreateBackupResponse\"\x000\x01\x12^\n" +
+	"\tGetAdvice\x12\x1b.caxton.v1.GetAdviceRequest\x1a\x1c.caxton.v1.GetAdviceResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/advice\x12b\n" +
 	"\n" +
 	"GetVersion\x12\x1c.caxton.v1.GetVersionRequest\x1a\x1d.caxton.v1.GetVersionResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/versionBw\n" +
 	"\rcom.caxton.v1B\tNodeProtoP\x01Z\x16caxton/client/caxtonv1\xa2\x02\x03CXX\xaa\x02\tCaxton.V1\xca\x02\tCaxton\\V1\xe2\x02\x15Caxton\\V1\\GPBMetadata\xea\x02\n" +
@@ -1360,7 +1946,7 @@ func file_caxton_v1_node_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_node_proto_rawDescData
 }
 
-var file_caxton_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_caxton_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_caxton_v1_node_proto_goTypes = []any{
 	(*GetStatusRequest)(nil),       // 0: caxton.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),      // 1: caxton.v1.GetStatusResponse
@@ -1368,53 +1954,68 @@ var file_caxton_v1_node_proto_goTypes = []any{
 	(*ListNodesResponse)(nil),      // 3: caxton.v1.ListNodesResponse
 	(*NodeStatus)(nil),             // 4: caxton.v1.NodeStatus
 	(*ProcessStatus)(nil),          // 5: caxton.v1.ProcessStatus
-	(*PartitionStatus)(nil),        // 6: caxton.v1.PartitionStatus
-	(*StorageStatus)(nil),          // 7: caxton.v1.StorageStatus
-	(*GetConfigRequest)(nil),       // 8: caxton.v1.GetConfigRequest
-	(*GetConfigResponse)(nil),      // 9: caxton.v1.GetConfigResponse
-	(*Setting)(nil),                // 10: caxton.v1.Setting
-	(*ReloadConfigRequest)(nil),    // 11: caxton.v1.ReloadConfigRequest
-	(*ReloadConfigResponse)(nil),   // 12: caxton.v1.ReloadConfigResponse
-	(*SettingChange)(nil),          // 13: caxton.v1.SettingChange
-	(*GetDiagnosticsRequest)(nil),  // 14: caxton.v1.GetDiagnosticsRequest
-	(*GetDiagnosticsResponse)(nil), // 15: caxton.v1.GetDiagnosticsResponse
-	(*CreateBackupRequest)(nil),    // 16: caxton.v1.CreateBackupRequest
-	(*CreateBackupResponse)(nil),   // 17: caxton.v1.CreateBackupResponse
-	(*GetVersionRequest)(nil),      // 18: caxton.v1.GetVersionRequest
-	(*GetVersionResponse)(nil),     // 19: caxton.v1.GetVersionResponse
-	nil,                            // 20: caxton.v1.NodeStatus.LimitsEntry
-	nil,                            // 21: caxton.v1.GetDiagnosticsResponse.RuntimeEntry
+	(*CgroupStatus)(nil),           // 6: caxton.v1.CgroupStatus
+	(*CgroupPressure)(nil),         // 7: caxton.v1.CgroupPressure
+	(*PartitionStatus)(nil),        // 8: caxton.v1.PartitionStatus
+	(*StorageStatus)(nil),          // 9: caxton.v1.StorageStatus
+	(*GetConfigRequest)(nil),       // 10: caxton.v1.GetConfigRequest
+	(*GetConfigResponse)(nil),      // 11: caxton.v1.GetConfigResponse
+	(*Setting)(nil),                // 12: caxton.v1.Setting
+	(*ReloadConfigRequest)(nil),    // 13: caxton.v1.ReloadConfigRequest
+	(*ReloadConfigResponse)(nil),   // 14: caxton.v1.ReloadConfigResponse
+	(*SettingChange)(nil),          // 15: caxton.v1.SettingChange
+	(*GetDiagnosticsRequest)(nil),  // 16: caxton.v1.GetDiagnosticsRequest
+	(*GetDiagnosticsResponse)(nil), // 17: caxton.v1.GetDiagnosticsResponse
+	(*CreateBackupRequest)(nil),    // 18: caxton.v1.CreateBackupRequest
+	(*CreateBackupResponse)(nil),   // 19: caxton.v1.CreateBackupResponse
+	(*GetVersionRequest)(nil),      // 20: caxton.v1.GetVersionRequest
+	(*GetVersionResponse)(nil),     // 21: caxton.v1.GetVersionResponse
+	(*GetAdviceRequest)(nil),       // 22: caxton.v1.GetAdviceRequest
+	(*GetAdviceResponse)(nil),      // 23: caxton.v1.GetAdviceResponse
+	(*AgentAdvice)(nil),            // 24: caxton.v1.AgentAdvice
+	(*ServerAdvice)(nil),           // 25: caxton.v1.ServerAdvice
+	(*Recommendation)(nil),         // 26: caxton.v1.Recommendation
+	nil,                            // 27: caxton.v1.NodeStatus.LimitsEntry
+	nil,                            // 28: caxton.v1.GetDiagnosticsResponse.RuntimeEntry
 }
 var file_caxton_v1_node_proto_depIdxs = []int32{
 	4,  // 0: caxton.v1.GetStatusResponse.status:type_name -> caxton.v1.NodeStatus
 	4,  // 1: caxton.v1.ListNodesResponse.nodes:type_name -> caxton.v1.NodeStatus
-	6,  // 2: caxton.v1.NodeStatus.partitions:type_name -> caxton.v1.PartitionStatus
-	7,  // 3: caxton.v1.NodeStatus.storage:type_name -> caxton.v1.StorageStatus
-	20, // 4: caxton.v1.NodeStatus.limits:type_name -> caxton.v1.NodeStatus.LimitsEntry
+	8,  // 2: caxton.v1.NodeStatus.partitions:type_name -> caxton.v1.PartitionStatus
+	9,  // 3: caxton.v1.NodeStatus.storage:type_name -> caxton.v1.StorageStatus
+	27, // 4: caxton.v1.NodeStatus.limits:type_name -> caxton.v1.NodeStatus.LimitsEntry
 	5,  // 5: caxton.v1.NodeStatus.process:type_name -> caxton.v1.ProcessStatus
-	10, // 6: caxton.v1.GetConfigResponse.settings:type_name -> caxton.v1.Setting
-	13, // 7: caxton.v1.ReloadConfigResponse.applied:type_name -> caxton.v1.SettingChange
-	13, // 8: caxton.v1.ReloadConfigResponse.needs_restart:type_name -> caxton.v1.SettingChange
-	21, // 9: caxton.v1.GetDiagnosticsResponse.runtime:type_name -> caxton.v1.GetDiagnosticsResponse.RuntimeEntry
-	0,  // 10: caxton.v1.NodeService.GetStatus:input_type -> caxton.v1.GetStatusRequest
-	2,  // 11: caxton.v1.NodeService.ListNodes:input_type -> caxton.v1.ListNodesRequest
-	8,  // 12: caxton.v1.NodeService.GetConfig:input_type -> caxton.v1.GetConfigRequest
-	11, // 13: caxton.v1.NodeService.ReloadConfig:input_type -> caxton.v1.ReloadConfigRequest
-	14, // 14: caxton.v1.NodeService.GetDiagnostics:input_type -> caxton.v1.GetDiagnosticsRequest
-	16, // 15: caxton.v1.NodeService.CreateBackup:input_type -> caxton.v1.CreateBackupRequest
-	18, // 16: caxton.v1.NodeService.GetVersion:input_type -> caxton.v1.GetVersionRequest
-	1,  // 17: caxton.v1.NodeService.GetStatus:output_type -> caxton.v1.GetStatusResponse
-	3,  // 18: caxton.v1.NodeService.ListNodes:output_type -> caxton.v1.ListNodesResponse
-	9,  // 19: caxton.v1.NodeService.GetConfig:output_type -> caxton.v1.GetConfigResponse
-	12, // 20: caxton.v1.NodeService.ReloadConfig:output_type -> caxton.v1.ReloadConfigResponse
-	15, // 21: caxton.v1.NodeService.GetDiagnostics:output_type -> caxton.v1.GetDiagnosticsResponse
-	17, // 22: caxton.v1.NodeService.CreateBackup:output_type -> caxton.v1.CreateBackupResponse
-	19, // 23: caxton.v1.NodeService.GetVersion:output_type -> caxton.v1.GetVersionResponse
-	17, // [17:24] is the sub-list for method output_type
-	10, // [10:17] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	6,  // 6: caxton.v1.ProcessStatus.cgroups:type_name -> caxton.v1.CgroupStatus
+	7,  // 7: caxton.v1.CgroupStatus.pressure:type_name -> caxton.v1.CgroupPressure
+	12, // 8: caxton.v1.GetConfigResponse.settings:type_name -> caxton.v1.Setting
+	15, // 9: caxton.v1.ReloadConfigResponse.applied:type_name -> caxton.v1.SettingChange
+	15, // 10: caxton.v1.ReloadConfigResponse.needs_restart:type_name -> caxton.v1.SettingChange
+	28, // 11: caxton.v1.GetDiagnosticsResponse.runtime:type_name -> caxton.v1.GetDiagnosticsResponse.RuntimeEntry
+	24, // 12: caxton.v1.GetAdviceResponse.agents:type_name -> caxton.v1.AgentAdvice
+	25, // 13: caxton.v1.GetAdviceResponse.server:type_name -> caxton.v1.ServerAdvice
+	26, // 14: caxton.v1.AgentAdvice.recommendations:type_name -> caxton.v1.Recommendation
+	26, // 15: caxton.v1.ServerAdvice.recommendations:type_name -> caxton.v1.Recommendation
+	0,  // 16: caxton.v1.NodeService.GetStatus:input_type -> caxton.v1.GetStatusRequest
+	2,  // 17: caxton.v1.NodeService.ListNodes:input_type -> caxton.v1.ListNodesRequest
+	10, // 18: caxton.v1.NodeService.GetConfig:input_type -> caxton.v1.GetConfigRequest
+	13, // 19: caxton.v1.NodeService.ReloadConfig:input_type -> caxton.v1.ReloadConfigRequest
+	16, // 20: caxton.v1.NodeService.GetDiagnostics:input_type -> caxton.v1.GetDiagnosticsRequest
+	18, // 21: caxton.v1.NodeService.CreateBackup:input_type -> caxton.v1.CreateBackupRequest
+	22, // 22: caxton.v1.NodeService.GetAdvice:input_type -> caxton.v1.GetAdviceRequest
+	20, // 23: caxton.v1.NodeService.GetVersion:input_type -> caxton.v1.GetVersionRequest
+	1,  // 24: caxton.v1.NodeService.GetStatus:output_type -> caxton.v1.GetStatusResponse
+	3,  // 25: caxton.v1.NodeService.ListNodes:output_type -> caxton.v1.ListNodesResponse
+	11, // 26: caxton.v1.NodeService.GetConfig:output_type -> caxton.v1.GetConfigResponse
+	14, // 27: caxton.v1.NodeService.ReloadConfig:output_type -> caxton.v1.ReloadConfigResponse
+	17, // 28: caxton.v1.NodeService.GetDiagnostics:output_type -> caxton.v1.GetDiagnosticsResponse
+	19, // 29: caxton.v1.NodeService.CreateBackup:output_type -> caxton.v1.CreateBackupResponse
+	23, // 30: caxton.v1.NodeService.GetAdvice:output_type -> caxton.v1.GetAdviceResponse
+	21, // 31: caxton.v1.NodeService.GetVersion:output_type -> caxton.v1.GetVersionResponse
+	24, // [24:32] is the sub-list for method output_type
+	16, // [16:24] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_node_proto_init() }
@@ -1428,7 +2029,7 @@ func file_caxton_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_node_proto_rawDesc), len(file_caxton_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	NodeService_ReloadConfig_FullMethodName   = "/caxton.v1.NodeService/ReloadConfig"
 	NodeService_GetDiagnostics_FullMethodName = "/caxton.v1.NodeService/GetDiagnostics"
 	NodeService_CreateBackup_FullMethodName   = "/caxton.v1.NodeService/CreateBackup"
+	NodeService_GetAdvice_FullMethodName      = "/caxton.v1.NodeService/GetAdvice"
 	NodeService_GetVersion_FullMethodName     = "/caxton.v1.NodeService/GetVersion"
 )
 
@@ -46,6 +47,8 @@ type NodeServiceClient interface {
 	GetDiagnostics(ctx context.Context, in *GetDiagnosticsRequest, opts ...grpc.CallOption) (*GetDiagnosticsResponse, error)
 	// A consistent copy of messages, state and agents, taken while the node runs. The pieces make up one file. gRPC only.
 	CreateBackup(ctx context.Context, in *CreateBackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CreateBackupResponse], error)
+	// Recommends limits and quotas for agents, and nodes and memory for the server, from the use that all nodes have observed.
+	GetAdvice(ctx context.Context, in *GetAdviceRequest, opts ...grpc.CallOption) (*GetAdviceResponse, error)
 	GetVersion(ctx context.Context, in *GetVersionRequest, opts ...grpc.CallOption) (*GetVersionResponse, error)
 }
 
@@ -126,6 +129,16 @@ func (c *nodeServiceClient) CreateBackup(ctx context.Context, in *CreateBackupRe
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeService_CreateBackupClient = grpc.ServerStreamingClient[CreateBackupResponse]
 
+func (c *nodeServiceClient) GetAdvice(ctx context.Context, in *GetAdviceRequest, opts ...grpc.CallOption) (*GetAdviceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetAdviceResponse)
+	err := c.cc.Invoke(ctx, NodeService_GetAdvice_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *nodeServiceClient) GetVersion(ctx context.Context, in *GetVersionRequest, opts ...grpc.CallOption) (*GetVersionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetVersionResponse)
@@ -154,6 +167,8 @@ type NodeServiceServer interface {
 	GetDiagnostics(context.Context, *GetDiagnosticsRequest) (*GetDiagnosticsResponse, error)
 	// A consistent copy of messages, state and agents, taken while the node runs. The pieces make up one file. gRPC only.
 	CreateBackup(*CreateBackupRequest, grpc.ServerStreamingServer[CreateBackupResponse]) error
+	// Recommends limits and quotas for agents, and nodes and memory for the server, from the use that all nodes have observed.
+	GetAdvice(context.Context, *GetAdviceRequest) (*GetAdviceResponse, error)
 	GetVersion(context.Context, *GetVersionRequest) (*GetVersionResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
@@ -182,6 +197,9 @@ func (UnimplementedNodeServiceServer) GetDiagnostics(context.Context, *GetDiagno
 }
 func (UnimplementedNodeServiceServer) CreateBackup(*CreateBackupRequest, grpc.ServerStreamingServer[CreateBackupResponse]) error {
 	return status.Error(codes.Unimplemented, "method CreateBackup not implemented")
+}
+func (UnimplementedNodeServiceServer) GetAdvice(context.Context, *GetAdviceRequest) (*GetAdviceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetAdvice not implemented")
 }
 func (UnimplementedNodeServiceServer) GetVersion(context.Context, *GetVersionRequest) (*GetVersionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetVersion not implemented")
@@ -308,6 +326,24 @@ func _NodeService_CreateBackup_Handler(srv interface{}, stream grpc.ServerStream
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeService_CreateBackupServer = grpc.ServerStreamingServer[CreateBackupResponse]
 
+func _NodeService_GetAdvice_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetAdviceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).GetAdvice(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_GetAdvice_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).GetAdvice(ctx, req.(*GetAdviceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _NodeService_GetVersion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetVersionRequest)
 	if err := dec(in); err != nil {
@@ -352,6 +388,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetDiagnostics",
 			Handler:    _NodeService_GetDiagnostics_Handler,
+		},
+		{
+			MethodName: "GetAdvice",
+			Handler:    _NodeService_GetAdvice_Handler,
 		},
 		{
 			MethodName: "GetVersion",

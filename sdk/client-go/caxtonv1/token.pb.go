@@ -28,7 +28,10 @@ type Token struct {
 	Name        string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	CreatedAtMs int64  `protobuf:"varint,2,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
 	// 0 if the token does not expire.
-	ExpiresAtMs   int64 `protobuf:"varint,3,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	ExpiresAtMs int64 `protobuf:"varint,3,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	// A token that was made without a role has `admin` and `*`. Grants to the subject token:NAME add to its role.
+	Role          string `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
+	Scope         string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,12 +87,31 @@ func (x *Token) GetExpiresAtMs() int64 {
 	return 0
 }
 
+func (x *Token) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Token) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 63 of a-z, 0-9 and -.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Time until the token expires. 0 means that it does not expire.
-	LifetimeMs    int64 `protobuf:"varint,2,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
+	LifetimeMs int64 `protobuf:"varint,2,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
+	// Without a role, the token gets that of the newest token with its name, or else is an admin of everything. Servers with a
+	// cluster_version below 4 in GetVersion ignore or refuse this field.
+	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	// Required with a role. See Grant.
+	Scope         string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,13 +160,28 @@ func (x *CreateTokenRequest) GetLifetimeMs() int64 {
 	return 0
 }
 
+func (x *CreateTokenRequest) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *CreateTokenRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
 type CreateTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token itself. The node stores only a hash of it and can't show it again.
 	Secret string `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
 	Token  *Token `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
 	// Number of valid tokens with this name, including the new one.
-	ValidTokens   uint32 `protobuf:"varint,3,opt,name=valid_tokens,json=validTokens,proto3" json:"valid_tokens,omitempty"`
+	ValidTokens   uint32   `protobuf:"varint,3,opt,name=valid_tokens,json=validTokens,proto3" json:"valid_tokens,omitempty"`
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +235,13 @@ func (x *CreateTokenResponse) GetValidTokens() uint32 {
 		return x.ValidTokens
 	}
 	return 0
+}
+
+func (x *CreateTokenResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type ListTokensRequest struct {
@@ -391,19 +435,24 @@ var File_caxton_v1_token_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_token_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/token.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"c\n" +
+	"\x15caxton/v1/token.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\x8d\x01\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\rcreated_at_ms\x18\x02 \x01(\x03R\vcreatedAtMs\x12\"\n" +
-	"\rexpires_at_ms\x18\x03 \x01(\x03R\vexpiresAtMs\"I\n" +
+	"\rexpires_at_ms\x18\x03 \x01(\x03R\vexpiresAtMs\x12\x12\n" +
+	"\x04role\x18\x04 \x01(\tR\x04role\x12\x14\n" +
+	"\x05scope\x18\x05 \x01(\tR\x05scope\"s\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vlifetime_ms\x18\x02 \x01(\x03R\n" +
-	"lifetimeMs\"x\n" +
+	"lifetimeMs\x12\x12\n" +
+	"\x04role\x18\x03 \x01(\tR\x04role\x12\x14\n" +
+	"\x05scope\x18\x04 \x01(\tR\x05scope\"\x94\x01\n" +
 	"\x13CreateTokenResponse\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12&\n" +
 	"\x05token\x18\x02 \x01(\v2\x10.caxton.v1.TokenR\x05token\x12!\n" +
-	"\fvalid_tokens\x18\x03 \x01(\rR\vvalidTokens\"\x13\n" +
+	"\fvalid_tokens\x18\x03 \x01(\rR\vvalidTokens\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x13\n" +
 	"\x11ListTokensRequest\">\n" +
 	"\x12ListTokensResponse\x12(\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x10.caxton.v1.TokenR\x06tokens\"f\n" +

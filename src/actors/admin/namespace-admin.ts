@@ -7,7 +7,7 @@ import { CaxtonError, ensureError, shorten } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
-import { compileNamespace, namespaceText } from "../agent/namespace.ts";
+import { compileNamespace, type DeclaredNamespace, namespaceText } from "../agent/namespace.ts";
 import type {
   NamespaceChange,
   NamespaceInfo,
@@ -17,7 +17,7 @@ import type {
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
-import type { DeclaredNamespace, NamespaceRegistry } from "../deploy/namespace-registry.ts";
+import type { NamespaceRegistry } from "../deploy/namespace-registry.ts";
 import type { NamespacesControl } from "../partition/state/namespace-rules.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";

@@ -119,3 +119,7 @@ export function namespaceText(manifest: NamespaceManifest): string {
     spec: { callers, topics: manifest.topics, sharedSecrets, quota },
   });
 }
+
+export interface DeclaredNamespace extends NamespaceManifest {
+  readonly changedAtMs: number;
+}

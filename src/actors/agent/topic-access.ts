@@ -51,7 +51,9 @@ export function checkTopics(
     const needed = declared === undefined ? foreign : [...declared.topics[use], ...refused];
     const line = `spec: { topics: { ${use}: ${JSON.stringify(needed)} } }`;
     const verb = declared === undefined ? "declare the namespace with" : "give the namespace";
-    return [{ at: `spec.${use}`, message: `${refused.join(", ")} is not allowed; ${verb} ${line}` }];
+    return [
+      { at: `spec.${use}`, message: `${refused.join(", ")} is not allowed; ${verb} ${line}` },
+    ];
   });
   if (findings.length === 0) return;
   const text = `The agents of the namespace ${namespace} may not use these topics.`;

@@ -1,5 +1,5 @@
 /** The kernel's operations on namespaces. */
-import type { DeclaredNamespace } from "../deploy/namespace-registry.ts";
+import type { DeclaredNamespace } from "../agent/namespace.ts";
 
 export interface NamespaceInfo {
   readonly name: string;
@@ -38,14 +38,4 @@ export interface NamespaceOperations {
   set(request: NamespaceRequest): Promise<NamespaceChange>;
   /** Removes the declaration, which opens the namespace. Rejects while it has agents, unless `isForced`. */
   remove(name: string, isForced: boolean): Promise<void>;
-}
-
-/** Something that an agent was not allowed to do, `count` times. */
-export interface AgentRefusal {
-  /** `namespace/name`. */
-  readonly agent: string;
-  readonly code: "CALLER_NOT_ALLOWED" | "SECRET_NOT_SHARED";
-  /** The agent that has refused the messages, or `*` for several. Or the name of the secret. */
-  readonly target: string;
-  readonly count: number;
 }

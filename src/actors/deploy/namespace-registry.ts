@@ -5,11 +5,7 @@
  * 2. The record's generation rises with each change. So a partition can ignore a change that arrives after a later one.
  */
 import { JsonRecord, type Storage } from "../../storage/index.ts";
-import type { NamespaceManifest } from "../agent/namespace.ts";
-
-export interface DeclaredNamespace extends NamespaceManifest {
-  readonly changedAtMs: number;
-}
+import type { DeclaredNamespace } from "../agent/namespace.ts";
 
 interface Stored {
   readonly generation: number;

@@ -1,6 +1,6 @@
 /** Counts the refused messages of agents, so that a flood of them costs the main thread only a few reports a second. */
 import type { Scheduler } from "../../base/scheduler.ts";
-import type { AgentRefusal } from "../contract/namespaces.ts";
+import type { AgentRefusal } from "../message/agent-refusal.ts";
 
 const REPORT_AFTER_MS = 250;
 /** Number of receivers that a report names for one sender. The sender chooses them, so there can be any number. */

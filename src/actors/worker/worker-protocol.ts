@@ -16,7 +16,7 @@
  *   → close                         the partition moves to another node, or its recovery starts again
  *   ← closed                        the worker has no data of the partition any more
  */
-import type { AgentRefusal } from "../contract/namespaces.ts";
+import type { AgentRefusal } from "../message/agent-refusal.ts";
 import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";

@@ -23,7 +23,7 @@ const SEGMENT_BYTES_MAX = 64 * 1024;
 /** Age at which the records of the head move to a segment. Only whole segments are deleted. */
 const HEAD_AGE_MS_MAX = 86_400_000;
 /** Entries that wait for the storage. */
-export const QUEUED_MAX = 10_000;
+const QUEUED_MAX = 10_000;
 /** Size of the sequence and the hash in a stored record. */
 const LINK_BYTES = 96;
 

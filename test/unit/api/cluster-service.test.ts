@@ -1,12 +1,13 @@
 /** The API for operations on a cluster. */
 import { expect, test } from "vitest";
+import { ANONYMOUS } from "../../../src/api/auth/caller.ts";
 import type { ApiContext } from "../../../src/api/index.ts";
 import { clusterService } from "../../../src/api/service/cluster-service.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import type { ClusterOperations } from "../../../src/cluster/index.ts";
 
 const CALL = {
-  caller: { kind: "anonymous" } as const,
+  caller: ANONYMOUS,
   traceparent: undefined,
   remainingMs: Infinity,
 };

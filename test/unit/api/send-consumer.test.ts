@@ -133,10 +133,10 @@ beforeEach(async () => {
     log,
     warnings: new RateLimiter(1000),
     ready: () => ready(),
-    inputOf: ({ receiver, content }: { receiver: string; content: Uint8Array }) => ({
-      receiver,
-      content,
-      client: "nats",
+    admit: ({ data: content }: JsMsg, id: string) => ({
+      user: undefined,
+      input: { receiver: "default/echo/a", content, client: "nats", id },
+      chosenId: false,
     }),
   };
   consumer = new SendConsumer(ports, "sends");

@@ -7,7 +7,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { PeriodicCheck } from "../../../base/periodic-check.ts";
 import { SharedList, type Storage } from "../../../storage/index.ts";
-import type { AgentRefusal } from "../../contract/namespaces.ts";
+import type { AgentRefusal } from "../../message/agent-refusal.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { EncryptionKeys, secretId } from "./encryption-keys.ts";
 import { Secrets, unsharedSecretIn } from "./secrets.ts";

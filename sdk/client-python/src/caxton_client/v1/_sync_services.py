@@ -2,20 +2,37 @@
 
 from .._connection import Connection
 from .._sync_calls import Method, StreamMethod
+from . import access_pb2
 from . import actor_pb2
 from . import agent_pb2
+from . import audit_pb2
 from . import cluster_pb2
 from . import dead_letter_pb2
 from . import error_pb2
 from . import flag_pb2
+from . import login_pb2
 from . import message_pb2
+from . import namespace_pb2
 from . import node_pb2
+from . import quota_pb2
 from . import release_pb2
 from . import schedule_pb2
 from . import secret_pb2
 from . import state_pb2
 from . import supervisor_pb2
 from . import token_pb2
+
+
+class AccessService:
+    def __init__(self, connection: Connection) -> None:
+        self.get_caller = Method(connection, "/caxton.v1.AccessService/GetCaller", access_pb2.GetCallerRequest, access_pb2.GetCallerResponse)
+        self.check_permission = Method(connection, "/caxton.v1.AccessService/CheckPermission", access_pb2.CheckPermissionRequest, access_pb2.CheckPermissionResponse)
+        self.create_grant = Method(connection, "/caxton.v1.AccessService/CreateGrant", access_pb2.CreateGrantRequest, access_pb2.CreateGrantResponse)
+        self.list_grants = Method(connection, "/caxton.v1.AccessService/ListGrants", access_pb2.ListGrantsRequest, access_pb2.ListGrantsResponse)
+        self.revoke_grant = Method(connection, "/caxton.v1.AccessService/RevokeGrant", access_pb2.RevokeGrantRequest, access_pb2.RevokeGrantResponse)
+        self.set_role = Method(connection, "/caxton.v1.AccessService/SetRole", access_pb2.SetRoleRequest, access_pb2.SetRoleResponse)
+        self.list_roles = Method(connection, "/caxton.v1.AccessService/ListRoles", access_pb2.ListRolesRequest, access_pb2.ListRolesResponse)
+        self.delete_role = Method(connection, "/caxton.v1.AccessService/DeleteRole", access_pb2.DeleteRoleRequest, access_pb2.DeleteRoleResponse)
 
 
 class ActorService:
@@ -50,6 +67,13 @@ class AgentService:
         self.stream_agent_log = StreamMethod(connection, "/caxton.v1.AgentService/StreamAgentLog", agent_pb2.StreamAgentLogRequest, agent_pb2.StreamAgentLogResponse)
 
 
+class AuditService:
+    def __init__(self, connection: Connection) -> None:
+        self.list_audit_records = Method(connection, "/caxton.v1.AuditService/ListAuditRecords", audit_pb2.ListAuditRecordsRequest, audit_pb2.ListAuditRecordsResponse)
+        self.stream_audit_records = StreamMethod(connection, "/caxton.v1.AuditService/StreamAuditRecords", audit_pb2.StreamAuditRecordsRequest, audit_pb2.StreamAuditRecordsResponse)
+        self.verify_audit = Method(connection, "/caxton.v1.AuditService/VerifyAudit", audit_pb2.VerifyAuditRequest, audit_pb2.VerifyAuditResponse)
+
+
 class ClusterService:
     def __init__(self, connection: Connection) -> None:
         self.get_cluster = Method(connection, "/caxton.v1.ClusterService/GetCluster", cluster_pb2.GetClusterRequest, cluster_pb2.GetClusterResponse)
@@ -82,6 +106,19 @@ class FlagService:
         self.get_flag_report = Method(connection, "/caxton.v1.FlagService/GetFlagReport", flag_pb2.GetFlagReportRequest, flag_pb2.GetFlagReportResponse)
 
 
+class LoginService:
+    def __init__(self, connection: Connection) -> None:
+        self.list_issuers = Method(connection, "/caxton.v1.LoginService/ListIssuers", login_pb2.ListIssuersRequest, login_pb2.ListIssuersResponse)
+
+
+class NamespaceService:
+    def __init__(self, connection: Connection) -> None:
+        self.set_namespace = Method(connection, "/caxton.v1.NamespaceService/SetNamespace", namespace_pb2.SetNamespaceRequest, namespace_pb2.SetNamespaceResponse)
+        self.get_namespace = Method(connection, "/caxton.v1.NamespaceService/GetNamespace", namespace_pb2.GetNamespaceRequest, namespace_pb2.GetNamespaceResponse)
+        self.list_namespaces = Method(connection, "/caxton.v1.NamespaceService/ListNamespaces", namespace_pb2.ListNamespacesRequest, namespace_pb2.ListNamespacesResponse)
+        self.delete_namespace = Method(connection, "/caxton.v1.NamespaceService/DeleteNamespace", namespace_pb2.DeleteNamespaceRequest, namespace_pb2.DeleteNamespaceResponse)
+
+
 class NodeService:
     def __init__(self, connection: Connection) -> None:
         self.get_status = Method(connection, "/caxton.v1.NodeService/GetStatus", node_pb2.GetStatusRequest, node_pb2.GetStatusResponse)
@@ -90,6 +127,7 @@ class NodeService:
         self.reload_config = Method(connection, "/caxton.v1.NodeService/ReloadConfig", node_pb2.ReloadConfigRequest, node_pb2.ReloadConfigResponse)
         self.get_diagnostics = Method(connection, "/caxton.v1.NodeService/GetDiagnostics", node_pb2.GetDiagnosticsRequest, node_pb2.GetDiagnosticsResponse)
         self.create_backup = StreamMethod(connection, "/caxton.v1.NodeService/CreateBackup", node_pb2.CreateBackupRequest, node_pb2.CreateBackupResponse)
+        self.get_advice = Method(connection, "/caxton.v1.NodeService/GetAdvice", node_pb2.GetAdviceRequest, node_pb2.GetAdviceResponse)
         self.get_version = Method(connection, "/caxton.v1.NodeService/GetVersion", node_pb2.GetVersionRequest, node_pb2.GetVersionResponse)
 
 
@@ -129,13 +167,17 @@ class TokenService:
 
 class Services:
     def __init__(self, connection: Connection) -> None:
+        self.accesss = AccessService(connection)
         self.actors = ActorService(connection)
         self.releases = ReleaseService(connection)
         self.agents = AgentService(connection)
+        self.audits = AuditService(connection)
         self.cluster = ClusterService(connection)
         self.messages = MessageService(connection)
         self.dead_letters = DeadLetterService(connection)
         self.flags = FlagService(connection)
+        self.logins = LoginService(connection)
+        self.namespaces = NamespaceService(connection)
         self.node = NodeService(connection)
         self.schedules = ScheduleService(connection)
         self.secrets = SecretService(connection)

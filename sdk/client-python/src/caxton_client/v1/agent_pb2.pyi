@@ -1,4 +1,5 @@
 from caxton_client.v1 import error_pb2 as _error_pb2
+from caxton_client.v1 import quota_pb2 as _quota_pb2
 from caxton_client.v1 import release_pb2 as _release_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -63,7 +64,7 @@ LOG_LEVEL_WARN: LogLevel
 LOG_LEVEL_ERROR: LogLevel
 
 class DeployAgentRequest(_message.Message):
-    __slots__ = ("manifest", "module", "bundle", "reset_memory", "dry_run", "again", "origin")
+    __slots__ = ("manifest", "module", "bundle", "reset_memory", "dry_run", "again", "origin", "assumed_namespace")
     MANIFEST_FIELD_NUMBER: _ClassVar[int]
     MODULE_FIELD_NUMBER: _ClassVar[int]
     BUNDLE_FIELD_NUMBER: _ClassVar[int]
@@ -71,6 +72,7 @@ class DeployAgentRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     AGAIN_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
+    ASSUMED_NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     manifest: str
     module: bytes
     bundle: SourceBundle
@@ -78,7 +80,8 @@ class DeployAgentRequest(_message.Message):
     dry_run: bool
     again: bool
     origin: str
-    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[SourceBundle, _Mapping]] = ..., reset_memory: bool = ..., dry_run: bool = ..., again: bool = ..., origin: _Optional[str] = ...) -> None: ...
+    assumed_namespace: str
+    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[SourceBundle, _Mapping]] = ..., reset_memory: bool = ..., dry_run: bool = ..., again: bool = ..., origin: _Optional[str] = ..., assumed_namespace: _Optional[str] = ...) -> None: ...
 
 class SourceBundle(_message.Message):
     __slots__ = ("language", "files", "own_files")
@@ -397,10 +400,12 @@ class GetAgentRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class GetAgentResponse(_message.Message):
-    __slots__ = ("agent",)
+    __slots__ = ("agent", "use")
     AGENT_FIELD_NUMBER: _ClassVar[int]
+    USE_FIELD_NUMBER: _ClassVar[int]
     agent: Agent
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ...) -> None: ...
+    use: _containers.RepeatedCompositeFieldContainer[_quota_pb2.QuotaUse]
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ...) -> None: ...
 
 class DeleteAgentRequest(_message.Message):
     __slots__ = ("namespace", "name")

@@ -26,7 +26,7 @@ class ListNodesResponse(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node_id", "version", "started_at_ms", "ready", "not_ready", "workers", "partitions", "storage", "limits", "process")
+    __slots__ = ("node_id", "version", "started_at_ms", "ready", "not_ready", "workers", "partitions", "storage", "limits", "process", "warnings")
     class LimitsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -44,6 +44,7 @@ class NodeStatus(_message.Message):
     STORAGE_FIELD_NUMBER: _ClassVar[int]
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     PROCESS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     node_id: str
     version: str
     started_at_ms: int
@@ -54,17 +55,50 @@ class NodeStatus(_message.Message):
     storage: StorageStatus
     limits: _containers.ScalarMap[str, float]
     process: ProcessStatus
-    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: bool = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: bool = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ProcessStatus(_message.Message):
-    __slots__ = ("rss_bytes", "heap_bytes", "cpu_seconds")
+    __slots__ = ("rss_bytes", "heap_bytes", "cpu_seconds", "cgroups")
     RSS_BYTES_FIELD_NUMBER: _ClassVar[int]
     HEAP_BYTES_FIELD_NUMBER: _ClassVar[int]
     CPU_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    CGROUPS_FIELD_NUMBER: _ClassVar[int]
     rss_bytes: int
     heap_bytes: int
     cpu_seconds: float
-    def __init__(self, rss_bytes: _Optional[int] = ..., heap_bytes: _Optional[int] = ..., cpu_seconds: _Optional[float] = ...) -> None: ...
+    cgroups: _containers.RepeatedCompositeFieldContainer[CgroupStatus]
+    def __init__(self, rss_bytes: _Optional[int] = ..., heap_bytes: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., cgroups: _Optional[_Iterable[_Union[CgroupStatus, _Mapping]]] = ...) -> None: ...
+
+class CgroupStatus(_message.Message):
+    __slots__ = ("part", "memory_bytes", "memory_bytes_max", "cpu_seconds", "cores_max", "throttled_seconds", "oom_kills", "pressure")
+    PART_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    CPU_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    CORES_MAX_FIELD_NUMBER: _ClassVar[int]
+    THROTTLED_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    OOM_KILLS_FIELD_NUMBER: _ClassVar[int]
+    PRESSURE_FIELD_NUMBER: _ClassVar[int]
+    part: str
+    memory_bytes: int
+    memory_bytes_max: int
+    cpu_seconds: float
+    cores_max: float
+    throttled_seconds: float
+    oom_kills: int
+    pressure: _containers.RepeatedCompositeFieldContainer[CgroupPressure]
+    def __init__(self, part: _Optional[str] = ..., memory_bytes: _Optional[int] = ..., memory_bytes_max: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., cores_max: _Optional[float] = ..., throttled_seconds: _Optional[float] = ..., oom_kills: _Optional[int] = ..., pressure: _Optional[_Iterable[_Union[CgroupPressure, _Mapping]]] = ...) -> None: ...
+
+class CgroupPressure(_message.Message):
+    __slots__ = ("resource", "share", "seconds")
+    RESOURCE_FIELD_NUMBER: _ClassVar[int]
+    SHARE_FIELD_NUMBER: _ClassVar[int]
+    SECONDS_FIELD_NUMBER: _ClassVar[int]
+    resource: str
+    share: float
+    seconds: float
+    def __init__(self, resource: _Optional[str] = ..., share: _Optional[float] = ..., seconds: _Optional[float] = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "worker", "ready", "epoch", "frame", "actors", "pending_messages", "dead_letters", "turns", "turns_failed", "turns_replayed", "recovered_pending")
@@ -206,11 +240,71 @@ class GetVersionRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetVersionResponse(_message.Message):
-    __slots__ = ("version", "api_version", "abi_version")
+    __slots__ = ("version", "api_version", "abi_version", "cluster_version")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     API_VERSION_FIELD_NUMBER: _ClassVar[int]
     ABI_VERSION_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     version: str
     api_version: str
     abi_version: int
-    def __init__(self, version: _Optional[str] = ..., api_version: _Optional[str] = ..., abi_version: _Optional[int] = ...) -> None: ...
+    cluster_version: int
+    def __init__(self, version: _Optional[str] = ..., api_version: _Optional[str] = ..., abi_version: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
+
+class GetAdviceRequest(_message.Message):
+    __slots__ = ("namespace", "agent")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    AGENT_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    agent: str
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ...) -> None: ...
+
+class GetAdviceResponse(_message.Message):
+    __slots__ = ("agents", "server")
+    AGENTS_FIELD_NUMBER: _ClassVar[int]
+    SERVER_FIELD_NUMBER: _ClassVar[int]
+    agents: _containers.RepeatedCompositeFieldContainer[AgentAdvice]
+    server: ServerAdvice
+    def __init__(self, agents: _Optional[_Iterable[_Union[AgentAdvice, _Mapping]]] = ..., server: _Optional[_Union[ServerAdvice, _Mapping]] = ...) -> None: ...
+
+class AgentAdvice(_message.Message):
+    __slots__ = ("namespace", "name", "turns", "observed_ms", "notes", "recommendations", "manifest_lines")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TURNS_FIELD_NUMBER: _ClassVar[int]
+    OBSERVED_MS_FIELD_NUMBER: _ClassVar[int]
+    NOTES_FIELD_NUMBER: _ClassVar[int]
+    RECOMMENDATIONS_FIELD_NUMBER: _ClassVar[int]
+    MANIFEST_LINES_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    turns: int
+    observed_ms: int
+    notes: _containers.RepeatedScalarFieldContainer[str]
+    recommendations: _containers.RepeatedCompositeFieldContainer[Recommendation]
+    manifest_lines: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., turns: _Optional[int] = ..., observed_ms: _Optional[int] = ..., notes: _Optional[_Iterable[str]] = ..., recommendations: _Optional[_Iterable[_Union[Recommendation, _Mapping]]] = ..., manifest_lines: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ServerAdvice(_message.Message):
+    __slots__ = ("turns", "observed_ms", "notes", "recommendations")
+    TURNS_FIELD_NUMBER: _ClassVar[int]
+    OBSERVED_MS_FIELD_NUMBER: _ClassVar[int]
+    NOTES_FIELD_NUMBER: _ClassVar[int]
+    RECOMMENDATIONS_FIELD_NUMBER: _ClassVar[int]
+    turns: int
+    observed_ms: int
+    notes: _containers.RepeatedScalarFieldContainer[str]
+    recommendations: _containers.RepeatedCompositeFieldContainer[Recommendation]
+    def __init__(self, turns: _Optional[int] = ..., observed_ms: _Optional[int] = ..., notes: _Optional[_Iterable[str]] = ..., recommendations: _Optional[_Iterable[_Union[Recommendation, _Mapping]]] = ...) -> None: ...
+
+class Recommendation(_message.Message):
+    __slots__ = ("key", "value", "current", "reason")
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    CURRENT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    key: str
+    value: int
+    current: int
+    reason: str
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ..., current: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...

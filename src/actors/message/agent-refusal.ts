@@ -1,0 +1,9 @@
+/** Something that an agent was not allowed to do, `count` times. */
+export interface AgentRefusal {
+  /** `namespace/name`. */
+  readonly agent: string;
+  readonly code: "CALLER_NOT_ALLOWED" | "SECRET_NOT_SHARED";
+  /** The agent that has refused the messages, or `*` for several. Or the name of the secret. */
+  readonly target: string;
+  readonly count: number;
+}

@@ -1,0 +1,20 @@
+/** The commands that commands.test.ts does not run itself. */
+const backups = ["backup create", "backup verify", "backup restore"];
+const cluster = [
+  ...["nodes", "partitions", "drain", "undrain"],
+  ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
+];
+const elsewhere = [
+  ...["grant", "revoke-grant", "grants", "whoami", "can-i"].map((name) => `auth ${name}`),
+  ...["list", "set", "delete"].map((name) => `auth role ${name}`),
+  ...["login", "logout", "tls init", "tls server", "tls client"],
+  ...["list", "use", "set", "remove"].map((name) => `context ${name}`),
+  ...["server", "demo", "migrate", "storage", "apply", "agent init", "agent test", ...backups],
+  ...cluster.map((name) => `cluster ${name}`),
+  ...["list", "export", "verify"].map((name) => `audit ${name}`),
+  ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
+  ...["agent versions", "agent rollback", "actor pin", "actor unpin", "advise"],
+  ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
+];
+const byBash = ["completion", "__complete"];
+export const TESTED_ELSEWHERE = [...elsewhere, ...byBash];
