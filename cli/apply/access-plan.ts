@@ -65,7 +65,12 @@ export async function planAccess(
   // Asks only if it is allowed or needed, because a refusal is a record of the audit log.
   const grantsRole = ({ name, permissions }: Role): boolean =>
     permissions.includes("access.grant") && caller.grants.some(({ role }) => role === name);
-  const lists = roles.some(grantsRole) || manifests.some(({ kind }) => kind === "Grant");
+  const lists = roles.some(grantsRole);
+  const declaring = manifests.find(({ kind }) => kind === "Grant");
+  if (declaring !== undefined && !lists) {
+    const text = `${declaring.file} declares a grant, and ${caller.subject} lacks the permission access.grant. With --namespace, only agents are applied.`;
+    throw new CaxtonError("PERMISSION_DENIED", text);
+  }
   const { grants } = lists ? await client.access.listGrants({}) : { grants: [] };
   const planning = { ...options, client, manifests, roles, grants, declared: new Set<string>() };
   const ordered = manifests.toSorted((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind));

@@ -69,15 +69,14 @@ async function showLive(session: Session, options: TopOptions): Promise<void> {
   }
 }
 
-/** A caller without server.view gets no nodes. It is refused only once, because each refusal is audited. */
+/** A caller without server.view gets no nodes. Its status has no storage, so it need not be refused to find that out. */
 async function takeSample({ client }: Session, before?: Sample): Promise<Sample> {
-  const none = { nodes: [] };
-  const refused = (error: unknown): typeof none => {
-    if ((error as { code?: string }).code === "PERMISSION_DENIED") return none;
-    throw error;
-  };
+  const seesNodes =
+    before === undefined
+      ? (await client.node.getStatus({})).status?.storage !== undefined
+      : before.nodes.length > 0;
   const [{ nodes }, { agents }] = await Promise.all([
-    before?.nodes.length === 0 ? none : client.node.listNodes({}).catch(refused),
+    seesNodes ? client.node.listNodes({}) : { nodes: [] },
     client.agents.listAgents({}),
   ]);
   return { atMs: Date.now(), nodes, agents };

@@ -73,7 +73,9 @@ export class Pipeline {
 
   /** Like `refuse`, for a call that has no caller yet. */
   turnAway(origin: CallOrigin, thrown: unknown): Promise<never> {
-    return this.refuse(LOGIN, { origin }, thrown);
+    // Only the first sentence, which says why. The others can have the time, so repeats would not be counted as such.
+    const [detail] = asCaxtonError(thrown).message.split(". ");
+    return this.refuse({ ...LOGIN, detail }, { origin }, thrown);
   }
 
   /** Runs `work` if the caller may, and resolves with its answer. */

@@ -26,6 +26,7 @@ const OTHER_WAYS: [name: string, path: string, body: object | undefined, row: Ro
   ["MCP initialize", "/mcp/pay", rpc("initialize", {}), { needs: "login" }],
   ["MCP server/discover", "/mcp/pay", rpc("server/discover", {}), { needs: "login" }],
   ["MCP ping", "/mcp/pay", rpc("ping", {}), { needs: "login" }],
+  ["MCP with a slash at the end", "/mcp/pay/", rpc("tools/list", {}), SEND],
   ["MCP tools/list", "/mcp/pay", rpc("tools/list", {}), SEND],
   [
     "MCP tools/call",

@@ -40,6 +40,7 @@ let base: string;
 beforeAll(async () => {
   flaky.state = "down";
   await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const { port } = proxy.address() as AddressInfo;
   const issuers = issuersSetting(
     { ...staff.issuer, audience: "caxton, api://caxton", scopes: "openid" },
     {
@@ -59,7 +60,7 @@ beforeAll(async () => {
     env: { CAXTON_AUTH_ISSUERS: issuers.slice(issuers.indexOf("=") + 1) },
     sets: [
       "auth.admins=group:admins,group:programs,users@ci,users@flaky",
-      `egress.proxy=http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+      `egress.proxy=http://127.0.0.1:${port}`,
       "log.level=debug",
     ],
   });

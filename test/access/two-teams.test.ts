@@ -71,6 +71,13 @@ test("refuses the page of an agent, which has no origin of its own, and audits i
   );
 });
 
+test("says in the audit log why a login has failed", async () => {
+  const expired = await callers.as("shop-old", "caller", "shop", 1);
+  await expect(expired.node.getVersion({})).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
+  const { records } = await callers.admin.audit.listAuditRecords({ result: "UNAUTHENTICATED" });
+  expect(records.at(-1)!.detail).toContain('The token "shop-old" expired');
+});
+
 test("keeps contents out of the audit log", async () => {
   const { records } = await callers.admin.audit.listAuditRecords({ pageSize: 1000 });
   expect(records.length).toBeGreaterThan(10);

@@ -5,7 +5,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 
 const METADATA = "/.well-known/oauth-protected-resource";
 /** Clients of MCP compare the resource with the URL that they call. For other paths, the node is the resource. */
-const MCP_PATH = /^\/mcp(?:\/[a-z0-9-]+)?(?=\?|$)/;
+const MCP_PATH = /^\/mcp(?:\/[a-z0-9-]+)?\/?(?=\?|$)/;
 
 /** Returns the issuers for users, or all if there are only issuers for programs. Clients take the first one. */
 export function announcedIssuers({ auth: { issuers } }: Config): readonly IssuerConfig[] {

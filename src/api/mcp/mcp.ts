@@ -37,7 +37,7 @@ const CAPABILITIES = { tools: {} };
 /** Tells clients and proxies not to cache an answer, because a deployment can change the tools at any time. */
 const NOT_CACHED = { ttlMs: 0, cacheScope: "private" };
 
-const PATH = /^\/mcp(?:\/([a-z0-9-]+))?$/;
+const PATH = /^\/mcp(?:\/([a-z0-9-]+))?\/?$/;
 
 /** Returns the endpoint for a path, or undefined if the path does not belong to MCP. */
 export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {

@@ -49,7 +49,7 @@ test("adds up the metrics of agents after the first 200, and drops those of dele
 test("keeps the number of dead letters while no partition answers, as with a full disk", async () => {
   const showing = (ready: boolean, deadLetters: number): Promise<string> => {
     const partitions = [{ ready, deadLetters }];
-    const status = { ready, partitions, notReady: [], counts: {}, storage: {} };
+    const status = { ready, partitions, notReady: [], counts: {}, storage: {}, process: {} };
     return metrics.render(status as unknown as NodeStatus, undefined);
   };
   expect(await showing(true, 3)).toContain("caxton_dead_letters 3\n");

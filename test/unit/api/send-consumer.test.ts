@@ -135,7 +135,7 @@ beforeEach(async () => {
     ready: () => ready(),
     admit: ({ data: content }: JsMsg, id: string) => ({
       user: undefined,
-      input: { receiver: "default/echo/a", content, client: "nats", id },
+      input: { receiver: "default/sequence/a", content, client: "nats", id },
       chosenId: false,
     }),
   };

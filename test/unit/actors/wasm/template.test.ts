@@ -174,7 +174,12 @@ describe("a spare instance", () => {
     const ports = { module: () => loaded, leaving: () => undefined };
     const live = new LiveInstances({ actorsMax: 10, bytesMax: 1e9 }, ports);
     const evicted = (): void => {
-      const idle = { phase: IDLE, agent: { isEphemeral: false }, unwritten: 0, live: instance };
+      const idle = {
+        phase: IDLE,
+        agent: { isEphemeral: false, meters: [] },
+        unwritten: 0,
+        live: instance,
+      };
       const actor = idle as unknown as Actor;
       live.add(actor);
       while (actor.live !== undefined) live.sweep();
