@@ -8,13 +8,13 @@
  * 3. A caller that loses a permission gets no more answers that need it: its streams end, and a reply is withheld.
  */
 import type { Permission } from "../base/access/permissions.ts";
-import { asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
+import { asCaxtonError, CaxtonError, ERRORS } from "../base/errors.ts";
 import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
 import type { Credentials } from "./auth/logins.ts";
 import type { Grant } from "./auth/rights.ts";
-import { type Resource, SERVER } from "./auth/scope.ts";
+import { type Resource, resourceAt, SERVER } from "./auth/scope.ts";
 import type { MessageRates } from "./message-rates.ts";
 
 /** The action of a call, and its resource. */
@@ -100,7 +100,7 @@ export class Pipeline {
       const error = asCaxtonError(thrown);
       if (isRefusal(error)) await this.#audit.refused(audited, error.code);
       else this.#audit.allowed(audited, error.code);
-      throw error;
+      throw this.#isEndUser(audited, call.caller) ? withoutCause(error) : error;
     }
   }
 
@@ -138,6 +138,13 @@ export class Pipeline {
     throw error;
   }
 
+  /** Whether an access was allowed only by a grant for keys, to a caller that may not read the actor. */
+  #isEndUser({ grant, resource }: AuditedAccess, caller: Caller): boolean {
+    const isForKeys = grant !== undefined && resourceAt(grant.scope).key !== undefined;
+    const reads = (): boolean => this.gate.rightsOf(caller).allows("contents.read", resource);
+    return isForKeys && !reads();
+  }
+
   /** Throws RATE_EXCEEDED. Called after `#authorize`, so that a caller without permission uses up no rate. */
   #limit({ kind, isAwaited, resource }: Access, caller: Caller): void {
     if (kind === "message" && isAwaited !== true) this.rates?.take(caller, resource);
@@ -152,8 +159,9 @@ export class Pipeline {
       access.isPartEnough === true
         ? rights.grantWithin(permission, resource)
         : rights.grantFor(permission, resource);
-    if (grant === undefined) throw rights.refusal(permission, access.shownAs ?? resource);
-    return grant;
+    if (grant !== undefined) return grant;
+    const isAnywhere = access.isPartEnough === true && resource.namespace === undefined;
+    throw rights.refusal(permission, access.shownAs ?? (isAnywhere ? "any scope" : resource));
   }
 
   async #change<A>(audited: AuditedAccess, work: () => Promise<A>): Promise<A> {
@@ -202,4 +210,13 @@ function auditedOf(
 export function isRefusal({ code }: CaxtonError): boolean {
   const { grpc } = ERRORS[code];
   return grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
+}
+
+/**
+ * Returns the error that strangers and end users may see. Exceptions of an agent can contain its data and the names of its files. The
+ * text of AGENT_REFUSED is for the sender.
+ */
+export function withoutCause(error: CaxtonError): CaxtonError {
+  const isFailure = ERRORS[error.code].grpc === "ABORTED" && error.code !== "AGENT_REFUSED";
+  return isFailure ? new CaxtonError(error.code) : error;
 }

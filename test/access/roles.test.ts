@@ -63,6 +63,15 @@ describe("an end user", () => {
     );
   });
 
+  test("does not get the exceptions of the agent", async () => {
+    const dan = await callers.as("dan", "caller", "shop/cart/{sub}");
+    await expect(dan.ask("shop/cart/dan", "fail inside")).rejects.toMatchObject({
+      code: "AGENT_FAILED",
+      message: expect.not.stringContaining("inside") as string,
+    });
+    await expect(shop.ask("shop/cart/dan", "fail inside")).rejects.toThrow("failed with inside");
+  });
+
   test("can't take the subscriptions of all", async () => {
     const bob = await callers.as("bob", "caller", "shop/cart/{sub}");
     const open = () => bob.messages.subscribeMessages({ repliesFrom: "shop/cart/bob" });
@@ -166,6 +175,7 @@ describe("the admin of a namespace", () => {
     expect(warnings).toEqual(["The token expires together with the token that has made it."]);
     const successor = await admin.tokens.createToken({ name: "shop-web" });
     expect(successor.token).toMatchObject({ role: "caller", scope: "shop" });
+    expect(successor.warnings.join()).toContain("never expires");
   });
 
   test("can't use up the space for the grants of others", async () => {

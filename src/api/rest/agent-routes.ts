@@ -13,13 +13,13 @@ import {
   type Message,
   WEBHOOK_CLIENT,
 } from "../../actors/index.ts";
-import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError, ensureError } from "../../base/errors.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { actorAt, resourceAt } from "../auth/scope.ts";
 import { refuseForeignPages } from "../http/web-pages.ts";
 import { checkSignature } from "../http/webhook-signature.ts";
-import type { Access } from "../pipeline.ts";
+import { type Access, withoutCause } from "../pipeline.ts";
 import {
   type ApiContext,
   type IncomingCall,
@@ -198,13 +198,4 @@ export class AgentRoutes {
 /** Returns true if strangers may send requests to the route, with or without a signature. */
 function isOpen(route: HttpRoute): boolean {
   return route.public || route.signature !== undefined;
-}
-
-/**
- * Returns the error that strangers may see. Exceptions of an agent can contain its data and the names of its files. The
- * text of AGENT_REFUSED is for the sender.
- */
-function withoutCause(error: CaxtonError): CaxtonError {
-  const isFailure = ERRORS[error.code].grpc === "ABORTED" && error.code !== "AGENT_REFUSED";
-  return isFailure ? new CaxtonError(error.code) : error;
 }

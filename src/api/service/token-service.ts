@@ -83,6 +83,10 @@ async function createToken(
     expiresAtMs: endMs === Infinity ? undefined : endMs,
     ...roleFor(api, request),
   };
+  if (token.role === undefined && !rights.allows("access.grant", SERVER)) {
+    const reason = "A token without a role is an admin of everything: give it a role and a scope.";
+    throw rights.refusal("access.grant", SERVER, reason);
+  }
   requireToGive(gate.policy, rights, grantOf(token));
   await gate.tokens.change((all) => {
     const kept = all.filter((each) => (each.expiresAtMs ?? Infinity) > createdAtMs - KEPT_MS);
@@ -96,6 +100,9 @@ async function createToken(
   const warnings = [
     ...(token.role === undefined
       ? ["The token has no role, so it is an admin of everything."]
+      : []),
+    ...(endMs === Infinity && valid.some(({ expiresAtMs }) => expiresAtMs !== undefined)
+      ? ["The token never expires, unlike an earlier one with its name."]
       : []),
     ...(endMs < asked ? ["The token expires together with the token that has made it."] : []),
   ];
