@@ -142,11 +142,15 @@ export class Releases {
   #rollOut(number: number, isBad: boolean): Step {
     return async (wire) => {
       const text = manifest(DIARY, isBad ? BAD : GOOD);
-      await wire.deployTypeScript(text, diarySource(number, isBad)).catch((error: unknown) => {
-        // The repeat of a deployment whose rollout has ended meanwhile.
-        const code = error instanceof WireError ? error.detail?.code : undefined;
-        if (code !== "VERSION_ROLLED_BACK") throw error;
-      });
+      const deploy = (): Promise<unknown> =>
+        wire.deployTypeScript(text, diarySource(number, isBad)).catch((error: unknown) => {
+          // The repeat of a deployment whose rollout has moved on, or ended, meanwhile.
+          const code = error instanceof WireError ? error.detail?.code : undefined;
+          if (code === "AGENT_CONFLICT") return deploy();
+          if (code !== "VERSION_ROLLED_BACK") throw error;
+          return undefined;
+        });
+      await deploy();
       const { state, version, reason } = await endOfRollout(wire);
       if (state === "promoted") this.#stable = { number, hash: version };
       if (state !== (isBad ? "rolled-back" : "promoted")) {
