@@ -69,7 +69,7 @@ describe("stopping and starting again", () => {
         .log()
         .filter((line) => line["msg"] === msg)
         .map((line) => line["stage"]);
-    expect(stages("stage stopped")).toEqual([5, 4, 3, 2, 1]);
+    expect(stages("stage stopped")).toEqual([7, 6, 5, 4, 3, 2, 1]);
     expect(stages("stage stopped")).toEqual(stages("stage started").reverse());
 
     const again = await start();

@@ -67,7 +67,7 @@ test("every agent that subscribes gets each message once and in order, others no
   const js = jetstream(client);
   for (const amount of ["1", "2", "3"]) await js.publish("caxton.v1.topic.numbers.a.b", amount);
   await until(async () => (await stateOf("adder", "total")) === "6 3");
-  expect(await stateOf("sequence", "feed")).toBe(inOrder(50));
+  await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(50));
 });
 
 test("two agents of one partition both get it", async () => {
