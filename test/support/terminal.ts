@@ -50,6 +50,7 @@ export class Terminal {
       env: {
         ...process.env,
         HOME: home,
+        CAXTON_CONTEXTS_FILE: join(home, "contexts.json"),
         XDG_CACHE_HOME: process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"),
         CAXTON_API_GRPC_PORT: "0",
         CAXTON_API_HTTP_PORT: "0",

@@ -46,7 +46,8 @@ async function actorAt(address: string) {
 test("replay writes no log lines: they were written when the turns ran", async () => {
   const directory = join(folder, "lines");
   const receiver = "default/probe/talks";
-  const lines = () => server.log().filter((line) => line["actor"] === receiver);
+  const lines = () =>
+    server.log().filter(({ actor, msg }) => actor === receiver && msg !== "slow turn");
   await start(directory);
   await wire.deploy(manifest("probe"), fixtureModule("probe"));
   for (const word of ["one", "two", "three"]) await wire.askText(receiver, `log 2 ${word}`);
