@@ -1,7 +1,7 @@
 """Types for agents in Python, for editors and type checkers. The guide is docs/python.md."""
 
 import builtins
-from collections.abc import AsyncGenerator, Awaitable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping
 from logging import Logger
 from typing import Any, NamedTuple
 
@@ -10,6 +10,9 @@ Content = Any
 
 def address(namespace: str, agent: str, key: str) -> str:
     """Joins the three with slashes."""
+
+def current_context() -> Context:
+    """Returns the context of the running handler. In FastAPI: `ctx: Context = Depends(current_context)`."""
 
 class AskError(Exception):
     """An ask got no reply: the other actor failed or does not exist, or the timeout has passed."""
@@ -44,8 +47,17 @@ class Message:
     def json(self) -> Any: ...
 
 class Response:
-    """An HTTP response."""
+    """An HTTP response: the result of `ctx.fetch`, or what `handle` returns for the request of a route."""
 
+    def __init__(
+        self,
+        content: Content = b"",
+        *,
+        status: int = 200,
+        headers: Mapping[str, str] | Iterable[tuple[str, str]] = (),
+        content_type: str | None = None,
+    ) -> None:
+        """An async iterator of texts or bytes is streamed. Pairs can repeat a header, such as `set-cookie`."""
     status: int
     ok: bool
     headers: dict[str, str]
@@ -62,6 +74,38 @@ class Event(NamedTuple):
     path: str
     """The first POST to this path of the REST API settles the event."""
     message: Awaitable[Message]
+
+class Socket:
+    """An open WebSocket. The agent's file may have these functions, which may be async:
+
+    - `on_open(socket, ctx)`. It refuses the connection if it raises, or returns a `Response` with a status of 300 or more.
+    - `on_socket_message(socket, message, ctx)`
+    - `on_close(socket, close, ctx)`
+    """
+
+    id: str
+    user: str | None
+    """The end user that the node has checked."""
+    data: Any
+    """A small JSON value that stays with the socket. Assign it as a whole: changes inside it are not stored."""
+    request: Message | None
+    """The request that opens the socket, in `on_open` only. Its headers have `http-path`, `http-query` and so on."""
+    def send(self, content: Content) -> None:
+        """Sends bytes as a binary frame, a str as text, and anything else as JSON text."""
+    def close(self, code: int = 1000, reason: str = "") -> None: ...
+
+class Close(NamedTuple):
+    """Why a socket was closed."""
+
+    code: int
+    reason: str
+
+class Sockets:
+    """The open WebSockets of the actor."""
+
+    def list(self) -> builtins.list[Socket]: ...
+    def get(self, id: str) -> Socket | None: ...
+    def broadcast(self, content: Content, *, exclude: Socket | str | None = None) -> None: ...
 
 class State:
     """The actor's key-value state. It can be read from outside, and new versions of the agent keep it."""
@@ -82,6 +126,13 @@ class Context:
     key: str
     state: State
     log: Logger
+    sockets: Sockets
+    user: str | None
+    """The end user that the node has checked for this request or socket."""
+    stream_id: str | None
+    """Id of the response to this request, for `resume`. It is secret."""
+    def resume(self, stream_id: str) -> Any:
+        """Returns a response that repeats an earlier streamed one and follows it to its end. Return it as it is."""
     def send(
         self,
         to: str,
