@@ -44,7 +44,7 @@ const LAST_PARTS_MS = 30_000;
 /** Performative of the parts of a reply. */
 const PART = "part";
 /** Default timeout of a deployment, during which the server compiles the sources and runs the module once. */
-const DEPLOY_TIMEOUT_MS = 120_000;
+const DEPLOY_TIMEOUT_MS = 300_000;
 
 export interface ConnectOptions {
   /**

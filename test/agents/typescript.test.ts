@@ -24,6 +24,7 @@ const config = loadConfig({
     "workers.count=1",
     "partitions.count=4",
     "limits.buildCpuMsMax=5000",
+    "limits.bundleBytesMax=8388608",
   ],
 });
 let storage: Storage;

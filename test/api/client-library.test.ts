@@ -105,7 +105,7 @@ test("reports failures with code, hint, findings and trace id", async () => {
 });
 
 test("says what to do about a program that is too large to be sent", async () => {
-  const source = { $case: "module" as const, value: new Uint8Array(18_000_000) };
+  const source = { $case: "module" as const, value: new Uint8Array(69_000_000) };
   expect(await failure(caxton.deploy({ manifest: manifest("large"), source }))).toMatchObject({
     code: "RESOURCE_EXHAUSTED",
     hint: expect.stringContaining("limits.moduleBytesMax") as string,

@@ -25,6 +25,8 @@ interface AgentName {
 
 /** Maximum number of concurrent deployments. Each deployment has a module or sources in memory. */
 const DEPLOYS_MAX = 8;
+/** Size of the uploads of concurrent deployments from which no further one is accepted. */
+const DEPLOYING_BYTES_MAX = 128 * 1024 ** 2;
 const DEPLOY_RETRY_AFTER_MS = 1000;
 const ORIGIN_LENGTH_MAX = 2000;
 const SHOWN_PATH_LENGTH_MAX = 200;
@@ -34,18 +36,23 @@ const NO_INNER_PATH = /(^|\/)\.{0,2}(\/|$)|[\\\0]/;
 export function agentService(api: ApiContext): Methods<AgentServiceService> {
   const { kernel } = api;
   let deploysRunning = 0;
+  let deployingBytes = 0;
   return {
     deployAgent: async (request: DeployAgentRequest) => {
-      if (deploysRunning >= DEPLOYS_MAX) {
-        throw new CaxtonError("OVERLOADED", `${DEPLOYS_MAX} deployments are running already.`, {
+      if (deploysRunning >= DEPLOYS_MAX || deployingBytes >= DEPLOYING_BYTES_MAX) {
+        throw new CaxtonError("OVERLOADED", `${deploysRunning} deployments are running already.`, {
           retryAfterMs: DEPLOY_RETRY_AFTER_MS,
         });
       }
+      const source = checkedSource(api, request);
+      const bytes = sourceBytes(source);
       deploysRunning++;
+      deployingBytes += bytes;
       try {
-        return await deploy(api, request);
+        return await deploy(api, request, source);
       } finally {
         deploysRunning--;
+        deployingBytes -= bytes;
       }
     },
     listAgents: async (request: ListAgentsRequest) => {
@@ -79,7 +86,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
   };
 }
 
-async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<DeployAgentResponse> {
+function checkedSource(api: ApiContext, request: DeployAgentRequest): DeploySource {
   const findings: Finding[] =
     request.manifest === "" ? [{ at: "manifest", message: "is required" }] : [];
   if ((request.origin ?? "").length > ORIGIN_LENGTH_MAX) {
@@ -93,6 +100,14 @@ async function deploy(api: ApiContext, request: DeployAgentRequest): Promise<Dep
     const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
     throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
   }
+  return source;
+}
+
+async function deploy(
+  api: ApiContext,
+  request: DeployAgentRequest,
+  source: DeploySource,
+): Promise<DeployAgentResponse> {
   const { manifest, resetMemory, dryRun: isDryRun, again, origin, assumedNamespace } = request;
   const deployment: DeployRequest = {
     manifest,

@@ -137,18 +137,18 @@ const limitsSchema = z
       MIB - 16 * KIB,
       "Size of one group commit of a partition. Must exceed effectsBytesMax.",
     ),
-    moduleBytesMax: count(1, 256 * MIB, 16 * MIB, "Size of a module or source bundle."),
+    moduleBytesMax: count(1, 256 * MIB, 64 * MIB, "Size of a module or source bundle."),
     bundleBytesMax: count(
       KIB,
-      16 * MIB,
-      8 * MIB,
+      128 * MIB,
+      48 * MIB,
       "Size of a program in TypeScript or Python, with its packages. Every actor has it in memory.",
     ),
     buildsMax: count(1, 64, 2, "Deployments that are built at the same time. Others wait."),
     buildCpuMsMax: count(
       1000,
       DAY_MS,
-      60_000,
+      120_000,
       "CPU time to build a deployment. Builds run in a separate process.",
     ),
     buildMemoryBytesMax: count(
