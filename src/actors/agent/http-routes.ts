@@ -5,13 +5,16 @@ import { HEADER_NAME, SECRET_NAME } from "../egress/egress-rules.ts";
 
 const ROUTES_MAX = 100;
 const TEXT_LENGTH_MAX = 500;
-const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"] as const;
+const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "ANY"] as const;
 
 /** Ways to sign requests. src/api/http/webhook-signature.ts checks them. */
 const SIGNATURE_SCHEMES = ["github", "stripe", "slack", "standard"] as const;
 
-/** Matches a path. Each part between slashes is either text or a parameter such as `{id}`. */
-const PATH = /^(\/([A-Za-z0-9._~-]+|\{[a-z][a-z0-9-]*\}))+$|^\/$/;
+/** Matches a path. Each part between slashes is either text or a parameter such as `{id}`. The last one may be `*`. */
+const PATH = /^(?=.)(\/([A-Za-z0-9._~-]+|\{[a-z][a-z0-9-]*\}))*(\/\*)?$|^\/$/;
+const WILDCARD = "/*";
+/** Name of the parameter that has the part of a path for which the wildcard stands. */
+const REST = "rest";
 /** Matches a placeholder for a parameter of the path, as in `{id}`, or for a header, as in `{headers.x-shop}`. */
 const PLACEHOLDER = /\{(headers\.)?([a-z0-9-]+)\}/g;
 
@@ -30,12 +33,16 @@ const signatureSchema = z.strictObject({
 
 const routeSchema = z.strictObject({
   method: z.enum(METHODS).default("POST").meta({
-    description: "Method of the requests. `GET` stands for `HEAD` too.",
+    description: "Method of the requests. `GET` stands for `HEAD` too, and `ANY` for every method.",
   }),
-  path: z.string().max(TEXT_LENGTH_MAX).regex(PATH, "must be a path such as /orders/{id}").meta({
-    description:
-      "Path below `/agents/<namespace>/<name>`, such as `/orders/{id}`. `{id}` stands for one part between slashes.",
-  }),
+  path: z
+    .string()
+    .max(TEXT_LENGTH_MAX)
+    .regex(PATH, "must be a path such as /orders/{id} or /files/*")
+    .meta({
+      description:
+        "Path below `/agents/<namespace>/<name>`, such as `/orders/{id}`. `{id}` stands for one part between slashes. A last part `*` stands for all the rest, which may be empty, and is the parameter `rest`.",
+    }),
   key: z.string().min(1).max(TEXT_LENGTH_MAX).default("default").meta({
     description:
       "Key of the actor that gets the requests. It can have parameters of the path, such as `{id}`, and headers, such as `{headers.x-shop}`.",
@@ -74,6 +81,11 @@ export type RequestSignature = Readonly<z.output<typeof signatureSchema>>;
 export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
   return routes.flatMap(({ path, key }, index) => {
     const parameters = new Set(placeholdersIn(path).map(({ name }) => name));
+    if (path.endsWith(WILDCARD)) {
+      const message = `has {${REST}}, which is the name of the parameter for *`;
+      if (parameters.has(REST)) return { at: `spec.http.${index}.path`, message };
+      parameters.add(REST);
+    }
     const unknown = placeholdersIn(key).filter(
       ({ name, isHeader }) => !isHeader && !parameters.has(name),
     );
@@ -82,6 +94,19 @@ export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
       message: `{${name}} is no parameter of the path ${path}`,
     }));
   });
+}
+
+/** Returns the first setting that nodes before WEB_CLUSTER_VERSION would ignore or misread, if there is one. */
+export function firstWebSetting(routes: readonly HttpRoute[]): string | undefined {
+  for (const [index, route] of routes.entries()) {
+    const isUsed = {
+      method: route.method === "ANY" || route.method === "OPTIONS",
+      path: route.path.endsWith(WILDCARD),
+    };
+    const [key] = Object.entries(isUsed).find(([, used]) => used) ?? [];
+    if (key !== undefined) return `spec.http.${index}.${key}`;
+  }
+  return undefined;
 }
 
 /** Returns the settings that have no effect. They are no errors, because earlier releases have accepted them. */
@@ -105,10 +130,12 @@ function placeholdersIn(text: string): { name: string; isHeader: boolean }[] {
 
 /** Returns the parameters of a path, not unescaped. Undefined if the route has another path. */
 export function matchRoute({ path }: HttpRoute, asked: string): Map<string, string> | undefined {
-  const wanted = path.split("/");
+  const hasRest = path.endsWith(WILDCARD);
+  const wanted = path.split("/").slice(0, hasRest ? -1 : undefined);
   const parts = asked.split("/");
-  if (parts.length !== wanted.length) return undefined;
+  if (hasRest ? parts.length < wanted.length : parts.length !== wanted.length) return undefined;
   const parameters = new Map<string, string>();
+  if (hasRest) parameters.set(REST, parts.slice(wanted.length).join("/"));
   for (const [i, part] of wanted.entries()) {
     const given = parts[i]!;
     if (!part.startsWith("{")) {

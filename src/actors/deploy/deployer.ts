@@ -2,7 +2,12 @@
  * Deploys agents: builds the uploaded code, registers it, and announces it to all partitions. Builds run in other
  * processes, one at a time per agent. Registrations run one at a time per node.
  */
-import { requireClusterVersion, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import {
+  requireClusterVersion,
+  TEAMS_CLUSTER_VERSION,
+  WEB_CLUSTER_VERSION,
+} from "../../base/cluster-version.ts";
+import { firstWebSetting } from "../agent/http-routes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { formatAddress } from "../message/address.ts";
@@ -163,6 +168,10 @@ export class Deployer {
     }
     if (manifest.quota !== undefined) {
       requireClusterVersion("spec.quota", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
+    }
+    const webSetting = firstWebSetting(manifest.http);
+    if (webSetting !== undefined) {
+      requireClusterVersion(webSetting, WEB_CLUSTER_VERSION, controller.clusterVersion);
     }
     // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
     await controller.reconcile(agent);

@@ -26,7 +26,8 @@ import { refuseForeignPages } from "../http/web-pages.ts";
 import { allowOrigin } from "./cors.ts";
 import { decodeRequest } from "./decode-request.ts";
 import { deprecationsIn } from "./deprecated-use.ts";
-import { AgentRoutes, isAgentPath } from "./agent-routes.ts";
+import { AgentRoutes } from "../web/agent-routes.ts";
+import { type AgentUrl, agentUrlOf } from "../web/find-route.ts";
 import { isEventPath, settleEvent } from "./settle-event.ts";
 import { a2aEndpoint } from "../a2a/a2a.ts";
 import type { RpcEndpoint } from "../json-rpc/json-rpc.ts";
@@ -114,8 +115,9 @@ export class RestHandler {
         await this.#answerEvent(url, request, response);
         return;
       }
-      if (isAgentPath(url)) {
-        await this.#answerAgent(url, request, response);
+      const agentUrl = agentUrlOf(this.#api, url, request);
+      if (agentUrl !== undefined) {
+        await this.#answerAgent(agentUrl, request, response);
         return;
       }
       refuseForeignPages(request, config.current, gate.needsToken);
@@ -221,7 +223,11 @@ export class RestHandler {
   }
 
   /** Answers a request with the reply of an agent. */
-  async #answerAgent(url: URL, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #answerAgent(
+    url: AgentUrl,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
     const record = new RequestRecord(this.#api, AGENT_ROUTE, request.headers.traceparent);
     try {
       const { status, headers, body } = await this.#agentRoutes.answer(url, request, record);

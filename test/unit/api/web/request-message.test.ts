@@ -1,16 +1,26 @@
 import { describe, expect, test } from "vitest";
 import { httpRoutesSchema } from "../../../../src/actors/agent/http-routes.ts";
 import { newToken, revealsToken } from "../../../../src/api/auth/token.ts";
-import { messageOf, type RouteRequest } from "../../../../src/api/rest/agent-message.ts";
+import { messageOf, type RouteRequest } from "../../../../src/api/web/request-message.ts";
 
 const OPERATOR_TOKEN = "an/operator+chose=this&token".padEnd(40, "!");
 const gate = { revealsToken: (text: string) => revealsToken(text, OPERATOR_TOKEN) };
 
-function message(settings: object, request: Partial<RouteRequest>, path = "/in") {
+function message(
+  settings: object,
+  { query = "", ...request }: Partial<RouteRequest> & { query?: string },
+  path = "/in",
+) {
   const [route] = httpRoutesSchema.parse([{ path: "/in", public: true, ...settings }]);
-  const place = { agent: "shop/web", base: "/agents/shop/web", path };
+  const place = {
+    agent: "shop/web",
+    origin: "http://localhost",
+    base: "/agents/shop/web",
+    path,
+    query,
+  };
   const target = { ...place, route: route!, parameters: new Map(), bodyBytesMax: 100 };
-  const empty = { method: "POST", query: "", headers: {}, body: Buffer.alloc(0) };
+  const empty = { method: "POST", headers: {}, body: Buffer.alloc(0) };
   return messageOf(target, { ...empty, ...request }, gate);
 }
 
@@ -33,6 +43,7 @@ describe.each([
     expect(sent.contentType).toBe("application/octet-stream");
     expect(sent.headers).toEqual({
       ...{ cookie: "basket=3", accept: "text/html" },
+      ...{ "http-origin": "http://localhost", "http-base": "/agents/shop/web" },
       ...{ "http-method": "POST", "http-path": "/in", "http-query": "a=1&b=%20" },
     });
     expect(message({}, { query: `token=${token}` }).headers).toMatchObject({ "http-query": "" });

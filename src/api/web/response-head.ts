@@ -6,6 +6,7 @@
  */
 import { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, type Message } from "../../actors/index.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
+import type { AgentUrl } from "./find-route.ts";
 
 const STATUS_HEADER = "http-status";
 const POLICY_HEADER = "content-security-policy";
@@ -19,47 +20,62 @@ const ORIGIN_HEADERS: ReadonlySet<string> = new Set([
   "strict-transport-security",
 ]);
 const SHOWN_LENGTH_MAX = 100;
+/** Separates the cookies in the one header `set-cookie` of a message. */
+const COOKIE_SEPARATOR = "\n";
 
-export interface AgentAnswer {
+/** The arguments of `response.writeHead`. */
+export interface ResponseHead {
   readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
+  readonly headers: Readonly<Record<string, string | string[]>>;
+}
+
+export interface AgentAnswer extends ResponseHead {
   readonly body: Uint8Array;
 }
 
-/** Path of a request, in two pieces. */
-export interface AnsweredPath {
-  /** Path of the agent, such as `/agents/shop/web`. */
-  readonly base: string;
-  /** Path below `base`. Begins with a slash. */
-  readonly path: string;
-}
+type AnsweredPath = Pick<AgentUrl, "base" | "path">;
 
 /**
- * Makes a response of a reply: its header `http-status` is the status, and its other headers are sent. Throws AGENT_FAILED
- * if HTTP does not allow the status or a header.
+ * Makes the head of a response, without its length, of a reply or of the first part of a stream: the header `http-status` is the
+ * status, and the headers that are not the node's own are sent. Throws AGENT_FAILED if HTTP does not allow the status or a header.
  */
-export function answerOf(reply: Message, asked: AnsweredPath): AgentAnswer {
-  const { content, contentType } = reply;
+export function headOf(
+  reply: Pick<Message, "contentType" | "headers">,
+  asked: AnsweredPath,
+): ResponseHead {
+  const { contentType } = reply;
   const { [STATUS_HEADER]: statusText = "200", traceparent: _, ...given } = reply.headers;
   if (!/^[2-5]\d\d$/.test(statusText)) throw notAllowed("status", statusText);
   const status = Number(statusText);
-  const hasBody = status !== 204 && status !== 304;
   const isText = contentType.startsWith("text/") && !contentType.includes(";");
-  const headers = new Map([[POLICY_HEADER, SANDBOX]]);
-  if (hasBody) headers.set("content-type", isText ? `${contentType}; charset=utf-8` : contentType);
+  const headers = new Map<string, string | string[]>([[POLICY_HEADER, SANDBOX]]);
+  if (hasBody(status)) {
+    headers.set("content-type", isText ? `${contentType}; charset=utf-8` : contentType);
+  }
   for (const [written, value] of Object.entries(given)) {
     const name = written.toLowerCase();
     if (!ORIGIN_HEADERS.has(name)) headers.set(name, sentValue(name, value, asked));
   }
   headers.set("x-content-type-options", "nosniff");
   for (const [name, value] of headers) {
-    const isValid = HEADER_NAME.test(name) && HEADER_VALUE.test(value);
+    const isValid =
+      HEADER_NAME.test(name) && [value].flat().every((each) => HEADER_VALUE.test(each));
     if (!isValid || GATEWAY_HEADERS.has(name)) throw notAllowed("header", name);
   }
+  return { status, headers: Object.fromEntries(headers) };
+}
+
+/** Makes a whole response of a reply. Throws like `headOf`. */
+export function answerOf(reply: Message, asked: AnsweredPath): AgentAnswer {
+  const { status, headers } = headOf(reply, asked);
+  if (!hasBody(status)) return { status, headers, body: new Uint8Array() };
   // The length comes last. After it, Node.js refuses a content-disposition that is not ASCII.
-  if (hasBody) headers.set("content-length", String(content.length));
-  const body = hasBody ? content : new Uint8Array();
-  return { status, headers: Object.fromEntries(headers), body };
+  const length = { "content-length": String(reply.content.length) };
+  return { status, headers: { ...headers, ...length }, body: reply.content };
+}
+
+function hasBody(status: number): boolean {
+  return status !== 204 && status !== 304;
 }
 
 function notAllowed(kind: "status" | "header", shown: string): CaxtonError {
@@ -68,10 +84,12 @@ function notAllowed(kind: "status" | "header", shown: string): CaxtonError {
   return new CaxtonError("AGENT_FAILED", text);
 }
 
-function sentValue(name: string, value: string, asked: AnsweredPath): string {
+function sentValue(name: string, value: string, asked: AnsweredPath): string | string[] {
   // A browser enforces each policy of a list, so the agent's policy can only forbid more.
   if (name === POLICY_HEADER) return `${SANDBOX}, ${value}`;
-  if (name === "set-cookie") return confinedCookie(value, asked);
+  if (name === "set-cookie") {
+    return value.split(COOKIE_SEPARATOR).map((cookie) => confinedCookie(cookie, asked));
+  }
   return name === "content-disposition" ? withEncodedFileName(value) : value;
 }
 

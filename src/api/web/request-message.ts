@@ -12,24 +12,13 @@ import { type AskInput, GATEWAY_HEADERS, type HttpRoute, keyOf } from "../../act
 import type { Gate } from "../auth/gate.ts";
 import { eventIdOf } from "../http/webhook-signature.ts";
 import { ID_PATTERN, refusal } from "../service/validate.ts";
-import type { AnsweredPath } from "./agent-answer.ts";
+import type { RouteTarget } from "./find-route.ts";
 
 /** Prefix of the message headers that this file adds. A request can't set them. */
 const OWN_HEADERS = "http-";
 
-export interface RouteTarget extends AnsweredPath {
-  /** Name of the agent, in the form `namespace/name`. */
-  readonly agent: string;
-  readonly route: HttpRoute;
-  /** Values of the path's parameters, by name. */
-  readonly parameters: ReadonlyMap<string, string>;
-  readonly bodyBytesMax: number;
-}
-
 export interface RouteRequest {
   readonly method: string;
-  /** Query without the question mark. */
-  readonly query: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 }
@@ -39,7 +28,7 @@ type TokenFinder = Pick<Gate, "revealsToken">;
 /** Returns the message for a request. Throws INVALID_ARGUMENT if the request lacks something that the route needs. */
 export function messageOf(target: RouteTarget, request: RouteRequest, gate: TokenFinder): AskInput {
   const { agent, path, route, parameters } = target;
-  if (gate.revealsToken(path)) {
+  if (gate.revealsToken(target.origin + path)) {
     throw refusal({ at: "path", message: "has a token of the node, which agents must not get" });
   }
   const sent = withoutTokens(request.headers, gate);
@@ -53,8 +42,10 @@ export function messageOf(target: RouteTarget, request: RouteRequest, gate: Toke
     [...sent].filter(([name]) => !omitted.has(name) && !name.startsWith(OWN_HEADERS)),
   );
   headers["http-method"] = request.method;
+  headers["http-origin"] = target.origin;
+  headers["http-base"] = target.base;
   headers["http-path"] = path;
-  headers["http-query"] = itemsWithoutTokens(request.query, "&", gate);
+  headers["http-query"] = itemsWithoutTokens(target.query, "&", gate);
   for (const [name, value] of parameters) headers[`http-param-${name}`] = value;
   return {
     receiver: `${agent}/${key}`,

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { answerOf } from "../../../../src/api/rest/agent-answer.ts";
+import { answerOf } from "../../../../src/api/web/response-head.ts";
 
 const BASE = "/agents/shop/web";
 
-function sent(headers: Record<string, string>, path = "/"): Readonly<Record<string, string>> {
+function sent(headers: Record<string, string>, path = "/") {
   const names = { id: "1", sender: "shop/web/default", receiver: "http", performative: "inform" };
   const reply = { ...names, contentType: "text/html", content: Buffer.from("<p>"), headers };
   return answerOf(reply, { base: BASE, path }).headers;
@@ -18,7 +18,7 @@ test("a page stays in its sandbox whatever headers the agent sets", () => {
     "Service-Worker-Allowed": "/",
     "clear-site-data": '"*"',
   });
-  const sandbox = usual["content-security-policy"]!;
+  const sandbox = String(usual["content-security-policy"]);
   expect(sandbox).toMatch(/^sandbox (?!.*same-origin)/);
   expect(headers).toEqual({ ...usual, "content-security-policy": `${sandbox}, ${own}` });
 });
@@ -32,7 +32,7 @@ test.each([
   ["a=1", "/cart/3", `a=1; Path=${BASE}/cart`],
   ["a=1", "/x;Path=/3", `a=1; Path=${BASE}`],
 ])("the cookie %s, set at %s, belongs to its agent", (cookie, path, confined) => {
-  expect(sent({ "set-cookie": cookie }, path)["set-cookie"]).toBe(confined);
+  expect(sent({ "set-cookie": cookie }, path)["set-cookie"]).toEqual([confined]);
 });
 
 test.each([

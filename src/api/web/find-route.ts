@@ -1,0 +1,78 @@
+/** Finds the agent and the route (spec.http of its manifest) for a request. */
+import type { IncomingMessage } from "node:http";
+import { type HttpRoute, matchRoute } from "../../actors/index.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { calledOrigin } from "../http/protected-resource.ts";
+import type { ApiContext } from "../request.ts";
+import { MethodNotAllowed, unescaped } from "../rest/router.ts";
+
+const PREFIX = "/agents/";
+
+/** The agent that a request is for, and the pieces of the request's URL. */
+export interface AgentUrl {
+  /** Name of the agent, in the form `namespace/name`. The agent may not exist. */
+  readonly agent: string;
+  /** Scheme, host and port by which the client has called the node. */
+  readonly origin: string;
+  /** Path of the agent, such as `/agents/shop/web`. */
+  readonly base: string;
+  /** Path below `base`. Begins with a slash. */
+  readonly path: string;
+  /** Query without the question mark. */
+  readonly query: string;
+}
+
+export interface RouteTarget extends AgentUrl {
+  readonly route: HttpRoute;
+  /** Values of the path's parameters, by name. */
+  readonly parameters: ReadonlyMap<string, string>;
+  readonly bodyBytesMax: number;
+}
+
+/** Returns undefined if a request is not for an agent. */
+export function agentUrlOf(
+  { config }: ApiContext,
+  { pathname, search }: URL,
+  request: IncomingMessage,
+): AgentUrl | undefined {
+  if (!pathname.startsWith(PREFIX)) return undefined;
+  const [namespace = "", name = "", ...rest] = pathname.slice(PREFIX.length).split("/");
+  const agent = `${namespace}/${name}`;
+  const origin = calledOrigin(request, config.current);
+  return {
+    agent,
+    origin,
+    base: PREFIX + agent,
+    path: `/${rest.join("/")}`,
+    query: search.slice(1),
+  };
+}
+
+/** Returns the first route that fits, of those that `isWanted` accepts. Throws UNKNOWN_PATH or METHOD_NOT_ALLOWED. */
+export function findRoute(
+  { kernel }: ApiContext,
+  url: AgentUrl,
+  verb: string,
+  isWanted: (route: HttpRoute) => boolean = () => true,
+): RouteTarget {
+  const [namespace, name] = url.agent.split("/");
+  const manifests = kernel.agents.manifests();
+  const manifest = manifests.find((each) => each.namespace === namespace && each.name === name);
+  const method = verb === "HEAD" ? "GET" : verb;
+  const others: string[] = [];
+  for (const route of manifest?.http ?? []) {
+    const found = isWanted(route) ? matchRoute(route, url.path) : undefined;
+    if (found === undefined) continue;
+    if (route.method === method || route.method === "ANY") {
+      const bodyBytesMax = Math.min(
+        route.bodyBytesMax ?? Infinity,
+        manifest!.limits.messageBytesMax,
+      );
+      const parameters = new Map([...found].map(([key, value]) => [key, unescaped(value)]));
+      return { ...url, route, parameters, bodyBytesMax };
+    }
+    others.push(route.method);
+  }
+  if (others.length > 0) throw new MethodNotAllowed(verb, "This route", others);
+  throw new CaxtonError("UNKNOWN_PATH", "No agent has a route for this path.");
+}
