@@ -88,7 +88,9 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
     if (key === "" || key.includes("\0")) {
       throw new TypeError("the name of a header must not be empty nor hold a zero byte");
     }
-    add(TAG_HEADER, `${key}\0${value}`);
+    // Cookies can have commas, so line breaks separate them.
+    const separator = key.toLowerCase() === "set-cookie" ? "\n" : ", ";
+    add(TAG_HEADER, `${key}\0${Array.isArray(value) ? value.join(separator) : (value as string)}`);
   }
   return { ...draft, codes, extensions: encoded(extensions) };
 }

@@ -51,7 +51,7 @@ def _extended(code, kind, *, performative=None, content_type=None, headers=None,
         kind = _code_of(codes.CONTENT_TYPES, content_type)
         if kind == codes.OTHER:
             fields.append((codes.TAG_CONTENT_TYPE, content_type))
-    fields += [(codes.TAG_HEADER, f"{key}\0{value}") for key, value in (headers or {}).items()]
+    fields += [(codes.TAG_HEADER, f"{key}\0{_header_text(key, value)}") for key, value in (headers or {}).items()]
     # The host accepts extensions only in the order of their tags.
     fields.sort(key=lambda field: field[0])
     parts = []
@@ -59,6 +59,13 @@ def _extended(code, kind, *, performative=None, content_type=None, headers=None,
         value = text.encode()
         parts += (bytes((tag, 0)), len(value).to_bytes(2, "little"), value)
     return code, kind, b"".join(parts)
+
+
+def _header_text(name: object, value: object) -> object:
+    if not isinstance(value, (list, tuple)):
+        return value
+    # Cookies can have commas, so line breaks separate them.
+    return ("\n" if str(name).lower() == "set-cookie" else ", ").join(map(str, value))
 
 
 def _code_of(names, name):
