@@ -1,6 +1,7 @@
 /** The kernel of one node: the operations that it offers to the API, on the partitions that node-runtime.ts runs. */
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
+import { systemScheduler } from "../base/scheduler.ts";
 import { ActorAdmin } from "./admin/actor-admin.ts";
 import { AgentAdmin } from "./admin/agent-admin.ts";
 import type { AgentLog } from "./admin/agent-log.ts";
@@ -27,6 +28,7 @@ import { Subscriptions } from "./history/subscriptions.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { positionIdentityOf } from "./log/node-identity.ts";
 import { type KernelData, NodeRuntime } from "./node-runtime.ts";
+import { Outputs } from "./outputs/outputs.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
 
@@ -39,6 +41,7 @@ export class LocalKernel implements RunningKernel {
   readonly releases: ReleaseAdmin;
   readonly agentLogs: AgentLog;
   readonly messages: MessageOperations;
+  readonly outputs: Outputs;
   readonly history: LogHistory;
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
@@ -97,6 +100,7 @@ export class LocalKernel implements RunningKernel {
       subscribe: (subscriber, token) => subscriptions.add(subscriber, token),
       resumeToken: () => subscriptions.resumeToken,
     };
+    this.outputs = this.#createOutputs(partitions);
     this.events = this.#runtime.events;
     this.secrets = this.#runtime.secrets;
     this.actors = new ActorAdmin(registry, partitions, announcer);
@@ -128,6 +132,18 @@ export class LocalKernel implements RunningKernel {
     });
   }
 
+  #createOutputs(partitions: PartitionAccess): Outputs {
+    const { identity } = this.#data;
+    return new Outputs({
+      log: this.#options.storage.log,
+      clock: systemClock,
+      scheduler: systemScheduler,
+      partitions,
+      recent: this.#runtime.outputs,
+      key: `outputs ${positionIdentityOf(identity)} ${identity.eventKey}`,
+    });
+  }
+
   async start(): Promise<void> {
     const { pool, local } = this.#runtime;
     await this.#runtime.start();
@@ -150,6 +166,7 @@ export class LocalKernel implements RunningKernel {
     this.quotas.keeper.stop();
     const stopped = this.#runtime.stop();
     this.#subscriptions.close();
+    this.outputs.close();
     this.agentLogs.close();
     await Promise.all([this.#builds.stop(), stopped]);
     await this.agentLogs.flush();

@@ -24,6 +24,7 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
 import { LogRetention } from "./log/log-retention.ts";
 import { sendNoMinOf } from "./log/node-identity.ts";
+import { RecentOutputs } from "./outputs/recent-outputs.ts";
 import { ClockWatch } from "./pool/health/clock-watch.ts";
 import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";
 import { HttpRequests } from "./pool/calls/http-requests.ts";
@@ -62,6 +63,10 @@ export interface RuntimePorts extends Pick<PartitionHost, "kernel" | "sweepBlobs
 export class NodeRuntime {
   readonly appender: LogAppender;
   readonly events: EventFeed;
+  readonly outputs = new RecentOutputs({
+    ...TIME,
+    newestFrame: (partition) => this.appender.newestFrame(partition)!,
+  });
   readonly pool: WorkerPool;
   readonly health: NodeHealth;
   readonly announcer: AgentAnnouncer;
@@ -112,6 +117,7 @@ export class NodeRuntime {
       partitions,
       limits: config.limits,
       health,
+      outputs: this.outputs,
       ownership: join && new OwnershipCheck(appender, storage.log, partitions),
       checkChange: async (agent, control) => {
         await this.announcer.refresh();
@@ -169,6 +175,7 @@ export class NodeRuntime {
     this.health.isStopping = true;
     this.#schedules.stop();
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
+    this.outputs.lost(this.pool.owned);
     this.#memory.stop();
     this.#clock.stop();
     this.secrets.stop();
@@ -271,8 +278,14 @@ export class NodeRuntime {
       log,
       cluster: () => this.cluster,
       refreshAgents: () => this.announcer.refresh(),
-      committed: (frames) => events.committed(frames),
-      opened: (partition) => events.opened(partition),
+      committed: (frames) => {
+        events.committed(frames);
+        this.outputs.committed(frames);
+      },
+      opened: (partition) => {
+        events.opened(partition);
+        this.outputs.opened(partition);
+      },
       closing: (partition) => events.closed(partition),
       received: (message) => this.#received(message),
       lost: (lost, error) => {
@@ -280,6 +293,7 @@ export class NodeRuntime {
         this.streams.lost(lost);
         this.#httpRequests.lost(lost);
         this.feed.forget(lost);
+        this.outputs.lost(lost);
       },
       failed: this.#failed,
     };

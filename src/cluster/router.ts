@@ -17,7 +17,7 @@ import {
   Packer,
   type PartitionCalls,
   partitionOfReceiver,
-  type Query,
+  type PartitionQuery,
   type RelayMessages,
   type SendInput,
   type SendResult,
@@ -113,7 +113,7 @@ export class Router implements PartitionCalls {
     return input.id === undefined ? { ...asked, duplicate: false } : asked;
   }
 
-  async query<T>(query: Query): Promise<T> {
+  async query<T>(query: PartitionQuery): Promise<T> {
     return (await this.call("query", query.partition, CALL_MS_MAX, () => query)) as T;
   }
 

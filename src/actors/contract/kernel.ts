@@ -23,6 +23,7 @@ import type {
   MessageSubscriber,
 } from "./watch.ts";
 import type { FlagOperations } from "./flags.ts";
+import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
 import type { QuotaOperations } from "./quotas.ts";
 
@@ -449,6 +450,7 @@ export interface NodeKernel {
   readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;
   readonly messages: MessageOperations;
+  readonly outputs: OutputOperations;
   readonly history: HistoryOperations;
   readonly events: EventOperations;
   readonly actors: ActorOperations;

@@ -5,7 +5,8 @@
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import type { Schedule } from "../agent/schedules.ts";
 import { hashAddressText } from "../message/address.ts";
-import { decodeMessage } from "../message/envelope.ts";
+import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
+import { decodeMessage, envelopeParts, findExtension } from "../message/envelope.ts";
 import type { Peaks } from "../contract/observations.ts";
 import type {
   ActorInfo,
@@ -49,6 +50,13 @@ export type Query = Question & {
 type Question =
   | QuotaQuery
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
+  /** Asks whether the actor has an open handler that has not replied to the message with this `replyWith`. Needs cluster version 5. */
+  | {
+      readonly kind: "answers";
+      readonly partition: number;
+      readonly address: string;
+      readonly stream: string;
+    }
   /** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
   | (AddressFilter & {
       readonly kind: "actors";
@@ -162,8 +170,10 @@ export function answerQuery(
   switch (query.kind) {
     case "actor": {
       const actor = state.actorByAddress(query.address);
-      return actor === undefined ? undefined : actorInfo(processor, actor);
+      return actor && actorInfo(processor, actor);
     }
+    case "answers":
+      return isAnswering(state.actorByAddress(query.address), query.stream);
     case "actors":
       return [...state.actors]
         .filter((a) => a.address > query.after && selects(query, a.address))
@@ -176,8 +186,7 @@ export function answerQuery(
       return value === undefined ? undefined : stateEntry(processor, query.key, value);
     }
     case "states": {
-      const prefix = storedKeyOf(query.prefix);
-      const after = storedKeyOf(query.after);
+      const [prefix, after] = [storedKeyOf(query.prefix), storedKeyOf(query.after)];
       const entries = [...(state.actorByAddress(query.address)?.state ?? [])];
       return entries
         .filter(([key]) => key > after && key.startsWith(prefix))
@@ -411,4 +420,12 @@ function supervisorNode(processor: PartitionProcessor, actorsMax: number): Super
     children: agents,
     omitted: 0,
   };
+}
+
+function isAnswering(actor: Actor | undefined, replyWith: string): boolean {
+  return [...(actor?.handlers.values() ?? [])].some(({ replied, root: { envelope } }) => {
+    const { extensions, content } = envelopeParts(envelope, 0);
+    const own = findExtension(envelope, extensions, content, TAG_REPLY_WITH);
+    return !replied && own?.toString() === replyWith;
+  });
 }

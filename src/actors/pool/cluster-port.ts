@@ -5,6 +5,7 @@
 import type { CaxtonError } from "../../base/errors.ts";
 import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
 import type { FrameWatcher, PartitionFrames } from "./calls/message-feed.ts";
+import type { OutputsQuery } from "../outputs/recent-outputs.ts";
 import type { Control } from "../partition/control.ts";
 import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Query } from "../partition/queries.ts";
@@ -21,6 +22,9 @@ import type { AgentLogPart, AgentLogRequest } from "../contract/watch.ts";
 /** Messages that partitions send to each other. */
 export type BetweenPartitions = RelayMessages | RelayAcknowledged | RefetchRelays;
 
+/** A question to the owner of a partition. Its worker answers a `Query`. */
+export type PartitionQuery = Query | OutputsQuery;
+
 /**
  * Calls to partitions. The calls of a node reach only its own partitions, and fail with PARTITION_UNAVAILABLE for all
  * others. The calls of a cluster reach the owner of each partition.
@@ -29,7 +33,7 @@ export interface PartitionCalls {
   /** With a `ticket`, the id is the router's own, and the partition recognises a repeat by the ticket. */
   send(input: SendInput, ticket?: SendTicket): Promise<SendResult>;
   ask(input: AskInput): Promise<AskResult>;
-  query<T>(query: Query): Promise<T>;
+  query<T>(query: PartitionQuery): Promise<T>;
   control(partition: number, control: Control): Promise<void>;
   /**
    * Passes on messages from one partition to another. They may get lost. The receiving partition notices the gap, and

@@ -10,7 +10,7 @@ import type {
   LogEnd,
   NodeStatus,
   PartitionFrames,
-  Query,
+  PartitionQuery,
   SendInput,
   SendResult,
   SendTicket,
@@ -42,7 +42,7 @@ export interface NodeRequests {
     readonly answer: SendResult;
   };
   ask: { readonly request: Addressed<AskInput>; readonly answer: AskResult };
-  query: { readonly request: Query; readonly answer: unknown };
+  query: { readonly request: PartitionQuery; readonly answer: unknown };
   control: {
     readonly request: { readonly partition: number; readonly control: Control };
     readonly answer: unknown;

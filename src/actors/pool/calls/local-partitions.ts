@@ -7,7 +7,7 @@
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
  * 4. The answer to a query includes every change that any node acknowledged before the query, unless it sets `allowsStale`.
  */
-import type { BetweenPartitions, PartitionCalls } from "../cluster-port.ts";
+import type { BetweenPartitions, PartitionCalls, PartitionQuery } from "../cluster-port.ts";
 import type { NodeHealth } from "../health/node-health.ts";
 import type { OwnershipCheck } from "./ownership-check.ts";
 import { unavailable } from "../unavailable.ts";
@@ -29,7 +29,7 @@ import {
   UNNAMED_CLIENT,
 } from "../../contract/kernel.ts";
 import type { Control } from "../../partition/control.ts";
-import type { Query } from "../../partition/queries.ts";
+import type { RecentOutputs } from "../../outputs/recent-outputs.ts";
 import type { SendTicket } from "../../partition/state/routed-sends.ts";
 import type { Message } from "../../message/message.ts";
 import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
@@ -77,6 +77,7 @@ export interface LocalPartitionsPorts {
   readonly partitions: number;
   readonly limits: NodeLimits;
   readonly health: NodeHealth;
+  readonly outputs: Pick<RecentOutputs, "answer">;
   /** Undefined without a cluster. */
   readonly ownership: OwnershipCheck | undefined;
   /** Reads the records of the agents again. Rejects with AGENT_CONFLICT if the agent has been changed since this change. */
@@ -153,13 +154,18 @@ export class LocalPartitions implements PartitionCalls {
     });
   }
 
-  async query<T>(query: Query): Promise<T> {
+  async query<T>(query: PartitionQuery): Promise<T> {
     const refusal = this.ports.health.queryRefusal();
     if (refusal !== undefined) throw refusal;
     const { pool, ownership } = this.ports;
     const { partition } = query;
     if (!pool.isReady(partition)) throw unavailable(partition);
     if (query.kind === "rehearse") await this.ports.refreshAgents();
+    if (query.kind === "outputs") {
+      // An outdated owner has no wrong outputs, but a follower that does not wait wants the newest.
+      if (!query.waits) await ownership?.confirm(partition);
+      return (await this.ports.outputs.answer(query)) as T;
+    }
     // The check comes first. After the answer, it could pass because this node has opened the partition again meanwhile.
     if (query.allowsStale !== true) await ownership?.confirm(partition);
     return pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));

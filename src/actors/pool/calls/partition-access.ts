@@ -1,10 +1,10 @@
 /** Sends queries and changes to partitions: to one, to all, or to one after the other for a list in pages. */
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
-import type { PartitionCalls } from "../cluster-port.ts";
+import type { PartitionCalls, PartitionQuery } from "../cluster-port.ts";
 import type { AgentFilter, FilteredPageRequest, Page } from "../../contract/kernel.ts";
 import type { Control } from "../../partition/control.ts";
-import type { AddressFilter, Query } from "../../partition/queries.ts";
+import type { AddressFilter } from "../../partition/queries.ts";
 
 const NO_PAGE_TOKEN = "";
 /** Number of items that are read at once if only some of them may be shown. */
@@ -27,7 +27,7 @@ export class PartitionAccess {
     return partitionOf(hashAddressText(address), this.count);
   }
 
-  query<T>(query: Query): Promise<T> {
+  query<T>(query: PartitionQuery): Promise<T> {
     return this.calls.query<T>(query);
   }
 

@@ -1,0 +1,13 @@
+/** Names by which the node and the kits exchange streamed responses. See "Other languages" in docs/web.md. */
+
+/** Start of a stream's id. A request that may be answered with a stream has this id as its `replyWith`. */
+export const STREAM_PREFIX = "stream.";
+/** Start of the address of a WebSocket. */
+export const SOCKET_PREFIX = "socket:";
+
+/** Header of a reply, or of the first part of a stream. */
+export const STATUS_HEADER = "http-status";
+/** Header of a request: the time after which its stream has to end. */
+export const STREAM_MS_HEADER = "http-stream-ms";
+/** Header of a reply: the id of the stream that is the response. The reply ends this stream if it is its own. */
+export const RESUME_HEADER = "http-resume";
