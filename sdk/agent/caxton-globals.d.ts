@@ -225,6 +225,7 @@ interface RequestInit {
 interface Request extends Body {
   readonly url: string;
   readonly method: string;
+  /** A request that the agent gets always has a signal. It is aborted when the time for its response is over. */
   readonly signal: AbortSignal | null;
   readonly redirect: "follow" | "manual" | "error";
   clone(): Request;

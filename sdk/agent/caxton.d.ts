@@ -43,7 +43,8 @@ declare module "caxton" {
     readonly ontology?: string | undefined;
     readonly language?: string | undefined;
     readonly protocol?: string | undefined;
-    readonly headers?: Readonly<Record<string, string>> | undefined;
+    /** A list is for several `set-cookie` headers in the reply to a request. */
+    readonly headers?: Readonly<Record<string, string | readonly string[]>> | undefined;
   }
 
   export interface WaitOptions {
@@ -71,6 +72,12 @@ declare module "caxton" {
   export class TerminalError extends Error {
     constructor(message?: string, options?: { readonly cause?: unknown });
   }
+
+  /**
+   * Returns true if a call has failed because its connection was lost or the node has crashed (`OUTCOME_UNKNOWN`). Also looks
+   * into the errors that SDKs wrap around the failure.
+   */
+  export function isInterrupted(error: unknown): boolean;
 
   /** Key-value state of the actor. Clients can read it, and a new version of the code keeps it. */
   export interface State {
@@ -104,6 +111,15 @@ declare module "caxton" {
     readonly namespace: string;
     readonly agent: string;
     readonly key: string;
+    /** The end user of a request, as the node has checked it. Undefined unless the route has `users`. */
+    readonly user: string | undefined;
+    /** Secret id of this request's response, for `resume`. Undefined if the message is no request of a route. */
+    readonly streamId: string | undefined;
+    /**
+     * Returns a Response that repeats an earlier streamed response of this actor from its beginning, and follows it to its
+     * end. The caller gets the status 204 if the log does not have that response.
+     */
+    resume(streamId: string): Response;
     /** Sends a message as soon as the turn is durable. If the turn fails, the message is not sent. */
     send(to: string, content: Content, options?: MessageOptions): void;
     /**
@@ -132,7 +148,10 @@ declare module "caxton" {
      * watch a long answer while the actor does nothing.
      */
     pipe(response: Response): Promise<string>;
-    /** Replies to the message now. The return value of the handler is then ignored. */
+    /**
+     * Replies to the message now. The return value of the handler is then ignored. A Response is sent with its own status and
+     * headers, without the options.
+     */
     reply(content: Content, options?: MessageOptions): void;
     /** Publishes an event under a topic. */
     emit(topic: string, content: Content): void;
@@ -148,6 +167,11 @@ declare module "caxton" {
     readonly log: Log;
     /** Returns the time in milliseconds since 1970. The time does not change within a turn. */
     now(): number;
+  }
+
+  /** The default export of an agent that is a web application. An app of Hono is one, with `ctx` as `c.env`. */
+  export interface App {
+    fetch(request: Request, ctx: Context): Response | Promise<Response>;
   }
 
   /**

@@ -13,15 +13,23 @@ import type {
 import { checkReceiver, plainAddress } from "./address.ts";
 import { bytesOf, draftOf } from "./draft.ts";
 import { INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
-import { ask, delayOf, reply, requireAlive, write } from "./handlers.ts";
+import {
+  ask,
+  delayOf,
+  PART,
+  reply,
+  requireAlive,
+  requireUnanswered,
+  respond,
+  write,
+} from "./handlers.ts";
 import type { Handler } from "./handlers.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
+import { nodeHeader, web } from "./requests.ts";
 import { sleep } from "./waits.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
-/** Performative of the parts of a reply, by which clients tell them from the reply itself. */
-const PART = "part";
 const OUTCOME_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
 
 interface PipedBody {
@@ -106,6 +114,23 @@ export class HandlerContext implements Context {
     return this.self.split("/").slice(2).join("/");
   }
 
+  get user(): string | undefined {
+    return nodeHeader(this.handler.message, "http-user");
+  }
+
+  get streamId(): string | undefined {
+    const { message } = this.handler;
+    return nodeHeader(message, "http-stream-ms") === undefined ? undefined : message!.replyWith;
+  }
+
+  resume(streamId: string): Response {
+    if (typeof streamId !== "string" || streamId === "")
+      throw new TypeError("resume() needs the ctx.streamId of an earlier request");
+    if (web.serving === undefined)
+      throw new TypeError("A program that resumes streams has to name Response somewhere");
+    return web.serving.resume(this.handler, streamId);
+  }
+
   send(to: string, content: Content, options?: MessageOptions): void {
     requireAlive(this.handler);
     checkReceiver(to);
@@ -140,7 +165,7 @@ export class HandlerContext implements Context {
   }
 
   write(content: Content): void {
-    requireAlive(this.handler);
+    this.requireNoResponse("write");
     write(this.handler, draftOf(content, INFORM, { performative: PART }));
   }
 
@@ -153,8 +178,15 @@ export class HandlerContext implements Context {
   }
 
   reply(content: Content, options?: MessageOptions): void {
+    this.requireNoResponse("reply");
+    if (!respond(this.handler, content)) reply(this.handler, draftOf(content, INFORM, options));
+  }
+
+  private requireNoResponse(call: "reply" | "write"): void {
     requireAlive(this.handler);
-    reply(this.handler, draftOf(content, INFORM, options));
+    requireUnanswered(this.handler, call);
+    if (this.handler.sending !== undefined)
+      throw new Error(`${call}() was called while the handler sends a Response`);
   }
 
   emit(topic: string, content: Content): void {

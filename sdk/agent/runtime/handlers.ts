@@ -21,11 +21,14 @@ import { CALL_URL } from "../../../src/actors/message/http-parts.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import type { IncomingMessage } from "./message.ts";
+import { web } from "./requests.ts";
 import { reasonOf } from "./show.ts";
 
 const DONE = 0;
 const OPEN = 1;
 const ALL_HANDLERS = 0;
+/** Performative of the parts of a reply, by which clients tell them from the reply itself. */
+export const PART = "part";
 
 /**
  * `ended`: the host already knows that the handler has ended. After a failure, nothing that the handler started takes
@@ -51,6 +54,8 @@ export interface Handler {
   /** Number that the host has given to the handler; 0 until a turn ends while the handler is open. */
   number: number;
   replied: boolean;
+  /** Set if the reply is a Response. The handler stays open until its body is sent. */
+  sending?: Promise<void> | undefined;
   atEnd?: Set<() => void> | undefined;
 }
 
@@ -128,16 +133,36 @@ export function begin(
     if (value instanceof Promise) {
       value.then(
         (result: unknown) => {
-          settle(handler, { kind: "returned", value: result });
+          returned(handler, result);
         },
         (error: unknown) => {
           settle(handler, { kind: "failed", error });
         },
       );
-    } else handler.outcome = { kind: "returned", value };
+    } else returned(handler, value);
   } catch (error) {
     handler.outcome = { kind: "failed", error };
   }
+}
+
+function returned(handler: Handler, value: unknown): void {
+  const isAwaited = web.serving !== undefined && handler.message?.wantsReply === true;
+  try {
+    if (isAwaited && !handler.replied && handler.sending === undefined) respond(handler, value);
+  } catch (error) {
+    settle(handler, { kind: "failed", error });
+  }
+  const end = (): void => settle(handler, { kind: "returned", value });
+  if (handler.sending === undefined || handler.replied) end();
+  else void handler.sending.then(end);
+}
+
+/** Begins to send a Response as the reply. Returns false for any other value. */
+export function respond(handler: Handler, value: unknown): boolean {
+  handler.sending = web.serving?.respond(handler, value)?.catch((error: unknown) => {
+    settle(handler, { kind: "failed", error });
+  });
+  return handler.sending !== undefined;
 }
 
 function settle(handler: Handler, outcome: Outcome): void {
@@ -185,10 +210,11 @@ export function running(): Handler {
 
 /** Returns the functions that run when the handler has returned. If it has ended already, they run at the end of the turn. */
 export function atEnd(handler: Handler): Set<() => void> {
-  return handler.outcome.kind === "ended" ? lateCallbacks : (handler.atEnd ??= new Set());
+  return handler.outcome.kind === "ended" ? atTurnEnd : (handler.atEnd ??= new Set());
 }
 
-const lateCallbacks = new Set<() => void>();
+/** Functions that run once, when no more code of the turn can run. */
+export const atTurnEnd = new Set<() => void>();
 
 function runAll(callbacks: Set<() => void> | undefined): void {
   if (callbacks === undefined || callbacks.size === 0) return;
@@ -206,7 +232,7 @@ export function requireAlive({ outcome }: Handler): void {
 }
 
 /** Throws if the sender of the handler's message no longer waits. `call` is the function of the context. */
-function requireUnanswered({ replied, outcome }: Handler, call: "reply" | "write"): void {
+export function requireUnanswered({ replied, outcome }: Handler, call: "reply" | "write"): void {
   if (replied) throw new Error("this handler has replied already");
   if (outcome.kind === "ended")
     throw new Error(`${call}() was called after the end of the handler`);
@@ -392,7 +418,7 @@ export function finish(): number {
   settled = [];
   if (own.outcome.kind !== "pending") runAll(own.atEnd);
   for (const handler of others) runAll(handler.atEnd);
-  runAll(lateCallbacks);
+  runAll(atTurnEnd);
   runAll(beforeTimers);
   for (const handler of others) finishOther(handler);
   const { outcome } = own;

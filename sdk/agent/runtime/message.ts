@@ -36,6 +36,7 @@ export class IncomingMessage implements Message {
   readonly flags: number;
   private readonly bytes: Uint8Array;
   private known: Layout | undefined;
+  declare private headerOffsets: readonly number[] | undefined;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
@@ -142,6 +143,16 @@ export class IncomingMessage implements Message {
       headers[text.slice(0, end)] ??= text.slice(end + 1);
     }
     return headers;
+  }
+
+  /** Returns one header. Decodes only the headers whose names have the same length. The name must be ASCII. */
+  header(name: string): string | undefined {
+    for (const at of (this.headerOffsets ??= this.find(TAG_HEADER))) {
+      if (this.bytes[at + name.length] !== 0) continue;
+      const text = this.value(at);
+      if (text.startsWith(`${name}\0`)) return text.slice(name.length + 1);
+    }
+    return undefined;
   }
 
   get errorCode(): string | undefined {

@@ -14,6 +14,7 @@ import {
   cancelled,
   finish,
   fired,
+  type Handler,
   rejected,
   setTimers,
   skipTimerIds,
@@ -22,11 +23,14 @@ import {
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
 import { IncomingMessage } from "./message.ts";
+import { type App, nodeHeader, web } from "./requests.ts";
+import { TerminalError } from "./terminal-error.ts";
 import { migrationsOf, started } from "./variables/program.ts";
 import type { Instructions } from "./variables/report.ts";
 import { loadExporting, loadImporting } from "./variables/resident.ts";
 
 interface AgentModule {
+  readonly default?: Partial<App> | null;
   readonly onMessage?: (message: Message, ctx: Context) => unknown;
   readonly exportState?: () => unknown;
   readonly importState?: (state: unknown) => void;
@@ -43,22 +47,36 @@ const WITH_INSTRUCTIONS = 2;
 const HEADER_BYTES = 5;
 /** Ids that are left to timers of the top level. So an id that a handler has stored is never one of theirs in a later version. */
 const TOP_LEVEL_TIMERS = 1000;
+const ONLY_REQUESTS =
+  "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage beside its default export.";
 
 export function serve(agent: AgentModule): void {
-  const { onMessage } = agent;
-  if (typeof onMessage !== "function") {
-    throw new TypeError("the agent exports no function onMessage(message, ctx)");
+  const onMessage = typeof agent.onMessage === "function" ? agent.onMessage : undefined;
+  const app = typeof agent.default?.fetch === "function" ? (agent.default as App) : undefined;
+  if (onMessage === undefined && app === undefined) {
+    throw new TypeError(
+      "the agent exports no function onMessage(message, ctx), and no default with fetch(request, ctx)",
+    );
   }
+  const handle = (handler: Handler): unknown => {
+    const ctx = new HandlerContext(handler);
+    if (app !== undefined && nodeHeader(handler.message, "http-method") !== undefined)
+      return web.serving!.fetch(app, handler, ctx);
+    if (onMessage === undefined) throw new TerminalError(ONLY_REQUESTS);
+    return onMessage(handler.message!, ctx);
+  };
   const deliver = (bytes: Uint8Array): void => {
     const message = new IncomingMessage(bytes);
     if ((message.flags & FLAG_CANCEL) !== 0) cancelled(message.correlation);
     else if ((message.flags & FLAG_TIMER) !== 0) fired(message.correlation);
     else if ((message.flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) answered(message);
-    else begin(message, (handler) => onMessage(message, new HandlerContext(handler)));
+    else begin(message, handle);
   };
   host.serve(
     // The server reads the names at deployment.
-    Object.assign(deliver, { exports: Object.keys(agent).join(",") }),
+    Object.assign(deliver, {
+      exports: [...Object.keys(agent), ...(app ? ["default.fetch"] : [])].join(","),
+    }),
     finish,
     (request) => {
       if (request === undefined) return agent.exportState && packed(agent.exportState());

@@ -17,7 +17,7 @@ export const BUNDLE_MARK = "// bundle for caxton 1\n";
 export const RUNTIME_VARIABLE = "__caxton";
 
 /** Names that agents can import from "caxton", besides types. They are the exports of sdk/agent/runtime/index.ts. */
-const RUNTIME_NAMES = ["address", "AskError", "TerminalError"];
+const RUNTIME_NAMES = ["address", "AskError", "isInterrupted", "TerminalError"];
 
 /** Name that the bundler uses for the agent runtime. */
 const CAXTON = "caxton";

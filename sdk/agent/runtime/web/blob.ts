@@ -13,13 +13,19 @@ interface StreamSource {
   readonly cancel?: () => void;
 }
 
+/** Returns the bytes of a blob without a copy. The caller must not change them. */
+export let contentOf: (blob: Blob) => Uint8Array;
+
 export class Blob {
   readonly type: string;
   readonly #bytes: Uint8Array<ArrayBuffer>;
 
   constructor(parts: Iterable<Part> = [], { type = "" }: { type?: string } = {}) {
     this.#bytes = joined(
-      [...parts].map((part) => (part instanceof Blob ? part.#bytes : bytesOf(part))),
+      [...parts].map((part) => {
+        if (part instanceof Blob) return part.#bytes;
+        return part instanceof Uint8Array ? part : bytesOf(part);
+      }),
     );
     this.type = type.toLowerCase();
   }
@@ -29,7 +35,7 @@ export class Blob {
   }
 
   slice(start?: number, end?: number, type = ""): Blob {
-    return new Blob([this.#bytes.slice(start, end)], { type });
+    return new Blob([this.#bytes.subarray(start, end)], { type });
   }
 
   async bytes(): Promise<Uint8Array<ArrayBuffer>> {
@@ -50,6 +56,10 @@ export class Blob {
 
   get [Symbol.toStringTag](): string {
     return "Blob";
+  }
+
+  static {
+    contentOf = (blob) => blob.#bytes;
   }
 }
 

@@ -5,7 +5,6 @@
  * which the program has asked for.
  */
 import {
-  openCharacterBytes,
   PARTS_HEADER,
   REDIRECT_HEADER,
   REDIRECT_STATUSES,
@@ -13,185 +12,13 @@ import {
   URL_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
 import { type Handler, running, tellNode } from "../handlers.ts";
-import { host } from "../host.ts";
-import { Blob, FormData, bytesOf, joined, newStream, streamOf } from "./blob.ts";
+import { Body, signals } from "./body.ts";
 import { define } from "./define.ts";
 import { Headers, valuesOf } from "./headers.ts";
-import { type Bytes, Call, type Client, type HttpMessage, LongBody, whole } from "./http-call.ts";
-import { formOf, multipart, parametersOf } from "./multipart.ts";
+import { Call, type HttpMessage, LongBody } from "./http-call.ts";
 import { hrefOf } from "./url.ts";
-import { URLSearchParams } from "./url-search-params.ts";
-
-type Stream = ReadableStream<Uint8Array>;
-
-const FORM = "application/x-www-form-urlencoded";
 
 const METHODS: ReadonlySet<string> = new Set("GET HEAD POST PUT PATCH DELETE OPTIONS".split(" "));
-
-/** Signals of requests and responses. Each read rejects after an abort, also if the content has arrived. */
-const signals = new WeakMap<Body, AbortSignal>();
-
-/** The content of a request or response. It can be read only once. */
-class Body {
-  readonly headers: Headers;
-  #content: Bytes | Blob | LongBody | Stream | undefined;
-  #stream: Stream | undefined;
-  #isUsed = false;
-
-  constructor(source: unknown, headers: unknown) {
-    this.headers = new Headers(headers ?? undefined);
-    if (source === undefined || source === null) return;
-    const content = source instanceof FormData ? multipart(source) : source;
-    const type = typeOf(content);
-    if (type !== "" && !this.headers.has("content-type")) this.headers.set("content-type", type);
-    const isStream = typeof content === "object" && "getReader" in content;
-    if (content instanceof Blob || content instanceof LongBody) this.#content = content;
-    else this.#content = isStream ? (content as Stream) : bytesOf(content);
-  }
-
-  get body(): Stream | null {
-    const content = this.#content;
-    if (content === undefined) return null;
-    if (this.#stream !== undefined) return this.#stream;
-    if (content instanceof Uint8Array) this.#stream = abortableStream(content, signals.get(this));
-    else this.#stream = "getReader" in content ? content : content.stream();
-    // A second reader would take what is left for the whole content.
-    if (this.#isUsed && !this.#stream.locked) this.#stream.getReader();
-    return this.#stream;
-  }
-
-  get bodyUsed(): boolean {
-    // The standard gives programs no way to see that a stream was read or cancelled. web-streams-polyfill has this field.
-    const stream = (this.#stream ?? this.#content) as
-      | { locked?: boolean; _disturbed?: boolean }
-      | undefined;
-    return this.#isUsed || stream?.locked === true || stream?._disturbed === true;
-  }
-
-  /** Reads the content. A body that is still arriving comes in parts. */
-  parts(client?: Client): readonly Bytes[] | AsyncGenerator<Bytes> {
-    if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
-    const content = this.#stream ?? this.#content;
-    if (content === undefined) return [];
-    this.#isUsed = true;
-    const signal = signals.get(this);
-    signal?.throwIfAborted();
-    if (content instanceof Uint8Array) return [content];
-    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal);
-  }
-
-  bytes(): Promise<Bytes> {
-    return this.#read();
-  }
-
-  async #read(client?: Client): Promise<Bytes> {
-    const source = this.parts(client);
-    if (Array.isArray(source)) return whole(source);
-    const parts: Bytes[] = [];
-    for await (const part of source) parts.push(part);
-    return whole(parts);
-  }
-
-  /** Implements `pipe` of the context. */
-  async piped(client: Client): Promise<string> {
-    if (this.#content instanceof LongBody && this.#stream === undefined)
-      return host.decode(await this.#read(client));
-    const texts: string[] = [];
-    const write = (bytes: Bytes): void => {
-      if (bytes.length === 0) return;
-      texts.push(host.decode(bytes));
-      client.write(texts.at(-1)!);
-    };
-    let open = new Uint8Array();
-    // The program's own streams may cut a character.
-    for await (const part of this.parts()) {
-      const bytes = joined([open, part]);
-      const end = bytes.length - openCharacterBytes(bytes);
-      write(bytes.subarray(0, end));
-      open = bytes.slice(end);
-    }
-    write(open);
-    return texts.join("");
-  }
-
-  async arrayBuffer(): Promise<ArrayBuffer> {
-    return (await this.bytes()).buffer;
-  }
-
-  async blob(): Promise<Blob> {
-    return new Blob([await this.bytes()], { type: this.headers.get("content-type") ?? "" });
-  }
-
-  async text(): Promise<string> {
-    const text = host.decode(await this.bytes());
-    // A regular expression would search the whole text, and take about a microsecond for each character.
-    return text.startsWith("\ufeff") ? text.slice(1) : text;
-  }
-
-  async json(): Promise<unknown> {
-    return JSON.parse(await this.text());
-  }
-
-  async formData(): Promise<FormData> {
-    const type = this.headers.get("content-type") ?? "";
-    const essence = type.split(";", 1)[0]!.trim().toLowerCase();
-    const boundary = parametersOf(type).get("boundary");
-    if (essence === "multipart/form-data" && boundary !== undefined)
-      return formOf(await this.bytes(), boundary);
-    if (essence !== FORM) throw new TypeError(`A form of type "${type}" can't be read`);
-    const form = new FormData();
-    for (const [name, value] of new URLSearchParams(await this.text())) form.append(name, value);
-    return form;
-  }
-
-  /** Returns the content for a second reader. Throws if the content was already read. */
-  protected copy(): unknown {
-    if (this.bodyUsed) throw new TypeError("Response.clone: Body has already been consumed.");
-    const source = this.#stream ?? this.#content;
-    if (source === undefined || source instanceof Uint8Array || source instanceof Blob)
-      return source;
-    const [mine, other] = this.body!.tee();
-    this.#stream = mine;
-    return other;
-  }
-}
-
-function abortableStream(content: Bytes, signal: AbortSignal | undefined): Stream {
-  if (signal === undefined || content.length === 0) return streamOf(content);
-  const pull = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
-    signal.throwIfAborted();
-    controller.enqueue(content);
-    controller.close();
-  };
-  return newStream({ pull });
-}
-
-async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGenerator<Bytes> {
-  if (content instanceof Blob) {
-    yield await content.bytes();
-    return;
-  }
-  const reader = content.getReader();
-  // Ends a read for which the stream has nothing yet.
-  const cancel = (): void => void reader.cancel(signal!.reason).catch(() => undefined);
-  signal?.addEventListener("abort", cancel);
-  try {
-    for (;;) {
-      const { done, value } = await reader.read();
-      signal?.throwIfAborted();
-      if (done) return;
-      yield value as Bytes;
-    }
-  } finally {
-    signal?.removeEventListener("abort", cancel);
-  }
-}
-
-function typeOf(content: unknown): string {
-  if (typeof content === "string") return "text/plain;charset=UTF-8";
-  if (content instanceof URLSearchParams) return `${FORM};charset=UTF-8`;
-  return content instanceof Blob ? content.type : "";
-}
 
 /** Writes the usual methods in upper case. `toUpperCase` alone would also turn letters such as "ſ" into ASCII. */
 function methodOf(given: unknown): string {
@@ -208,7 +35,7 @@ interface RequestOptions {
   readonly redirect?: "follow" | "manual" | "error";
 }
 
-class Request extends Body {
+export class Request extends Body {
   readonly url: string;
   readonly method: string;
   readonly signal: AbortSignal | null;
@@ -216,6 +43,11 @@ class Request extends Body {
   readonly credentials = "same-origin";
   readonly cache = "default";
   readonly mode = "cors";
+  readonly referrer = "about:client";
+  readonly referrerPolicy = "";
+  readonly integrity = "";
+  readonly keepalive = false;
+  readonly duplex = "half";
 
   constructor(input: unknown, options: RequestOptions = {}) {
     const from = input instanceof Request ? input : undefined;
@@ -242,14 +74,15 @@ interface ResponseOptions {
   readonly headers?: unknown;
 }
 
-class Response extends Body {
+export class Response extends Body {
   readonly status: number;
   readonly statusText: string;
   readonly type = "default";
   readonly url: string = "";
   readonly redirected: boolean = false;
 
-  constructor(body?: unknown, { status = 200, statusText = "", headers }: ResponseOptions = {}) {
+  constructor(body?: unknown, options?: ResponseOptions | null) {
+    const { status = 200, statusText = "", headers } = options ?? {};
     if (!(status >= 200 && status <= 599)) {
       throw new RangeError('init["status"] must be in the range of 200 to 599, inclusive.');
     }
@@ -278,8 +111,11 @@ class Response extends Body {
     return response;
   }
 
-  static redirect(url: string, status = 302): Response {
-    return new Response(null, { status, headers: { location: hrefOf(url) } });
+  /** Also takes a path, because an agent has no base URL that would complete it. */
+  static redirect(url: unknown, status = 302): Response {
+    if (!REDIRECT_STATUSES.has(status)) throw new RangeError(`Invalid status code ${status}`);
+    const location = typeof url === "string" && url.startsWith("/") ? url : hrefOf(url);
+    return new Response(null, { status, headers: { location } });
   }
 }
 

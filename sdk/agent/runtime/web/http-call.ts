@@ -13,6 +13,7 @@ import { AskError } from "../ask-error.ts";
 import { draftOf } from "../draft.ts";
 import { ask, atEnd, type Handler, HandlerEnded, requireAlive, tellNode } from "../handlers.ts";
 import { host } from "../host.ts";
+import { isInterrupted, showCodeInWrappers } from "../interrupted.ts";
 import { joined, newStream } from "./blob.ts";
 import type { HeaderValues } from "./headers.ts";
 import { EMPTY_LINE_BYTES, endOfHead } from "./multipart.ts";
@@ -23,6 +24,13 @@ export type Bytes = Uint8Array<ArrayBuffer>;
 export interface Client {
   readonly handler: Handler;
   write(text: string): void;
+}
+
+/** Reads a body as it arrives. */
+export interface ChunkReader {
+  /** Resolves with undefined at the end. */
+  read(): Promise<unknown>;
+  cancel(reason?: unknown): void;
 }
 
 interface OutgoingRequest {
@@ -138,6 +146,7 @@ export class Call {
       return parse((await reply).content);
     } catch (error) {
       if (!(error instanceof AskError) || error instanceof HandlerEnded) throw error;
+      if (isInterrupted(error)) showCodeInWrappers();
       throw Object.assign(new TypeError(error.message, { cause: error }), { code: error.code });
     }
   }
@@ -228,6 +237,16 @@ export class LongBody {
       },
       cancel: () => this.#end(),
     });
+  }
+
+  reader(): ChunkReader {
+    return {
+      read: async () => {
+        const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
+        return part.length > 0 ? part : undefined;
+      },
+      cancel: () => this.#end(),
+    };
   }
 
   /** Resolves with the next part. It is empty at the end. Rejects with the reason of the signal after an abort. */

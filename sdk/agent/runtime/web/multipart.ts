@@ -1,6 +1,6 @@
 /** Forms as multipart/form-data (RFC 7578), the type of forms with files. */
 import { host } from "../host.ts";
-import { Blob, File, FormData, joined } from "./blob.ts";
+import { Blob, File, FormData } from "./blob.ts";
 
 const CR = 13;
 const DASH = 45;
@@ -48,12 +48,12 @@ function quoted(text: string): string {
 }
 
 /** Decodes a form. */
-export function formOf(body: Uint8Array, boundary: string): FormData {
+export function formOf(bytes: Uint8Array, boundary: string): FormData {
   const form = new FormData();
-  // The first mark has no line break before it.
-  const bytes = joined([host.encode("\r\n"), body]);
   const mark = host.encode(`\r\n--${boundary}`);
-  let at = nextMark(bytes, mark, 0) + mark.length;
+  // The first mark needs no line break before it.
+  const first = mark.subarray(2);
+  let at = isMark(bytes, first, 0) ? first.length : nextMark(bytes, mark, 0) + mark.length;
   while (bytes[at] !== DASH) {
     const end = nextMark(bytes, mark, at);
     // The line break of the next mark also ends the head of a part without content.
@@ -62,7 +62,7 @@ export function formOf(body: Uint8Array, boundary: string): FormData {
     const head = host.decode(bytes.subarray(at, headEnd)).replace(/\r\n[ \t]+/g, " ");
     const header = (name: string): string | undefined =>
       new RegExp(`\r\n${name} *:([^\r]*)`, "i").exec(head)?.[1]!.trim();
-    const sent = bytes.slice(headEnd + EMPTY_LINE_BYTES, end);
+    const sent = bytes.subarray(headEnd + EMPTY_LINE_BYTES, end);
     const isBase64 = header("content-transfer-encoding")?.toLowerCase() === "base64";
     const content = isBase64 ? bytesOfLatin1(atob(host.decode(sent))) : sent;
     const parameters = parametersOf(header("content-disposition") ?? "");
@@ -77,16 +77,20 @@ export function formOf(body: Uint8Array, boundary: string): FormData {
   return form;
 }
 
-/** The last mark is followed by two dashes, and the others by spaces and the end of their line. Anything else is content. */
 function nextMark(bytes: Uint8Array, wanted: Uint8Array, from: number): number {
   for (let at = bytes.indexOf(CR, from); at >= 0; at = bytes.indexOf(CR, at + 1)) {
-    if (!wanted.every((byte, i) => bytes[at + i] === byte)) continue;
-    let after = at + wanted.length;
-    if (bytes[after] === DASH && bytes[after + 1] === DASH) return at;
-    while (bytes[after] === SPACE || bytes[after] === TAB) after++;
-    if (bytes[after] === CR) return at;
+    if (bytes[at + 2] === DASH && isMark(bytes, wanted, at)) return at;
   }
   throw new TypeError("The form has no end");
+}
+
+/** The last mark is followed by two dashes, and the others by spaces and the end of their line. Anything else is content. */
+function isMark(bytes: Uint8Array, wanted: Uint8Array, at: number): boolean {
+  if (!wanted.every((byte, i) => bytes[at + i] === byte)) return false;
+  let after = at + wanted.length;
+  if (bytes[after] === DASH && bytes[after + 1] === DASH) return true;
+  while (bytes[after] === SPACE || bytes[after] === TAB) after++;
+  return bytes[after] === CR;
 }
 
 /** Browsers write a backslash as it is, also before the last quote. Other clients escape quotes and backslashes with it. */

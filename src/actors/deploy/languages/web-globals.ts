@@ -26,6 +26,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
   "message-channel.ts": ["MessageChannel", "MessageEvent", "MessagePort"],
   "performance.ts": ["performance"],
   "regexp-statics.ts": ["lastMatch"],
+  "serving.ts": ["fetch", "Request", "Response"],
   "sort.ts": ["sort", "toSorted"],
   "streams.ts": [
     ...["ReadableStream", "WritableStream", "TransformStream"],
@@ -46,6 +47,10 @@ export function webGlobalsOf(program: string): string[] {
   if (/\.body\b|[{,]\s*body\s*[,}]/.test(program)) words.add("ReadableStream");
   // The clone of a response that is still arriving reads from a stream too.
   if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
+  // `ctx.resume(id)` returns a Response.
+  if (/\.resume\([^)]/.test(program)) words.add("Response");
+  // The request that an application gets has a signal.
+  if (words.has("fetch") && words.has("signal")) words.add("AbortController");
   if (/\bRegExp\.\$\d/.test(program)) words.add("lastMatch");
   return Object.entries(MODULES)
     .filter(([, names]) => names.some((name) => words.has(name)))

@@ -1,0 +1,27 @@
+/** Requests of routes, as far as programs without Request and Response know them. web/serving.ts has the rest. */
+import type { Context } from "caxton";
+import { FLAG_CLIENT } from "../../../src/actors/message/envelope-codes.ts";
+import type { Handler } from "./handlers.ts";
+import type { IncomingMessage } from "./message.ts";
+
+/** The default export of a web application. */
+export interface App {
+  fetch(request: unknown, ctx: Context, execution: unknown): unknown;
+}
+
+interface Serving {
+  /** Passes the handler's message to the application, as a Request. */
+  fetch(app: App, handler: Handler, ctx: Context): unknown;
+  /** Begins to send a Response as the handler's reply. Returns undefined for any other value. */
+  respond(handler: Handler, value: unknown): Promise<void> | undefined;
+  resume(handler: Handler, streamId: string): Response;
+}
+
+/** Has `serving` in programs that use fetch, Request or Response. */
+export const web: { serving?: Serving } = {};
+
+/** Returns a header that the node adds to requests. Other actors can set any header, so theirs don't count. */
+export function nodeHeader(message: IncomingMessage | undefined, name: string): string | undefined {
+  if (message === undefined || (message.flags & FLAG_CLIENT) === 0) return undefined;
+  return message.header(name);
+}

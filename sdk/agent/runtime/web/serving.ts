@@ -1,0 +1,100 @@
+/** Makes a program the host of a web application: a route's message becomes a Request, and a Response becomes the reply. */
+import type { Context } from "caxton";
+import type { Handler } from "../handlers.ts";
+import { type App, web } from "../requests.ts";
+import { OwnBytes, takeContent } from "./body.ts";
+import { Request, Response } from "./fetch.ts";
+import { Headers, valuesOf } from "./headers.ts";
+import type { Bytes } from "./http-call.ts";
+import { type Head, ResponseSender } from "./response-sender.ts";
+
+/** Prefix of the headers by which the node and the kit talk to each other. */
+const OWN = "http-";
+/** Headers of a single connection, which frameworks set and proxies pass on. The node sets its own. */
+const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
+  ...["accept-encoding", "connection", "content-length", "expect", "host", "keep-alive"],
+  ...["proxy-authorization", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"],
+]);
+/** Origin of requests that a node of an earlier release has received. */
+const UNKNOWN_ORIGIN = "http://localhost";
+
+/** The third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
+const EXECUTION = { waitUntil(): void {}, passThroughOnException(): void {} };
+
+/** Controllers of the signals of requests. */
+const controllers = new WeakMap<Handler, AbortController>();
+/** The stream that a handler has resumed. Frameworks copy responses, so only a header can mark one. */
+const resumed = new WeakMap<Handler, string>();
+
+function requestOf(handler: Handler): Request {
+  const { headers: sent, content } = handler.message!;
+  const origin = sent["http-origin"] ?? UNKNOWN_ORIGIN;
+  const method = sent["http-method"]!;
+  const hasBody = content.length > 0 && method !== "GET" && method !== "HEAD";
+  const headers = new Headers();
+  const values = valuesOf(headers);
+  for (const name in sent) if (!name.startsWith(OWN)) values.set(name.toLowerCase(), [sent[name]!]);
+  values.set("host", [origin.slice(origin.indexOf("//") + 2)]);
+  if (hasBody) values.set("content-length", [String(content.length)]);
+  // Only programs that name a signal have the class.
+  const controller = typeof AbortController === "function" ? new AbortController() : undefined;
+  if (controller !== undefined) controllers.set(handler, controller);
+  const query = sent["http-query"] ? `?${sent["http-query"]}` : "";
+  return new Request(`${origin}${sent["http-path"] ?? "/"}${query}`, {
+    method,
+    headers,
+    body: hasBody ? new OwnBytes(content as Bytes) : null,
+    signal: controller?.signal ?? null,
+  });
+}
+
+function headOf(response: Response, handler: Handler): Head {
+  const headers: Record<string, string> = { "http-status": String(response.status) };
+  let contentType = "application/octet-stream";
+  valuesOf(response.headers).forEach((values, name) => {
+    const value = values.join(name === "set-cookie" ? "\n" : ", ");
+    if (name === "content-type") contentType = value;
+    else if (name === "location") headers[name] = withBase(value, handler);
+    // A server behind a proxy must not speak for the kit.
+    else if (name.startsWith(OWN)) {
+      if (name === "http-resume" && value === resumed.get(handler)) headers[name] = value;
+    } else if (!CONNECTION_HEADERS.has(name)) headers[name] = value;
+  });
+  return { contentType, headers };
+}
+
+/** Applications see their paths without the base, so their redirects lack it. */
+function withBase(location: string, { message }: Handler): string {
+  const base = message?.header("http-base") ?? "";
+  const origin = message?.header("http-origin") ?? UNKNOWN_ORIGIN;
+  const start = location.startsWith(`${origin}/`) ? origin : "";
+  const path = location.slice(start.length);
+  const isOwn = path.startsWith("/") && (start !== "" || !path.startsWith("//"));
+  const hasBase = path.startsWith(base) && /^([/?#]|$)/.test(path.slice(base.length));
+  return isOwn && !hasBase ? start + base + path : location;
+}
+
+function checked(value: unknown, handler: Handler): unknown {
+  if (value instanceof Response || handler.replied || handler.sending !== undefined) return value;
+  throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
+}
+
+web.serving = {
+  fetch(app: App, handler: Handler, ctx: Context): unknown {
+    const value = app.fetch(requestOf(handler), ctx, EXECUTION);
+    if (value instanceof Response) return value;
+    return Promise.resolve(value).then((result) => checked(result, handler));
+  },
+
+  respond(handler: Handler, value: unknown): Promise<void> | undefined {
+    if (!(value instanceof Response)) return undefined;
+    const sender = new ResponseSender(handler, headOf(value, handler), controllers.get(handler));
+    return sender.send(takeContent(value));
+  },
+
+  resume(handler: Handler, streamId: string): globalThis.Response {
+    resumed.set(handler, streamId);
+    const response: unknown = new Response(null, { headers: { "http-resume": streamId } });
+    return response as globalThis.Response;
+  },
+};
