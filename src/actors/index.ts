@@ -35,6 +35,7 @@ export type {
   DeploySource,
   DeployStage,
   DeployStageName,
+  ListedSocket,
   NodeKernel,
   NodeStatus,
   OutdatedReason,
@@ -56,6 +57,9 @@ export type { AgentCounts, Distribution } from "./contract/counts.ts";
 export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
 export * from "./message/web-headers.ts";
+export * from "./message/socket-headers.ts";
+export { SOCKET_LIMITS, type SocketLimits } from "./agent/socket-routes.ts";
+export { holderIn } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";

@@ -8,6 +8,7 @@ import type {
   ActorInfo,
   ActorOperations,
   FilteredPageRequest,
+  ListedSocket,
   Page,
   PageRequest,
   StateEntry,
@@ -37,6 +38,10 @@ export class ActorAdmin implements ActorOperations {
         this.partitions.query({ kind: "actors", partition, ...addresses, status, after, max }),
       (actor) => actor.address,
     );
+  }
+
+  sockets(partition: number, process = ""): Promise<ListedSocket[]> {
+    return this.partitions.query({ kind: "sockets", partition, process });
   }
 
   async get(address: string): Promise<ActorInfo> {

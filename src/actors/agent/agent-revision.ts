@@ -30,6 +30,11 @@ export interface AgentRevision extends Descendant {
    * their turns must give the same bytes as before.
    */
   readonly carriesTrace?: boolean;
+  /**
+   * Whether turns may send to clients and WebSockets. Set from WEB_CLUSTER_VERSION on, because a replay of such a turn would trap on
+   * an older node.
+   */
+  readonly sendsOutside?: boolean | undefined;
   /** Whether the code has its own functions that export and import an actor's state. */
   readonly exportsState?: boolean;
   readonly importsState?: boolean;

@@ -2,6 +2,7 @@
 import * as z from "zod";
 import type { Finding } from "../../base/errors.ts";
 import { HEADER_NAME, SECRET_NAME } from "../egress/egress-rules.ts";
+import { socketLimitsSchema } from "./socket-routes.ts";
 
 const ROUTES_MAX = 100;
 const TEXT_LENGTH_MAX = 500;
@@ -60,6 +61,12 @@ const routeSchema = z.strictObject({
     description: "Size of a request's body. A value above `limits.messageBytesMax` has no effect.",
     defaultText: "limits.messageBytesMax",
   }),
+  websocket: z.boolean().optional().meta({
+    description:
+      "Whether the route takes WebSockets, and no other requests. Its method is `GET`, and `bodyBytesMax` limits each message of a client. See docs/rooms.md.",
+    defaultText: "false",
+  }),
+  sockets: socketLimitsSchema.optional(),
   timeoutMs: z.int().min(1).max(600_000).default(30_000).meta({
     description: "Time for the agent to reply. After that the caller gets the status 504.",
   }),
@@ -102,6 +109,7 @@ export function firstWebSetting(routes: readonly HttpRoute[]): string | undefine
     const isUsed = {
       method: route.method === "ANY" || route.method === "OPTIONS",
       path: route.path.endsWith(WILDCARD),
+      websocket: route.websocket !== undefined,
     };
     const [key] = Object.entries(isUsed).find(([, used]) => used) ?? [];
     if (key !== undefined) return `spec.http.${index}.${key}`;

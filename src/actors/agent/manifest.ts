@@ -14,6 +14,7 @@ import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.t
 import { callersSchema, topicsSchema } from "./namespace.ts";
 import { type Quota, quotaSchema } from "./quota.ts";
 import { type Schedule, scheduleFindings, schedulesSchema } from "./schedules.ts";
+import { socketFindings } from "./socket-routes.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
 import { type UpgradeSettings, upgradeSchema } from "./upgrade-settings.ts";
 
@@ -338,6 +339,7 @@ export function compileManifest(
     ...flagFindings,
     ...scheduleFindings(manifest.schedules),
     ...routeFindings(manifest.http),
+    ...socketFindings(manifest.http, manifest.durability === "ephemeral"),
   ];
   if (findings.length > 0) throw invalid(findings);
   return deepFreeze(manifest);

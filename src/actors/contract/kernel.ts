@@ -532,6 +532,15 @@ export interface ActorOperations {
   reset(address: string): Promise<ActorInfo>;
   getState(address: string, key: string): Promise<StateEntry>;
   listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>>;
+  /** Returns the WebSockets that the actors of a partition list as open, of one process or of all. Wakes no actor. */
+  sockets(partition: number, process?: string): Promise<ListedSocket[]>;
+}
+
+export interface ListedSocket {
+  readonly actor: string;
+  readonly id: string;
+  /** See SOCKET_HOLDER_HEADER. */
+  readonly holder: string;
 }
 
 export interface DeadLetterOperations {

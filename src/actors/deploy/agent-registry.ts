@@ -44,7 +44,7 @@ interface StoredAgent {
 type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
 
 export interface NewVersion
-  extends BuiltCode, Pick<AgentRevision, "version" | "manifest" | "lineage"> {}
+  extends BuiltCode, Pick<AgentRevision, "version" | "manifest" | "lineage" | "sendsOutside"> {}
 
 export class AgentRegistry {
   private readonly storage: Storage;
@@ -297,6 +297,7 @@ export class AgentRegistry {
       manifest,
       replayOnly: module.info.replayOnly,
       carriesTrace: true,
+      sendsOutside: added.sendsOutside,
       globals: module.info.mutableGlobals.map((global) => global.exportName),
     };
     for (;;) {

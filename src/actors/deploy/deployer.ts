@@ -188,7 +188,8 @@ export class Deployer {
     const candidate = { ...request, version: added.version, manifest };
     if (before !== undefined) rollouts.checkDeployment(before, candidate);
     const language = source.kind === "source" ? source.language : "wasm";
-    const revision = await registry.addVersion(added);
+    const sendsOutside = controller.clusterVersion >= WEB_CLUSTER_VERSION || undefined;
+    const revision = await registry.addVersion({ ...added, sendsOutside });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");

@@ -57,6 +57,8 @@ type Question =
       readonly address: string;
       readonly stream: string;
     }
+  /** Requests a `ListedSocket` for each WebSocket whose holder begins with `process`. Needs cluster version 5. */
+  | { readonly kind: "sockets"; readonly partition: number; readonly process: string }
   /** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
   | (AddressFilter & {
       readonly kind: "actors";
@@ -174,6 +176,8 @@ export function answerQuery(
     }
     case "answers":
       return isAnswering(state.actorByAddress(query.address), query.stream);
+    case "sockets":
+      return state.socketKeys.list((address) => state.actorByAddress(address), query.process);
     case "actors":
       return [...state.actors]
         .filter((a) => a.address > query.after && selects(query, a.address))
@@ -187,8 +191,7 @@ export function answerQuery(
     }
     case "states": {
       const [prefix, after] = [storedKeyOf(query.prefix), storedKeyOf(query.after)];
-      const entries = [...(state.actorByAddress(query.address)?.state ?? [])];
-      return entries
+      return [...(state.actorByAddress(query.address)?.state ?? [])]
         .filter(([key]) => key > after && key.startsWith(prefix))
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .slice(0, query.max)
@@ -223,8 +226,7 @@ export function answerQuery(
       return { partition: state.id, cursors: [...state.cursors], sent: sentOf(state) };
     case "stream": {
       const { incarnation, upTo, upToS, floor } = state.stream;
-      const position: StreamPosition = { incarnation, upTo, upToS, floor };
-      return position;
+      return { incarnation, upTo, upToS, floor } satisfies StreamPosition;
     }
     case "status":
       return partitionCounts(processor);

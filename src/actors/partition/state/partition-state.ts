@@ -55,6 +55,7 @@ import { isQuotaCode, type QuotaCode } from "./quota-use.ts";
 import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
+import { SocketKeys } from "./socket-keys.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
@@ -130,6 +131,7 @@ export class PartitionState {
   /** Number of the last accepted message from each source partition. */
   readonly cursors = new Map<number, number>();
   readonly stream = new StreamCursor();
+  readonly socketKeys = new SocketKeys();
   /** Images of actors. Each image is in a blob with the images of several actors. */
   readonly images = new ImagePacks();
   /**
@@ -507,6 +509,7 @@ export class PartitionState {
     const grown = (value === undefined ? 0 : key.length + value.length) - bytesBefore;
     if (value === undefined) actor.state.delete(key);
     else actor.state.set(key, value);
+    this.socketKeys.changed(actor, key, value !== undefined);
     actor.stateBytes += grown;
     actor.agent.countData(actor, grown);
   }

@@ -41,6 +41,7 @@ import {
 } from "../../message/envelope.ts";
 import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
 import { traceparentIn } from "../../partition/turns/message-trace.ts";
+import { outsideReceiver } from "./outside-receivers.ts";
 import { trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 
@@ -162,10 +163,15 @@ export class HostMessages {
     if (!isClientAsk(root.flags)) return;
     const parts = envelopeParts(root.envelope, 0);
     const client = root.envelope.subarray(parts.sender, parts.receiver);
+    this.sendToClient(bytes, start, client, this.replyExtensions());
+  }
+
+  /** Writes a message that is logged, but not routed. Returns the offset of the effect. */
+  private sendToClient(bytes: Buffer, start: number, client: Buffer, added: Buffer): number {
     const [kind, headerBytes] = [EFFECT_SEND, EFFECT_SEND_HEADER_BYTES];
-    const added = this.replyExtensions();
     const at = this.writeMessage(kind, headerBytes, bytes, start, client, 0, added);
-    turn.ring.view.setUint16(at + headerBytes + AT_FLAGS, FLAG_CLIENT, true);
+    this.turn.ring.view.setUint16(at + headerBytes + AT_FLAGS, FLAG_CLIENT, true);
+    return at;
   }
 
   private replyExtensions(): Buffer {
@@ -233,7 +239,9 @@ export class HostMessages {
       receiver = Buffer.concat([written, DEFAULT_KEY]);
       hash = hashAddress(receiver, 0, receiver.length);
       if (hash < 0) {
-        trap("INVALID_ADDRESS", whyInvalid(written.toString()));
+        const outside = kind === EFFECT_SEND ? outsideReceiver(turn, written) : undefined;
+        if (outside === undefined) trap("INVALID_ADDRESS", whyInvalid(written.toString()));
+        return this.sendToClient(bytes, start, outside, NO_BYTES);
       }
     }
     if (turn.replayState === undefined) this.checkCredit(hash);
@@ -333,6 +341,8 @@ function whyInvalid(address: string): string {
   try {
     return `"${unescapeAddress(address)}" is not an address`;
   } catch (error) {
-    return ensureError(error).message;
+    const { message } = ensureError(error);
+    if (address.includes("/")) return message;
+    return `${message} (An actor is "namespace/agent/key". A client whose message is not being handled is "client:NAME". Clients and sockets can't be asked.)`;
   }
 }
