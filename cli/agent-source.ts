@@ -83,7 +83,9 @@ export function codeIn(folder: string): FolderCode {
   const modules = filesIn(folder).filter((file) => file.endsWith(".wasm"));
   const sources = filesIn(join(folder, SOURCE_FOLDER), true).filter((file) => file.endsWith(".ts"));
   const entry = typeScriptEntry(folder);
-  const pythonEntry = pythonEntryIn(folder);
+  // Beside other code, a file with an `app` is more likely a server of its own than an agent.
+  const hasOtherCode = modules.length > 0 || sources.length > 0 || entry !== undefined;
+  const pythonEntry = pythonEntryIn(folder, hasOtherCode);
   const kinds = [
     ...modules,
     ...(sources.length > 0 ? [`sources in ${SOURCE_FOLDER}/`] : []),
@@ -117,7 +119,7 @@ async function folderSource(folder: string): Promise<Source> {
   }
   throw new UsageError(
     `${folder} has nothing to deploy.`,
-    `Put index.ts, a .py file with the function handle, or a .wasm file beside ${MANIFEST_FILE}, or AssemblyScript sources into ${SOURCE_FOLDER}/.`,
+    `Put index.ts, a .py file with the function handle or an ASGI app, or a .wasm file beside ${MANIFEST_FILE}, or AssemblyScript sources into ${SOURCE_FOLDER}/.`,
   );
 }
 

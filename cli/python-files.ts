@@ -22,12 +22,13 @@ const COMPUTED_IMPORT = /\b(?:import_module|__import__)\(/;
 const CONTINUED_LINE = /\\\r?\n/g;
 
 /** Returns the name of the file in the folder that answers messages; undefined if there is none. */
-export function pythonEntryIn(folder: string): string | undefined {
+export function pythonEntryIn(folder: string, needsHandle = false): string | undefined {
   const names = existsSync(folder)
     ? readdirSync(folder).filter((name) => name.endsWith(".py"))
     : [];
   return pythonEntry(
     new Map(names.map((name) => [name, readFileSync(join(folder, name), "utf8")])),
+    needsHandle,
   );
 }
 

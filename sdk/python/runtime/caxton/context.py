@@ -3,7 +3,8 @@
 import asyncio
 import json
 import logging
-from typing import NamedTuple
+import sys
+from typing import Any, NamedTuple
 
 import _caxton
 
@@ -13,6 +14,8 @@ from .draft import draft, encoded
 from .http import Response, fetch
 
 _ASK_TIMEOUT = 30.0
+# Start of the keys under which web/rooms.py keeps the open sockets.
+SOCKET_KEY_PREFIX = "caxton.socket."
 
 
 class State:
@@ -43,14 +46,18 @@ class State:
         _caxton.state_delete(key.encode())
 
     def list(self, prefix: str = "") -> list[str]:
-        data = _caxton.state_list(prefix.encode())
-        keys = []
-        at = 0
-        while at < len(data):
-            end = at + 2 + int.from_bytes(data[at : at + 2], "little")
-            keys.append(data[at + 2 : end].decode("utf-8", "replace"))
-            at = end
-        return keys
+        return [key for key in state_keys(prefix) if not key.startswith(SOCKET_KEY_PREFIX)]
+
+
+def state_keys(prefix: str) -> list[str]:
+    data = _caxton.state_list(prefix.encode())
+    keys = []
+    at = 0
+    while at < len(data):
+        end = at + 2 + int.from_bytes(data[at : at + 2], "little")
+        keys.append(data[at + 2 : end].decode("utf-8", "replace"))
+        at = end
+    return keys
 
 
 class Event(NamedTuple):
@@ -87,6 +94,33 @@ class Context:
     @property
     def state(self) -> State:
         return State(self._handler)
+
+    @property
+    def sockets(self) -> Any:
+        from .web.rooms import Sockets
+
+        return Sockets()
+
+    @property
+    def user(self) -> str | None:
+        return self._web_header("http-user")
+
+    @property
+    def stream_id(self) -> str | None:
+        return None if self._web_header("http-stream-ms") is None else self._handler.message.reply_with
+
+    def _web_header(self, name: str) -> str | None:
+        message = self._handler.message
+        return None if message is None else message._web_headers.get(name)
+
+    def resume(self, stream_id: str) -> Any:
+        """Returns a response for which the node sends an earlier stream of this actor."""
+        self._handler.resumed = stream_id
+        headers = {"http-resume": stream_id}
+        if self._handler.is_of_app and (responses := sys.modules.get("starlette.responses")):
+            # FastAPI would turn an object of any other class into JSON.
+            return responses.Response(headers=headers)
+        return Response(headers=headers)
 
     def send(self, to: str, content, **options) -> None:
         handlers.require_alive(self._handler)
@@ -141,3 +175,11 @@ class Context:
         if not (is_plain and name[:1].isalnum() and len(name) <= 63):
             raise ValueError(f'The outcome "{name}" must be 1 to 63 of A-Z, a-z, 0-9, _, - and dots.')
         self.emit(f"caxton.outcome.{name}", "")
+
+
+def current_context() -> Context:
+    """Returns the context of the handler whose code calls this."""
+    handler = handlers._running.get(None)
+    if handler is None:
+        raise RuntimeError("current_context() was called outside of a handler, such as at the top level")
+    return Context(handler)

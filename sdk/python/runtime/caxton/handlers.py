@@ -17,6 +17,7 @@ from . import codes
 from .draft import draft
 from .errors import AskError, HandlerEnded
 from .failure import how_failed, release_reserve
+from .http import Response
 from .loop import Loop, milliseconds
 
 DONE, OPEN = 0, 1
@@ -24,7 +25,7 @@ _ALL_HANDLERS = 0
 
 
 class Handler:
-    __slots__ = ("failed", "message", "number", "replied", "task")
+    __slots__ = ("failed", "is_of_app", "message", "number", "replied", "resumed", "task")
 
     def __init__(self, message=None):
         self.message = message
@@ -34,6 +35,10 @@ class Handler:
         # The number that the host has given to the handler, 0 until a turn ends while it is open.
         self.number = 0
         self.replied = False
+        # True if the agent's ASGI application answers the message.
+        self.is_of_app = False
+        # The stream that `ctx.resume` has named. The response may name no other.
+        self.resumed = None
 
 
 _running = ContextVar("handler")
@@ -119,10 +124,10 @@ def reply(handler: Handler, content, options=None) -> None:
     handler.replied = True
 
 
-def write(handler: Handler, content) -> None:
+def write(handler: Handler, content, options=None) -> None:
     _require_unanswered(handler, "write")
     act_for(handler)
-    _caxton.write(draft(b"", content, codes.INFORM, {"performative": "part"}))
+    _caxton.write(draft(b"", content, codes.INFORM, {**(options or {}), "performative": "part"}))
 
 
 def _require_unanswered(handler, call):
@@ -140,14 +145,25 @@ def begin(message, function) -> None:
     async def run():
         try:
             result = function(handler)
-            return await result if hasattr(result, "__await__") else result
+            if hasattr(result, "__await__"):
+                result = await result
+            if type(result) is not Response:
+                return result
+            from .web.sender import respond
+
+            await respond(handler, result)
         except MemoryError:
             release_reserve()
             raise
 
+    handler.task = start_task(handler, run())
+
+
+def start_task(handler: Handler, coroutine) -> asyncio.Task:
+    """Starts a task whose effects, and those of the tasks that it starts, belong to the handler."""
     context = copy_context()
     context.run(_running.set, handler)
-    handler.task = loop.create_task(run(), context=context)
+    return loop.create_task(coroutine, context=context)
 
 
 def answered(message, number: int, is_failure: bool) -> None:

@@ -2,7 +2,10 @@
 
 import json as json_module
 import re
+from typing import Any
 
+from . import codes
+from .draft import encoded
 from .errors import AskError
 
 _SERVER = re.compile(r"https?://([^/?@]{1,256})(?:[/?]|$)")
@@ -13,24 +16,40 @@ _BODY_URL = "caxton:request"
 
 
 class Response:
-    """The response to `ctx.fetch`."""
+    """The response to `ctx.fetch`, or one that a handler returns for the request of a route."""
 
-    __slots__ = ("_drop", "_is_taken", "_read", "content", "headers", "status")
+    __slots__ = ("_drop", "_is_taken", "_read", "_source", "content", "headers", "status")
 
-    def __init__(self, message: bytes, read=None, drop=None):
-        """`read` requests the rest of a response that arrives in parts, and `drop` ends it."""
-        self._read, self._drop = read, drop
+    def __init__(self, content: Any = b"", *, status: int = 200, headers: Any = (), content_type: str | None = None) -> None:
+        """An async iterator as `content` is streamed. `headers` is a mapping, or pairs that may repeat a name."""
+        self._read = self._drop = None
         self._is_taken = False
+        self._source = content if hasattr(content, "__aiter__") else None
+        kind, self.content = (codes.TEXT, b"") if self._source is not None else encoded(content)
+        self.status = status
+        # The names are in lower case.
+        self.headers: dict[str, str] = {}
+        for name, value in headers.items() if hasattr(headers, "items") else headers:
+            name = name.lower()
+            separator = "\n" if name == "set-cookie" else ", "
+            self.headers[name] = f"{self.headers[name]}{separator}{value}" if name in self.headers else str(value)
+        self.headers["content-type"] = content_type or self.headers.get("content-type", codes.CONTENT_TYPES[kind])
+
+    @classmethod
+    def _parsed(cls, message: bytes, read=None, drop=None) -> "Response":
+        """`read` requests the rest of a response that arrives in parts, and `drop` ends it."""
+        self = cls()
+        self._read, self._drop = read, drop
         head, _, self.content = message.partition(b"\r\n\r\n")
         first, *lines = head.decode("latin-1").split("\r\n")
         self.status = int(first.split(" ")[1])
-        # The names are in lower case.
-        self.headers: dict[str, str] = {}
+        self.headers = {}
         for line in lines:
             name, _, value = line.partition(":")
             name, value = name.lower(), value.strip()
             before = self.headers.get(name)
             self.headers[name] = value if before is None else f"{before}, {value}"
+        return self
 
     def __repr__(self):
         return f"<Response {self.status}>"
@@ -90,7 +109,7 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
 
     async def exchange(lines: list[str], content: bytes = b"") -> Response:
         message = await send(server, "\r\n".join([*lines, "", ""]).encode() + content)
-        return Response(message, read, drop)
+        return Response._parsed(message, read, drop)
 
     async def transfer() -> Response:
         body_url, rest = _BODY_URL, content

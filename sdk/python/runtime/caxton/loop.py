@@ -25,6 +25,7 @@ class Loop(asyncio.AbstractEventLoop):
         # Called before a timer is set. Makes the host assign it to the right handler.
         self._own_timer = own_timer
         self._ready = deque()
+        self._idle = deque()
         self._timers = {}
         self._last_timer = 0
         self._exception_handler = None
@@ -34,8 +35,8 @@ class Loop(asyncio.AbstractEventLoop):
         ready = self._ready
         if not ready:
             return False
-        while ready:
-            handle = ready.popleft()
+        while ready or self._idle:
+            handle = (ready or self._idle).popleft()
             if not handle.cancelled():
                 handle._run()
         # Otherwise the traceback of a failed task would keep the task, and its exception would not be logged.
@@ -53,6 +54,10 @@ class Loop(asyncio.AbstractEventLoop):
         return handle
 
     call_soon_threadsafe = call_soon
+
+    def call_when_idle(self, callback) -> None:
+        """Calls back in this turn, when no other code can run."""
+        self._idle.append(events.Handle(callback, (), self))
 
     def call_later(self, delay, callback, *args, context=None):
         # Does not read the clock, because a turn that read it is retried after a failure.

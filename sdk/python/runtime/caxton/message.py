@@ -92,6 +92,11 @@ class Message:
         return headers
 
     @property
+    def _web_headers(self) -> dict[str, str]:
+        """The headers if a client has sent the message. Those of an actor can't make it a request, or name a user."""
+        return {} if b"/" in self._part(1) else self.headers
+
+    @property
     def _error_code(self) -> str:
         return self._text(codes.TAG_ERROR_CODE) or "AGENT_FAILED"
 

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import importlib
+import inspect
 import json
 import sys
 from asyncio import events
@@ -25,6 +26,8 @@ _FAILED, _START, _DELIVER, _EXPORT_STATE, _IMPORT_STATE = 0, 3, 4, 5, 6
 _WITH_INSTRUCTIONS = 2
 
 _agent = None
+# Takes all messages of an agent that has an app or functions for sockets.
+_dispatch = None
 _migrations = {}
 
 
@@ -34,13 +37,27 @@ def _fail(error):
     (_caxton.refuse if how == REFUSED else _caxton.fail)(reason)
 
 
+def _is_asgi(app: object) -> bool:
+    """Whether the value takes `scope` and two more arguments. Agents have other values with the name app too."""
+    function = app if inspect.isroutine(app) else type(app).__call__
+    code = getattr(function, "__code__", None)
+    return code is not None and code.co_varnames[: code.co_argcount][-3:-2] == ("scope",)
+
+
 def _start(_):
     """Runs the top level of the agent's files. Each actor starts with a copy of the memory after it."""
-    global _agent, _migrations
+    global _agent, _dispatch, _migrations
     _caxton.serve(_START, None)
     _agent = importlib.import_module(_entry)
-    if not callable(getattr(_agent, "handle", None)):
-        raise TypeError("the agent has no function handle(message, ctx)")
+    app = _agent.app if _is_asgi(getattr(_agent, "app", None)) else None
+    has_room = any(callable(getattr(_agent, name, None)) for name in ("on_open", "on_socket_message", "on_close"))
+    if app is not None or has_room:
+        from .web.entry import dispatcher_of
+
+        _dispatch = dispatcher_of(_agent, app, has_room)
+    elif not callable(getattr(_agent, "handle", None)):
+        hint = ", and its app is no ASGI application, such as one of FastAPI" if hasattr(_agent, "app") else ""
+        raise TypeError(f"the agent has no function handle(message, ctx){hint}")
     for name in ("export_state", "import_state"):
         if asyncio.iscoroutinefunction(getattr(_agent, name, None)):
             raise TypeError(f"{name} must not be async")
@@ -64,7 +81,7 @@ def _deliver(data):
             handlers.answered(Message(data), number, flags & codes.FAILURE != 0)
     else:
         message = Message(data)
-        handlers.begin(message, lambda handler: _agent.handle(message, Context(handler)))
+        handlers.begin(message, lambda handler: (_dispatch or _agent.handle)(message, Context(handler)))
     return handlers.run()
 
 

@@ -31,7 +31,7 @@ const EXPORTS: Readonly<Record<string, string>> = {
 const NO_ENTRY: Finding = {
   at: "source",
   message: "There is no entry file.",
-  hint: "Write 'async def handle(message, ctx)' in one file. If several files have it, name the right one agent.py.",
+  hint: "Write 'async def handle(message, ctx)' or 'app = FastAPI()' in one file. If several files have it, name the right one agent.py.",
 };
 
 /** Matches what installed packages say about themselves. */

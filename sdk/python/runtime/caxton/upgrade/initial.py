@@ -11,12 +11,14 @@ from operator import is_
 from types import CellType, FunctionType, ModuleType
 from typing import Any
 
-from .files import File, constants, files, is_own, is_standard
+from .files import File, assigned, constants, files, is_own, is_standard
 from .own import OWN
-from .shapes import ABSENT, ATOMS, COMPOSITE, LEAF, MAPPING, NAMED, REMADE, SEQUENCE, content_of, shapes
+from .shapes import ABSENT, ATOMS, COMPOSITE, LEAF, MAPPING, NAMED, REMADE, SEQUENCE, attributes_of, content_of, is_app, shapes
 
 # References to an object that has one holder, while `Variable.remember` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
+# Attributes of a web application that are not carried as a whole, even if the author assigns them.
+_APP_ATTRIBUTES = ("state", "openapi_schema")
 _LIBRARY_ATTRIBUTES = ("_abc_impl", "_is_protocol", "_is_runtime_protocol", "_fields", "_field_defaults")
 
 
@@ -236,7 +238,7 @@ def _add_globals(file: File, visited: set[int]) -> None:
 
 
 def _add_inner(file: str, name: str, definition: Any, visited: set[int]) -> None:
-    """Adds the variables of a class or function."""
+    """Adds the variables of a class, a function or a web application."""
     if id(definition) in visited:
         return
     inner: list[Variable] = []
@@ -255,6 +257,17 @@ def _add_inner(file: str, name: str, definition: Any, visited: set[int]) -> None
             if id(cell) not in visited and key != "__class__":
                 visited.add(id(cell))
                 inner.append(Variable(file, f"{name}.{key}", cell, "cell_contents"))
+    elif is_app(type(definition)):
+        visited.add(id(definition))
+        values = attributes_of(definition)
+        inner = [Variable(file, f"{name}.{key}", values, key) for key in values if key in assigned and key not in _APP_ATTRIBUTES]
+        state = getattr(values.get("state"), "_state", None)
+        if type(state) is dict:
+            namespaces.append((file, f"{name}.state.", state))
+            inner += [Variable(file, f"{name}.state.{key}", state, key) for key in data_names(state)]
+        if is_app(type(values.get("app"))):
+            # Middleware has wrapped the application.
+            _add_inner(file, name, values["app"], visited)
     elif shapes[type(definition)].kind == NAMED and not isinstance(definition, (type, ModuleType)):
         _add_inner(file, name, getattr(definition, "__wrapped__", None), visited)
     variables.extend(inner)

@@ -27,7 +27,7 @@ from .files import is_own, is_standard
 
 # The kinds of objects:
 # - LEAF is immutable and compared by value.
-# - NAMED is found by its name: classes, functions and modules.
+# - NAMED is found by its name: classes, functions, modules and web applications.
 # - REMADE has no state that outlasts a handler, such as a lock.
 # - OPAQUE has state that only its class can give out.
 # - COMPOSITE is immutable and made of other objects: tuples, bound methods.
@@ -50,6 +50,7 @@ LOCKS = (
     *(asyncio.Lock, asyncio.Condition, asyncio.Semaphore),
     *(type(threading.Lock()), type(threading.RLock()), threading.Condition, threading.Semaphore),
 )
+_app_classes = {("starlette.applications", "Starlette"), ("starlette.routing", "Router")}
 # Flags of classes: those that are written in Python have the last one alone.
 _NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
 
@@ -91,13 +92,25 @@ def _kind_of(cls: type, base: type) -> int:
         return LEAF
     if base in _COMPOSITES:
         return COMPOSITE
-    if issubclass(cls, (type, ModuleType)) or (not is_own(cls) and hasattr(cls, "__get__")):
+    if is_app(cls) or issubclass(cls, (type, ModuleType)) or (not is_own(cls) and hasattr(cls, "__get__")):
         return NAMED
     if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
     reducers = [one for one in cls.__mro__[:-1] if "__reduce__" in vars(one) or "__reduce_ex__" in vars(one)]
     return OPAQUE if base is object and is_standard(cls.__module__) and reducers else kind
+
+
+def is_app(cls: type) -> bool:
+    """Whether objects of the class are web applications or their routers. They count as code: each version makes its own."""
+    return any((one.__module__, one.__name__) in _app_classes for one in cls.__mro__)
+
+
+def note_app(app: Any) -> None:
+    """Makes the agent's application count as code, whichever package it is of."""
+    cls = type(app)
+    if not is_own(cls) and not is_standard(cls.__module__):
+        _app_classes.add((cls.__module__, cls.__name__))
 
 
 def is_hashed(cls: Any) -> bool:

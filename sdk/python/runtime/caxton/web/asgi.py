@@ -1,0 +1,146 @@
+"""Serves an ASGI application, such as one of FastAPI or Starlette: https://asgi.readthedocs.io/en/latest/specs/www.html"""
+
+import asyncio
+import logging
+import sys
+from collections.abc import Awaitable, Callable
+from typing import Any
+from urllib.parse import unquote
+
+from .. import handlers
+from ..context import Context
+from ..failure import REFUSED, how_failed
+from ..message import Message
+from .body import Body
+from .sender import Sender
+
+Event = dict[str, Any]
+App = Callable[[Event, Callable[[], Awaitable[Event]], Callable[[Event], Awaitable[None]]], Awaitable[None]]
+
+# From 2.4 on, applications don't start a task that waits for the caller to leave.
+_VERSIONS = {"version": "3.0", "spec_version": "2.4"}
+_SERVER_ERROR = 500
+
+_log = logging.getLogger("caxton")
+
+
+class Server:
+    def __init__(self, app: App) -> None:
+        self._app = app
+        self._lifespan: _Lifespan | None = None
+        if tempfile := sys.modules.get("tempfile"):
+            # Keeps large uploads in memory, because there is no disk.
+            tempfile.SpooledTemporaryFile.rollover = lambda _: None
+
+    async def serve(self, message: Message, ctx: Context) -> None:
+        ctx._handler.is_of_app = True
+        if self._lifespan is None or self._lifespan.failure is not None:
+            self._lifespan = _Lifespan(self._app)
+        state = await self._lifespan.started()
+        exchange = _Exchange(message, ctx)
+        await exchange.run(self._app, _scope_of(message, ctx, exchange.body.length) | {"state": state | {"ctx": ctx}})
+
+
+class _Lifespan:
+    """Starts the application before its first request in an actor. It never shuts down, because an actor does not end."""
+
+    def __init__(self, app: App) -> None:
+        self.failure: str | None = None
+        self._state: dict[str, Any] = {}
+        self._has_begun = False
+        self._settled = asyncio.Event()
+        # Belongs to no request, so that it outlasts one that fails.
+        self._task = handlers.start_task(handlers.Handler(), self._run(app))
+
+    async def started(self) -> dict[str, Any]:
+        await self._settled.wait()
+        if self.failure is not None:
+            raise RuntimeError(f"the lifespan of the app has failed:\n{self.failure}")
+        return self._state
+
+    async def _run(self, app: App) -> None:
+        try:
+            await app({"type": "lifespan", "asgi": {"version": "3.0"}, "state": self._state}, self._receive, self._send)
+        except Exception as error:
+            # ASGI lets an application raise if it has no lifespan.
+            if self._has_begun and self.failure is None:
+                _log.warning("the lifespan of the app has raised an exception", exc_info=error)
+        self._settled.set()
+
+    async def _receive(self) -> Event:
+        if self._has_begun:
+            await handlers.loop.create_future()
+        self._has_begun = True
+        return {"type": "lifespan.startup"}
+
+    async def _send(self, event: Event) -> None:
+        if event["type"] == "lifespan.startup.failed":
+            self.failure = event.get("message", "")
+        self._settled.set()
+
+
+class _Exchange:
+    """One request and its response."""
+
+    def __init__(self, message: Message, ctx: Context) -> None:
+        self.body = Body(message, ctx)
+        self._sender = Sender(ctx._handler)
+
+    async def run(self, app: App, scope: Event) -> None:
+        sender = self._sender
+
+        async def produce() -> None:
+            try:
+                await app(scope, self._receive, self._send)
+            except Exception as error:
+                is_rejection = sender.status == _SERVER_ERROR and how_failed(error)[0] == REFUSED
+                if not sender.ended.is_set() or is_rejection or isinstance(error, MemoryError):
+                    raise
+                # The application has answered, with its page for errors or before a background task has failed.
+                _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
+            if not sender.ended.is_set():
+                raise RuntimeError("the app has returned before the end of its response")
+
+        await sender.run(produce)
+
+    async def _receive(self) -> Event:
+        if self.body.has_more and not self._sender.ended.is_set():
+            return {"type": "http.request", "body": await self.body.read(), "more_body": self.body.has_more}
+        await self._sender.ended.wait()
+        return {"type": "http.disconnect"}
+
+    async def _send(self, event: Event) -> None:
+        if event["type"] == "http.response.start":
+            headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in event.get("headers", ())]
+            self._sender.start(event["status"], headers)
+        elif event["type"] == "http.response.body":
+            await self._sender.write(event.get("body", b""))
+            if not event.get("more_body"):
+                self._sender.end()
+        else:
+            raise RuntimeError(f"the ASGI event {event['type']} is not supported")
+
+
+def _scope_of(message: Message, ctx: Context, length: int | None) -> Event:
+    fields = message.headers
+    scheme, _, host = fields.get("http-origin", "http://localhost").partition("://")
+    base = fields.get("http-base", "")
+    path = base + fields.get("http-path", "/")
+    headers = {name: value for name, value in fields.items() if not name.startswith("http-")} | {"host": host}
+    if length:
+        headers["content-length"] = str(length)
+    return {
+        "type": "http",
+        "asgi": _VERSIONS,
+        "http_version": "1.1",
+        "method": fields["http-method"],
+        "scheme": scheme,
+        "root_path": base,
+        "path": unquote(path),
+        "raw_path": path.encode(),
+        "query_string": fields.get("http-query", "").encode(),
+        "headers": [(name.encode(), value.encode("latin-1", "replace")) for name, value in headers.items()],
+        "client": None,
+        "server": None,
+        "user": ctx.user,
+    }
