@@ -69,6 +69,16 @@ def _start(_):
     return 0
 
 
+def _handle(message: Message, ctx: Context) -> object:
+    handle = _dispatch or _agent.handle
+    # The first test spares other messages the decoding of their headers.
+    if b"http-body\0" in message._part(3) and "http-body" in message._web_headers:
+        from .web.bodies import receive
+
+        return receive(message, ctx, handle)
+    return handle(message, ctx)
+
+
 def _deliver(data):
     flags = data[4]
     if flags & (codes.REPLY | codes.FAILURE | codes.TIMER | codes.CANCEL):
@@ -81,7 +91,7 @@ def _deliver(data):
             handlers.answered(Message(data), number, flags & codes.FAILURE != 0)
     else:
         message = Message(data)
-        handlers.begin(message, lambda handler: (_dispatch or _agent.handle)(message, Context(handler)))
+        handlers.begin(message, lambda handler: _handle(message, Context(handler)))
     return handlers.run()
 
 

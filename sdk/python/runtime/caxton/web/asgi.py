@@ -11,7 +11,6 @@ from .. import handlers
 from ..context import Context
 from ..failure import REFUSED, how_failed
 from ..message import Message
-from .body import Body
 from .sender import Sender
 
 Event = dict[str, Any]
@@ -20,6 +19,8 @@ App = Callable[[Event, Callable[[], Awaitable[Event]], Callable[[Event], Awaitab
 # From 2.4 on, applications don't start a task that waits for the caller to leave.
 _VERSIONS = {"version": "3.0", "spec_version": "2.4"}
 _SERVER_ERROR = 500
+# A parser of forms copies what it gets, so a large upload comes in chunks.
+_CHUNK_BYTES = 256 * 1024
 
 _log = logging.getLogger("caxton")
 
@@ -37,8 +38,7 @@ class Server:
         if self._lifespan is None or self._lifespan.failure is not None:
             self._lifespan = _Lifespan(self._app)
         state = await self._lifespan.started()
-        exchange = _Exchange(message, ctx)
-        await exchange.run(self._app, _scope_of(message, ctx, exchange.body.length) | {"state": state | {"ctx": ctx}})
+        await _Exchange(message, ctx).run(self._app, _scope_of(message, ctx) | {"state": state | {"ctx": ctx}})
 
 
 class _Lifespan:
@@ -83,7 +83,8 @@ class _Exchange:
     """One request and its response."""
 
     def __init__(self, message: Message, ctx: Context) -> None:
-        self.body = Body(message, ctx)
+        # None when the application has read all of it.
+        self._unread: memoryview | None = memoryview(message.content)
         self._sender = Sender(ctx._handler)
 
     async def run(self, app: App, scope: Event) -> None:
@@ -104,8 +105,9 @@ class _Exchange:
         await sender.run(produce)
 
     async def _receive(self) -> Event:
-        if self.body.has_more and not self._sender.ended.is_set():
-            return {"type": "http.request", "body": await self.body.read(), "more_body": self.body.has_more}
+        if self._unread is not None and not self._sender.ended.is_set():
+            chunk, self._unread = self._unread[:_CHUNK_BYTES], self._unread[_CHUNK_BYTES:] or None
+            return {"type": "http.request", "body": bytes(chunk), "more_body": self._unread is not None}
         await self._sender.ended.wait()
         return {"type": "http.disconnect"}
 
@@ -121,13 +123,13 @@ class _Exchange:
             raise RuntimeError(f"the ASGI event {event['type']} is not supported")
 
 
-def _scope_of(message: Message, ctx: Context, length: int | None) -> Event:
+def _scope_of(message: Message, ctx: Context) -> Event:
     fields = message.headers
     scheme, _, host = fields.get("http-origin", "http://localhost").partition("://")
     base = fields.get("http-base", "")
     path = base + fields.get("http-path", "/")
     headers = {name: value for name, value in fields.items() if not name.startswith("http-")} | {"host": host}
-    if length:
+    if length := len(message.content):
         headers["content-length"] = str(length)
     return {
         "type": "http",
