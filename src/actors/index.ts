@@ -15,6 +15,7 @@ export {
   matchRoute,
   type RequestSignature,
   routeWarnings,
+  streamMsOf,
 } from "./agent/http-routes.ts";
 export { compileNamespace, namespaceText } from "./agent/namespace.ts";
 export type { AgentRefusal } from "./message/agent-refusal.ts";
@@ -98,7 +99,6 @@ export {
 } from "./contract/kernel.ts";
 export type { FrameWatcher, PartitionFrames } from "./pool/calls/message-feed.ts";
 export type { Control } from "./partition/control.ts";
-export type { Query } from "./partition/queries.ts";
 export type { CommittedMessages, RelayMessages } from "./worker/worker-protocol.ts";
 export { Packer } from "./worker/packed-bytes.ts";
 export {

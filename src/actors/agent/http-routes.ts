@@ -5,6 +5,7 @@ import { HEADER_NAME, SECRET_NAME } from "../egress/egress-rules.ts";
 import { socketLimitsSchema } from "./socket-routes.ts";
 
 const ROUTES_MAX = 100;
+const STREAM_MS_DEFAULT = 600_000;
 const TEXT_LENGTH_MAX = 500;
 const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "ANY"] as const;
 
@@ -70,9 +71,19 @@ const routeSchema = z.strictObject({
   timeoutMs: z.int().min(1).max(600_000).default(30_000).meta({
     description: "Time for the agent to reply. After that the caller gets the status 504.",
   }),
+  streamMs: z
+    .int()
+    .min(1)
+    .max(86_400_000)
+    .optional()
+    .meta({
+      description:
+        "Time after which a response that streams is ended. `timeoutMs` is the time until it begins.",
+      defaultText: String(STREAM_MS_DEFAULT),
+    }),
   requestsMax: z.int().min(1).max(100_000).default(100).meta({
     description:
-      "Requests of this route that the agent has not answered yet, for each node. More get the status 429. If the route is public, also the number of requests in a second.",
+      "Requests of this route that the agent has not answered yet or whose responses still stream, for each node. More get the status 429. If the route is public, also the number of requests in a second.",
   }),
 });
 
@@ -83,6 +94,10 @@ export const httpRoutesSchema = z.array(routeSchema).max(ROUTES_MAX).default([])
 
 export type HttpRoute = Readonly<z.output<typeof routeSchema>>;
 export type RequestSignature = Readonly<z.output<typeof signatureSchema>>;
+
+export function streamMsOf({ streamMs = STREAM_MS_DEFAULT }: HttpRoute): number {
+  return streamMs;
+}
 
 /** Checks what the schema can't check. */
 export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
@@ -109,6 +124,7 @@ export function firstWebSetting(routes: readonly HttpRoute[]): string | undefine
     const isUsed = {
       method: route.method === "ANY" || route.method === "OPTIONS",
       path: route.path.endsWith(WILDCARD),
+      streamMs: route.streamMs !== undefined,
       websocket: route.websocket !== undefined,
     };
     const [key] = Object.entries(isUsed).find(([, used]) => used) ?? [];

@@ -28,6 +28,7 @@ import { decodeRequest } from "./decode-request.ts";
 import { deprecationsIn } from "./deprecated-use.ts";
 import { AgentRoutes } from "../web/agent-routes.ts";
 import { type AgentUrl, agentUrlOf } from "../web/find-route.ts";
+import { sendStream } from "../web/send-stream.ts";
 import { isEventPath, settleEvent } from "./settle-event.ts";
 import { a2aEndpoint } from "../a2a/a2a.ts";
 import type { RpcEndpoint } from "../json-rpc/json-rpc.ts";
@@ -230,8 +231,10 @@ export class RestHandler {
   ): Promise<void> {
     const record = new RequestRecord(this.#api, AGENT_ROUTE, request.headers.traceparent);
     try {
-      const { status, headers, body } = await this.#agentRoutes.answer(url, request, record);
-      response.writeHead(status, { ...this.#headersOf(record), ...headers }).end(body);
+      const answer = await this.#agentRoutes.answer(url, request, record);
+      const headers = { ...this.#headersOf(record), ...answer.headers };
+      if ("body" in answer) response.writeHead(answer.status, headers).end(answer.body);
+      else await sendStream(this.#api, { ...answer, headers }, response);
       record.succeeded();
     } catch (error) {
       this.#refuse(response, record, error);

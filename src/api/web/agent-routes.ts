@@ -15,6 +15,7 @@ import { RouteAsker } from "./ask-route.ts";
 import { type AgentUrl, findRoute, type RouteTarget } from "./find-route.ts";
 import { headerOf } from "./request-message.ts";
 import type { AgentAnswer } from "./response-head.ts";
+import type { StreamedAnswer } from "./send-stream.ts";
 
 const RETRY_AFTER_STOP_MS = 1000;
 const SECRET_RETRY_AFTER_MS = 10_000;
@@ -34,7 +35,7 @@ export class AgentRoutes {
     url: AgentUrl,
     request: IncomingMessage,
     record: RequestRecord,
-  ): Promise<AgentAnswer> {
+  ): Promise<AgentAnswer | StreamedAnswer> {
     const api = this.#api;
     const target = findRoute(api, url, request.method ?? "");
     const admitted = await admitToRoute(api, target, request, record);

@@ -1,77 +1,171 @@
-/**
- * Asks the actor of a route, and makes a response of its reply.
- *
- * Owns the number of requests that agents have not answered yet. A request counts until the agent replies, also when its
- * sender no longer waits. So strangers can't fill a mailbox.
- */
-import type { AskInput } from "../../actors/index.ts";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+/** Asks the actor of a route, and makes a response of its reply or of the stream that it writes or names. */
+import { type Message, RESUME_HEADER, STREAM_MS_HEADER, streamMsOf } from "../../actors/index.ts";
+import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { withoutCause } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
+import { clusterVersionOf } from "../service/granting.ts";
 import { isOpen, type RouteCall } from "./admit-to-route.ts";
 import type { RouteTarget } from "./find-route.ts";
-import { type AgentAnswer, answerOf } from "./response-head.ts";
+import { RequestCounts } from "./request-counts.ts";
+import { type AgentAnswer, answerOf, headOf } from "./response-head.ts";
+import type { StreamedAnswer } from "./send-stream.ts";
+import { newStream, parseStreamOffset, type StreamOffset } from "./stream-id.ts";
+import { type StreamHead, StreamReader } from "./stream-reader.ts";
 
 /** Longest time for which an unanswered request counts. */
 const COUNTED_MS_MAX = 86_400_000;
-/**
- * Time for which an answered request of a public route counts. So requestsMax also limits their rate. Otherwise strangers
- * could use up the message ids that a partition can remember.
- */
-const COUNTED_AFTER_MS = 1000;
-const RETRY_AFTER_MS = 1000;
+const NO_CONTENT: AgentAnswer = { status: 204, headers: {}, body: new Uint8Array() };
+const STREAM_HEADERS = { "cache-control": "no-store", "x-accel-buffering": "no" };
+/** Matches the header `accept` of a client that takes only server-sent events. */
+const ONLY_EVENTS = /^text\/event-stream\s*(;[^,]*)?$/i;
+
+/** One request, from its admission to the end of its response. */
+interface Exchange extends RouteCall {
+  readonly target: RouteTarget;
+  reader: StreamReader | undefined;
+  asking: Promise<Message> | undefined;
+  /** Called when the client has its response, or has failed. */
+  close(): void;
+  isClosed: boolean;
+}
 
 export class RouteAsker {
   readonly #api: ApiContext;
-  /** Number of requests that count against `requestsMax`, by agent and route. */
-  readonly #counted = new Map<string, number>();
+  readonly #counts = new RequestCounts();
+  /** Never becomes false again. */
+  #hasStreams = false;
 
   constructor(api: ApiContext) {
     this.#api = api;
   }
 
-  async answer(target: RouteTarget, { access, call, message }: RouteCall): Promise<AgentAnswer> {
-    // Strangers beyond requestsMax must not use up the agent's rate.
-    if (isOpen(target.route)) this.#checkRequests(target);
-    return this.#api.pipeline.run(access, call, () => this.#ask(target, message));
+  /** Resolves with the reply to a request that can't be answered with a stream. */
+  async ask(target: RouteTarget, call: RouteCall): Promise<Message> {
+    const [reply, exchange] = await this.#run(target, call, (each) => this.#ask(each));
+    exchange.close();
+    return reply;
   }
 
-  /** Throws OVERLOADED if the route can't take another request. Returns the name under which its requests count. */
-  #checkRequests({ agent, route }: RouteTarget): string {
-    const { requestsMax } = route;
-    const name = `${agent} ${route.method} ${route.path}`;
-    const counted = this.#counted.get(name) ?? 0;
-    if (counted >= requestsMax) {
-      const text = `${agent} has ${counted} requests of this route, requestsMax is ${requestsMax}.`;
-      throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
-    }
-    return name;
+  async answer(target: RouteTarget, call: RouteCall): Promise<AgentAnswer | StreamedAnswer> {
+    const [answer, exchange] = await this.#run(target, call, (each) => this.#answer(each));
+    if ("body" in answer) exchange.close();
+    return answer;
   }
 
-  async #ask(target: RouteTarget, message: AskInput): Promise<AgentAnswer> {
+  /** Runs work within the caller's rights and the route's limits. The caller closes the exchange. */
+  async #run<A>(
+    target: RouteTarget,
+    routeCall: RouteCall,
+    work: (exchange: Exchange) => Promise<A>,
+  ): Promise<[A, Exchange]> {
+    const { pipeline, openCalls } = this.#api;
     const { agent, route } = target;
-    const { timeoutMs } = route;
-    const name = this.#checkRequests(target);
-    const { kernel, openCalls } = this.#api;
-    const asking = kernel.messages
-      .ask({ ...message, timeoutMs: COUNTED_MS_MAX })
-      .catch((error: unknown) => {
-        throw isOpen(route) ? withoutCause(asCaxtonError(error)) : error;
+    // Strangers beyond requestsMax must not use up the agent's rate.
+    if (isOpen(route)) this.#counts.check(target);
+    let release: (() => void) | undefined;
+    const close = (): void => {
+      exchange.isClosed = true;
+      exchange.reader?.close();
+      void (exchange.asking ?? Promise.resolve()).then(release, release);
+    };
+    const exchange: Exchange = {
+      ...routeCall,
+      ...{ target, reader: undefined, asking: undefined, close, isClosed: false },
+    };
+    try {
+      return await pipeline.run(routeCall.access, routeCall.call, async () => {
+        release = this.#counts.take(target);
+        const answer = await openCalls.untilStopped(withTimeout(route.timeoutMs, work(exchange)));
+        if (answer !== undefined) return [answer, exchange];
+        throw new CaxtonError(
+          "ASK_TIMEOUT",
+          `${agent} did not reply within ${route.timeoutMs} ms.`,
+        );
       });
-    this.#counted.set(name, (this.#counted.get(name) ?? 0) + 1);
-    const forget = (): void => {
-      const left = this.#counted.get(name)! - 1;
-      if (left > 0) this.#counted.set(name, left);
-      else this.#counted.delete(name);
-    };
-    const answered = (): void => {
-      if (route.public) setTimeout(forget, COUNTED_AFTER_MS).unref();
-      else forget();
-    };
-    asking.then(answered, answered);
-    const answer = await openCalls.untilStopped(withTimeout(timeoutMs, asking));
-    if (answer !== undefined) return answerOf(answer.reply, target);
-    throw new CaxtonError("ASK_TIMEOUT", `${agent} did not reply within ${timeoutMs} ms.`);
+    } catch (error) {
+      close();
+      throw isOpen(route) ? withoutCause(asCaxtonError(error)) : error;
+    }
   }
+
+  #ask(exchange: Exchange, stream?: string): Promise<Message> {
+    const { message, target } = exchange;
+    const offer = stream !== undefined && {
+      replyWith: stream,
+      headers: { ...message.headers, [STREAM_MS_HEADER]: String(streamMsOf(target.route)) },
+    };
+    const asked = this.#api.kernel.messages.ask({
+      ...message,
+      ...offer,
+      timeoutMs: COUNTED_MS_MAX,
+    });
+    return (exchange.asking = asked.then(({ reply }) => reply));
+  }
+
+  async #answer(exchange: Exchange): Promise<AgentAnswer | StreamedAnswer> {
+    const { target, message } = exchange;
+    this.#hasStreams ||= clusterVersionOf(this.#api) >= WEB_CLUSTER_VERSION;
+    if (!this.#hasStreams || !target.isDurable) return answerOf(await this.#ask(exchange), target);
+    const seen = parseStreamOffset(message.headers?.["last-event-id"]);
+    if (seen !== undefined) return this.#resume(exchange, seen);
+    const from = newStream(await this.#api.kernel.outputs.position(message.receiver));
+    const reader = this.#read(exchange, from, ONLY_EVENTS.test(message.headers?.["accept"] ?? ""));
+    const asking = this.#ask(exchange, from.stream);
+    reader.watch(asking);
+    const head = await reader.head();
+    if (head !== undefined) return streamedAnswer(exchange, head);
+    const reply = await asking;
+    const named = reply.headers[RESUME_HEADER];
+    return named === undefined ? answerOf(reply, target) : this.#resumeNamed(exchange, named);
+  }
+
+  /** Answers with the stream that the agent has named. Agents keep ids for longer than the log keeps streams. */
+  async #resumeNamed(exchange: Exchange, id: string): Promise<AgentAnswer | StreamedAnswer> {
+    const from = parseStreamOffset(id);
+    if (from === undefined) {
+      throw new CaxtonError(
+        "AGENT_FAILED",
+        "The agent has resumed something that is no stream's id.",
+      );
+    }
+    return this.#resume(exchange, from).catch((error: unknown) => {
+      const isGone = hasCode(error, "RESUME_TOKEN_EXPIRED") || hasCode(error, "INVALID_ARGUMENT");
+      if (isGone) return NO_CONTENT;
+      throw error;
+    });
+  }
+
+  /** Answers from the log, without a turn. The status 204 tells an EventSource not to connect again. */
+  async #resume(exchange: Exchange, from: StreamOffset): Promise<AgentAnswer | StreamedAnswer> {
+    const reader = this.#read(exchange, from, false);
+    const head = await reader.head();
+    if (head === undefined || (from.bytes > 0 && (await reader.isAtEnd()))) return NO_CONTENT;
+    // The cookies were for the first reader, and the agent may let another user read along.
+    const headers = Object.entries(head.headers).filter(([name]) => !/^set-cookie$/i.test(name));
+    return streamedAnswer(exchange, { ...head, headers: Object.fromEntries(headers) });
+  }
+
+  #read(exchange: Exchange, from: StreamOffset, takesBareEvents: boolean): StreamReader {
+    if (exchange.isClosed) throw new CaxtonError("ASK_TIMEOUT");
+    const { kernel, config } = this.#api;
+    return (exchange.reader = new StreamReader({
+      ...{ from, takesBareEvents, outputs: kernel.outputs, actor: exchange.message.receiver },
+      bytesMax: config.current.limits.subscriberBytesMax,
+    }));
+  }
+}
+
+function streamedAnswer(exchange: Exchange, head: StreamHead): StreamedAnswer {
+  const { target, access, call } = exchange;
+  const reader = exchange.reader!;
+  const { status, headers } = headOf(head, target);
+  const id = reader.isResumable && { "caxton-stream": reader.from.stream };
+  return {
+    ...{ status, reader, access, call },
+    headers: { ...STREAM_HEADERS, ...headers, ...id },
+    streamMs: streamMsOf(target.route),
+    done: () => exchange.close(),
+  };
 }

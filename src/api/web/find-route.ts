@@ -27,6 +27,8 @@ export interface RouteTarget extends AgentUrl {
   /** Values of the path's parameters, by name. */
   readonly parameters: ReadonlyMap<string, string>;
   readonly bodyBytesMax: number;
+  /** False for an ephemeral agent. */
+  readonly isDurable: boolean;
 }
 
 /** Returns undefined if a request is not for an agent. */
@@ -69,7 +71,13 @@ export function findRoute(
         manifest!.limits.messageBytesMax,
       );
       const parameters = new Map([...found].map(([key, value]) => [key, unescaped(value)]));
-      return { ...url, route, parameters, bodyBytesMax };
+      return {
+        ...url,
+        route,
+        parameters,
+        bodyBytesMax,
+        isDurable: manifest!.durability === "durable",
+      };
     }
     others.push(route.method);
   }

@@ -4,11 +4,16 @@
  * All agents share one origin with each other and with the API. So a reply can't leave the browser's sandbox, and can't
  * set anything that holds for the whole origin.
  */
-import { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, type Message } from "../../actors/index.ts";
+import {
+  GATEWAY_HEADERS,
+  HEADER_NAME,
+  HEADER_VALUE,
+  type Message,
+  STATUS_HEADER,
+} from "../../actors/index.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import type { AgentUrl } from "./find-route.ts";
 
-const STATUS_HEADER = "http-status";
 const POLICY_HEADER = "content-security-policy";
 const SANDBOX = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts";
 /** Headers that a browser applies to other paths of the origin too. They are not sent. */

@@ -1,0 +1,93 @@
+/** Writes a streamed response to its client, until it is complete, fails, or may no longer be read. */
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import { HEARTBEAT_MS } from "../http/server-sent-events.ts";
+import { withoutCause } from "../pipeline.ts";
+import type { ApiContext } from "../request.ts";
+import { problemOf } from "../rest/problem.ts";
+import type { RouteCall } from "./admit-to-route.ts";
+import { EventIds } from "./event-ids.ts";
+import type { ResponseHead } from "./response-head.ts";
+import type { StreamReader } from "./stream-reader.ts";
+
+/** Time for which a client may read nothing. */
+const STALL_MS_MAX = 30_000;
+/** Time for the client to read the last bytes before a failure breaks the connection. */
+const LAST_READ_MS = 5000;
+/** Time after `streamMs` in which the agent can end its stream by itself. */
+const END_GRACE_MS = 5000;
+
+export interface StreamedAnswer extends ResponseHead, Pick<RouteCall, "access" | "call"> {
+  readonly reader: StreamReader;
+  readonly streamMs: number;
+  /** Called once, when the response has ended. */
+  done(): void;
+}
+
+/** Rejects if the response is incomplete. The caller then destroys the connection, so that the client can tell. */
+export async function sendStream(
+  { pipeline, openCalls }: ApiContext,
+  answer: StreamedAnswer,
+  response: ServerResponse,
+): Promise<void> {
+  const { reader, streamMs, access, call } = answer;
+  const ids = isEventStream(answer)
+    ? new EventIds(reader.from.stream, reader.from.bytes)
+    : undefined;
+  const stopped = Promise.withResolvers<true>();
+  const end = (error?: CaxtonError): void => {
+    reader.close(error);
+    stopped.resolve(true);
+  };
+  const open = { isStream: true, end };
+  openCalls.add(open);
+  const unwatch = pipeline.watch(access, call, end);
+  const deadline = setTimeout(() => end(tooLong(streamMs)), streamMs + END_GRACE_MS);
+  const heartbeat = setInterval(() => {
+    if (ids?.isBetweenEvents === true) response.write(":\n\n");
+  }, HEARTBEAT_MS);
+  response.once("close", () => end());
+  if (response.closed || response.req.method === "HEAD") end();
+  try {
+    // The head shares a packet with the first bytes, if they are there.
+    response.writeHead(answer.status, answer.headers).cork();
+    response.flushHeaders();
+    process.nextTick(() => response.uncork());
+    for (let part; (part = await reader.next()) !== undefined;) {
+      const marked = ids?.add(part);
+      if (response.write(reader.isResumable ? (marked ?? part) : part)) continue;
+      const drained = Promise.race([once(response, "drain"), stopped.promise]);
+      if ((await withTimeout(STALL_MS_MAX, drained)) === undefined) {
+        throw new CaxtonError("SUBSCRIBER_TOO_SLOW");
+      }
+    }
+    response.end();
+  } catch (thrown) {
+    const error = asCaxtonError(thrown);
+    const problem = JSON.stringify(problemOf(withoutCause(error), call.origin.traceId));
+    const last = ids?.isBetweenEvents === true ? `event: error\ndata: ${problem}\n\n` : "";
+    await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
+    throw error;
+  } finally {
+    clearTimeout(deadline);
+    clearInterval(heartbeat);
+    unwatch();
+    openCalls.remove(open);
+    reader.close();
+    answer.done();
+  }
+}
+
+function isEventStream({ headers }: ResponseHead): boolean {
+  const isEvents = /^text\/event-stream/i.test(String(headers["content-type"]));
+  return isEvents && headers["content-encoding"] === undefined;
+}
+
+function tooLong(streamMs: number): CaxtonError {
+  return new CaxtonError(
+    "ASK_TIMEOUT",
+    `The response did not end within ${streamMs} ms (streamMs).`,
+  );
+}

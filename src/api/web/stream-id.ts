@@ -1,0 +1,27 @@
+/**
+ * The id of a stream: `stream.POSITION.SECRET`. Its parts are in the log after the position, so any node finds them without a lookup.
+ * The id of an event is the id of its stream, a dot, and the number of bytes of the body up to the event's end.
+ */
+import { randomBytes } from "node:crypto";
+import { STREAM_PREFIX } from "../../actors/index.ts";
+
+const SECRET_BYTES = 12;
+const ID = /^(stream\.([\w-]{1,40})\.[\w-]{16})(?:\.(\d{1,15}))?$/;
+
+export interface StreamOffset {
+  readonly stream: string;
+  readonly position: string;
+  /** Bytes of the body that the reader has. */
+  readonly bytes: number;
+}
+
+export function newStream(position: string): StreamOffset {
+  const secret = randomBytes(SECRET_BYTES).toString("base64url");
+  return { stream: `${STREAM_PREFIX}${position}.${secret}`, position, bytes: 0 };
+}
+
+/** Returns undefined if the text is the id of neither a stream nor one of its events. */
+export function parseStreamOffset(text: string | undefined): StreamOffset | undefined {
+  const [, stream, position = "", bytes = "0"] = ID.exec(text ?? "") ?? [];
+  return stream === undefined ? undefined : { stream, position, bytes: Number(bytes) };
+}
