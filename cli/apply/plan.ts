@@ -10,6 +10,7 @@ import type {
 import { type CaxtonClient, CaxtonError as ServerError } from "../../sdk/client-ts/index.ts";
 import { endingOf } from "../failure.ts";
 import { many, note } from "../output.ts";
+import { checkUploadSize } from "../upload-size.ts";
 import { writeError } from "../terminal.ts";
 import type { AccessManifest } from "./access-manifests.ts";
 import { manifestFiles, readAccessManifests, readDeclared } from "./manifest-files.ts";
@@ -78,6 +79,7 @@ export async function planSteps(
   const files = new Map<string, string>();
   return checkEach(declared, async ({ file, request }) => {
     if (process.stderr.isTTY) note(`checking ${file}`);
+    await checkUploadSize(client, request);
     const assumedNamespace = namespaceOf(request, access);
     const preview = await client.deploy({ ...request, dryRun: true, assumedNamespace });
     const agent = fullName(preview.agent!);

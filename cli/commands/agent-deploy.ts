@@ -63,6 +63,8 @@ async function deploy(
   waits: boolean,
 ): Promise<void> {
   if (request.dryRun === true) await requireDryRuns(client, "--dry-run");
+  const { checkUploadSize } = await import("../upload-size.ts");
+  await checkUploadSize(client, request);
   const { deployPatiently, waitForRollout } = await import("../rollout-wait.ts");
   const answer = await (waits ? deployPatiently(client, request) : client.deploy(request));
   const headline = headlineOf(answer, request.dryRun === true);

@@ -108,3 +108,4 @@ export {
 } from "./partition/state/routed-sends.ts";
 export type { ObservedAgent, Peaks, ProcessPeaks } from "./contract/observations.ts";
 export type { AgentLimits } from "./agent/manifest.ts";
+export { checkSourceBytes, sourceBytes } from "./deploy/size-refusals.ts";

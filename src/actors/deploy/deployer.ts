@@ -10,6 +10,7 @@ import {
 import { firstWebSetting } from "../agent/http-routes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { namedMemoryPages } from "../../base/size-advice.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
@@ -28,6 +29,7 @@ import type { AgentManifest } from "../agent/manifest.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { BuildOutcome, BuildRequest } from "./pipeline/build.ts";
+import { buildRefusal } from "./size-refusals.ts";
 import { differences } from "./differences.ts";
 import type { NamespaceRegistry } from "./namespace-registry.ts";
 import { compileNamespace } from "../agent/namespace.ts";
@@ -120,14 +122,20 @@ export class Deployer {
       .some(
         ({ agent, sourceSha256 }) => agent === fullName(manifest) && sourceSha256 === undefined,
       );
-    const outcome = await builds.run({ source, manifest, limits, deployedVersion, wantsBundles });
+    const stable = before && registry.revision(before.revision);
+    const hasDefault = stable?.manifest.limits.memoryPagesMax === manifest.limits.memoryPagesMax;
+    const outcome = await builds.run({
+      ...{ source, manifest, limits, deployedVersion, wantsBundles },
+      choosesMemory: namedMemoryPages(request.manifest) === undefined,
+      sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
+    });
     switch (outcome.kind) {
       case "refused":
-        throw new CaxtonError(outcome.code, undefined, { findings: outcome.findings });
+        throw buildRefusal(request, limits, outcome);
       case "unchanged":
         return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
       case "built":
-        return controller.alone(() => this.register(request, manifest, outcome));
+        return controller.alone(() => this.register(request, outcome));
     }
   }
 
@@ -153,8 +161,7 @@ export class Deployer {
 
   private async register(
     request: DeployRequest,
-    manifest: AgentManifest,
-    { built, stages }: BuildOutcome & { kind: "built" },
+    { built, stages, manifest }: BuildOutcome & { kind: "built" },
   ): Promise<Deployed> {
     const { registry, controller, rollouts } = this.ports;
     const { source } = request;

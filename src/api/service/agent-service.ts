@@ -1,4 +1,10 @@
-import { rolloutWarnings, routeWarnings, SOURCE_LANGUAGES } from "../../actors/index.ts";
+import {
+  checkSourceBytes,
+  sourceBytes,
+  rolloutWarnings,
+  routeWarnings,
+  SOURCE_LANGUAGES,
+} from "../../actors/index.ts";
 import type { DeployRequest, DeploySource, SourceLanguage } from "../../actors/index.ts";
 import { CaxtonError, type Finding, shorten } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
@@ -94,12 +100,7 @@ function checkedSource(api: ApiContext, request: DeployAgentRequest): DeploySour
   }
   const source = deploySource(request, findings);
   refuse(findings);
-  const bytes = sourceBytes(source);
-  const { moduleBytesMax } = api.config.current.limits;
-  if (bytes > moduleBytesMax) {
-    const text = `${bytes} bytes; limits.moduleBytesMax is ${moduleBytesMax}.`;
-    throw new CaxtonError("MODULE_TOO_LARGE", `The module or bundle has ${text}`);
-  }
+  checkSourceBytes({ source, manifest: request.manifest }, api.config.current.limits);
   return source;
 }
 
@@ -173,11 +174,4 @@ function bundleFindings(bundle: SourceBundle): Finding[] {
     findings.push({ at: "bundle.files", message: `"${shown}" is not a path inside the bundle` });
   }
   return findings;
-}
-
-function sourceBytes(source: DeploySource): number {
-  if (source.kind === "module") return source.bytes.length;
-  let bytes = 0;
-  for (const [path, text] of source.files) bytes += path.length + Buffer.byteLength(text);
-  return bytes;
 }

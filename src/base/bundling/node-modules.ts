@@ -31,6 +31,10 @@ const PROVIDED = new Set([...LIBRARY_MODULES, ...OWN_MODULES]);
 /** The import that defines the globals of Node.js. The bundler adds it where a program uses one of them. */
 export const NODE_GLOBALS = "caxton:node-globals";
 
+/** Matches the files of packages that need `process` as a global. Other packages would take it as a sign of Node.js. */
+const NEEDS_PROCESS = /[\\/]node_modules[\\/]@mastra[\\/].*\.m?js$/;
+const PROCESS_GLOBAL = "caxton:process-global";
+
 /** Declares a browser global. The library needs it. */
 const BROWSER = 'const navigator = { language: "en" };';
 
@@ -54,6 +58,16 @@ export function nodeModules(folder: string, absent: ReadonlySet<string>): Plugin
     name: "node-modules",
     setup(build) {
       build.onResolve({ filter: new RegExp(`^${NODE_GLOBALS}$`) }, () => ownFile("globals.ts"));
+      build.onResolve({ filter: new RegExp(`^${PROCESS_GLOBAL}$`) }, () => ({
+        ...ownFile("process-global.ts"),
+        sideEffects: true,
+      }));
+      build.onLoad({ filter: NEEDS_PROCESS, namespace: "file" }, async ({ path }) => {
+        const text = await readFile(path, "utf8");
+        // The import adds no line, so that stack traces stay right.
+        const usesProcess = /\bprocess\./.test(text) && !text.startsWith("#!");
+        return usesProcess ? { contents: `import "${PROCESS_GLOBAL}";${text}` } : undefined;
+      });
       build.onResolve({ filter: /.*/, namespace: NODE }, ({ path, importer }) => {
         if (path.startsWith(".")) return fileAt(new URL(path, importer).href);
         const name = nameOf(path);

@@ -30,6 +30,13 @@ export const AGENT_ERRORS = define({
     text: "The build of the agent took more processor time or memory than the server allows.",
     hint: "Deploy less code at once, or raise limits.buildCpuMsMax or limits.buildMemoryBytesMax.",
   },
+  LIMITS_TOO_LOW: {
+    grpc: "INVALID_ARGUMENT",
+    http: 422,
+    retryable: false,
+    text: "The program needs higher limits than its manifest has.",
+    hint: "Raise them as the details say, or import less.",
+  },
   MODULE_TOO_LARGE: {
     grpc: "INVALID_ARGUMENT",
     http: 413,

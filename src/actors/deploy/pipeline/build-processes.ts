@@ -90,7 +90,7 @@ export class BuildProcesses {
       const process = idle ?? this.#start();
       const interpreter = idle === undefined ? this.#interpreter : undefined;
       const outcome = await process.build({ ...request, interpreter });
-      this.#interpreter = interpreterOf(request, outcome) ?? this.#interpreter;
+      this.#interpreter = interpreterOf(outcome) ?? this.#interpreter;
       if (process.isReusable) this.#idle.push(process);
       else void process.end();
       return outcome;
@@ -130,11 +130,9 @@ export class BuildProcesses {
   }
 }
 
-function interpreterOf(
-  { manifest: { limits } }: BuildRequest,
-  outcome: BuildOutcome,
-): Interpreter | undefined {
+function interpreterOf(outcome: BuildOutcome): Interpreter | undefined {
   if (outcome.kind !== "built") return undefined;
+  const { limits } = outcome.manifest;
   const { guestKind, module, sourceMap } = outcome.built.code;
   return sourceMap === undefined ? undefined : { guestKind, limits, module };
 }

@@ -16,6 +16,7 @@ import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
 import type { GuestKind } from "../../wasm/guest-adapters.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
 import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
+import type { MemoryChoice } from "./program-trial.ts";
 import { keepInterpreter } from "./static-stage.ts";
 
 export interface BuildRequest {
@@ -24,6 +25,10 @@ export interface BuildRequest {
   readonly limits: NodeLimits;
   /** The version that the agent runs now. A build of the same version ends early. */
   readonly deployedVersion: string | undefined;
+  /** Whether the manifest leaves the memory of a program to the node. */
+  readonly choosesMemory?: boolean;
+  /** Hash of the source that the agent runs with the default memory. "" if an earlier release has stored none. */
+  readonly sourceWithDefault?: string | undefined;
   /** Whether the agent has revisions that an earlier release has built. */
   readonly wantsBundles?: boolean;
   /**
@@ -54,7 +59,13 @@ export interface BuiltCode {
 
 export type BuildOutcome =
   | { readonly kind: "unchanged" }
-  | { readonly kind: "built"; readonly built: BuiltCode; readonly stages: readonly DeployStage[] }
+  | {
+      readonly kind: "built";
+      readonly built: BuiltCode;
+      readonly stages: readonly DeployStage[];
+      /** The manifest of the request, with the memory that the node has chosen. */
+      readonly manifest: AgentManifest;
+    }
   | {
       readonly kind: "refused";
       readonly code: ErrorCode;
@@ -73,7 +84,9 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   }
   const { original, module, program, bundle } = compiled;
   if (versionOf(original, manifest) === request.deployedVersion) return { kind: "unchanged" };
-  const outcome = deployPipeline(module, manifest.limits, limits, program);
+  const sourceSha256 = hash("sha256", bundle ?? contentOf(request.source));
+  const memoryChoice = memoryChoiceOf(request, sourceSha256);
+  const outcome = deployPipeline(module, manifest.limits, { ...limits, memoryChoice }, program);
   if (!outcome.passed) {
     const { code, findings } = outcome.refusal;
     return { kind: "refused", code, findings };
@@ -83,9 +96,17 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
     bytes: Buffer.byteLength(form),
     sha256: hash("sha256", form),
   }));
-  const sourceSha256 = hash("sha256", bundle ?? contentOf(request.source));
   const built = { original, code: outcome.code, sourceSha256, bundles };
-  return { kind: "built", built, stages: outcome.stages };
+  const { stages, memoryPagesMax } = outcome;
+  const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax } };
+  return { kind: "built", built, stages, manifest: chosen };
+}
+
+/** A source that runs with the default memory keeps it, and so its version. */
+function memoryChoiceOf(request: BuildRequest, sourceSha256: string): MemoryChoice {
+  if (request.choosesMemory !== true) return "fixed";
+  const { sourceWithDefault } = request;
+  return sourceWithDefault === "" || sourceWithDefault === sourceSha256 ? "needed" : "ample";
 }
 
 function earlierForms(bundle: string): string[] {

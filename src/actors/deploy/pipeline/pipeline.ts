@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { systemClock, type Clock } from "../../../base/clock.ts";
 import { CaxtonError, type ErrorCode, type Finding } from "../../../base/errors.ts";
+import { PAGE_BYTES } from "../../../base/size-advice.ts";
 import type { DeployStage, DeployStageName } from "../../contract/kernel.ts";
 import type { AgentLimits } from "../../agent/manifest.ts";
 import { OPTIONAL_EXPORTS } from "../../wasm/host/abi-exports.ts";
@@ -13,8 +14,14 @@ import { type GuestKind, mapTrace } from "../../wasm/guest-adapters.ts";
 import { encodeDelta } from "../../wasm/memory-delta.ts";
 import type { ModuleInfo } from "../../wasm/rewrite/module-info.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
+import { withMemoryLimit } from "../../wasm/rewrite/memory-limit.ts";
+import { type Trial, type TrialLimits, tryProgram } from "./program-trial.ts";
 import { runSandbox } from "./sandbox.ts";
-import { SANDBOX_ALLOC_BYTES, type SandboxObservation } from "./sandbox-protocol.ts";
+import {
+  SANDBOX_ALLOC_BYTES,
+  type SandboxObservation,
+  type SandboxRequest,
+} from "./sandbox-protocol.ts";
 import { runStaticStage } from "./static-stage.ts";
 
 export type DeployAgentLimits = Pick<
@@ -22,7 +29,7 @@ export type DeployAgentLimits = Pick<
   "memoryPagesMax" | "tableElementsMax" | "callDepthMax" | "fuelPerMessage" | "fuelPerDeployment"
 >;
 
-export interface DeployNodeLimits {
+export interface DeployNodeLimits extends TrialLimits {
   readonly moduleBytesMax: number;
 }
 
@@ -64,6 +71,8 @@ export type DeployOutcome =
       readonly passed: true;
       readonly stages: readonly DeployStage[];
       readonly code: DeployedCode;
+      /** The manifest's limit, or a higher one that the node has chosen. */
+      readonly memoryPagesMax: number;
     }
   | {
       readonly passed: false;
@@ -72,12 +81,6 @@ export type DeployOutcome =
       /** The error for the client that deploys the agent. It contains all findings. */
       readonly refusal: CaxtonError;
     };
-
-const PAGE_BYTES = 65_536;
-const LARGE_PROGRAM_BYTES = 1 << 20;
-/** Python needs more memory for the same text. */
-const LARGE_PYTHON_BYTES = 1 << 18;
-const COMPILER_PAGES = 1024;
 
 /** Export names of the functions that export and import an actor's state. The names depend on the kind of guest. */
 const EXPORTING = ["caxton_export_state", "export-state", "exportState"];
@@ -100,50 +103,50 @@ export function deployPipeline(
     stage: DeployStageName,
     findings: readonly Finding[],
     facts: Readonly<Record<string, string>>,
+    passed = findings.length === 0,
   ): boolean => {
     const nowMs = clock.monotonicMs();
-    const passed = findings.length === 0;
     stages.push({ stage, passed, durationMs: nowMs - sinceMs, findings, facts });
     sinceMs = nowMs;
     return passed;
   };
 
-  const { findings, module, guestKind } = runStaticStage(
-    bytes,
-    { ...agent, ...node },
-    program?.guestKind,
-  );
-  finish("static", findings, staticFacts(bytes, module));
-  if (module === undefined) {
+  const {
+    findings,
+    module: checked,
+    guestKind,
+  } = runStaticStage(bytes, { ...agent, ...node }, program?.guestKind);
+  finish("static", findings, staticFacts(bytes, checked));
+  if (checked === undefined) {
     const code = bytes.length > node.moduleBytesMax ? "MODULE_TOO_LARGE" : "INVALID_MODULE";
     return refuse(stages, code, findings);
   }
-  // If an actor's memory can't be restored from an image (`replayOnly`), each instance runs the module's initialisation
-  // itself, with the fuel of one message.
-  const fuelLimit = module.info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";
-  const seen = runSandbox({
-    bytes: module.bytes,
+  const { seen, memoryPagesMax, ...trial } = trialOf(
+    checked,
     guestKind,
-    program: program?.text,
-    compiler: program && compilerFor(program, bytes, { ...agent, ...node }),
-    globals: module.info.mutableGlobals.map(({ exportName }) => exportName),
-    fuel: agent[fuelLimit],
-    fuelLimit,
-    callDepthMax: agent.callDepthMax,
-  });
-  const sandbox = sandboxFindings(seen, program);
+    { ...agent, ...node },
+    program,
+  );
+  const sandbox = [...sandboxFindings(seen, program), ...trial.findings];
   if (!finish("sandbox", sandbox, sandboxFacts(seen))) {
-    return refuse(stages, "INVALID_MODULE", sandbox);
+    return refuse(
+      stages,
+      seen.failure === undefined ? "LIMITS_TOO_LOW" : "INVALID_MODULE",
+      sandbox,
+    );
   }
+  const module = withPages(checked, agent.memoryPagesMax, memoryPagesMax);
   const contract = contractFindings(seen);
   if (!finish("contract", contract, contractFacts(module.info, guestKind))) {
     return refuse(stages, "INVALID_MODULE", contract);
   }
-  finish("resources", [], resourceFacts(module.info, seen));
+  const notes = memoryNotes(agent.memoryPagesMax, memoryPagesMax, seen);
+  finish("resources", notes, resourceFacts(module.info, seen), true);
   const exported = seen.exports ?? program?.exports ?? module.info.exports.map(({ name }) => name);
   return {
     passed: true,
     stages,
+    memoryPagesMax,
     code: {
       module,
       guestKind,
@@ -158,20 +161,42 @@ export function deployPipeline(
   };
 }
 
-/**
- * Returns the interpreter with a higher memory limit, for compiling a large program. Returns undefined if the program
- * is not large. Compiling needs more memory than running, because the compiler keeps the program's text and bytecode at
- * the same time.
- */
-function compilerFor(
-  { text, guestKind }: AgentProgram,
-  bytes: Uint8Array,
+/** Changes the limit of an interpreter without rewriting it again. */
+function withPages(
+  { bytes, info }: RewrittenModule,
+  before: number,
+  pagesMax: number,
+): RewrittenModule {
+  if (pagesMax === before) return { bytes, info };
+  const memory = { ...info.memory!, pagesMax };
+  return { bytes: withMemoryLimit(bytes, before, pagesMax), info: { ...info, memory } };
+}
+
+/** Tells the author of a limit that the node has chosen. */
+function memoryNotes(before: number, pagesMax: number, seen: SandboxObservation): Finding[] {
+  if (pagesMax === before) return [];
+  const message = `is ${pagesMax}, because the manifest sets none and the program starts with ${seen.memoryBytes! / PAGE_BYTES} pages`;
+  return [{ at: "limits.memoryPagesMax", message }];
+}
+
+function trialOf(
+  { bytes, info }: RewrittenModule,
+  guestKind: GuestKind,
   limits: DeployAgentLimits & DeployNodeLimits,
-): Uint8Array | undefined {
-  const largeBytes = guestKind === "python" ? LARGE_PYTHON_BYTES : LARGE_PROGRAM_BYTES;
-  if (text.length < largeBytes) return undefined;
-  const memoryPagesMax = Math.max(limits.memoryPagesMax, COMPILER_PAGES);
-  return runStaticStage(bytes, { ...limits, memoryPagesMax }, guestKind).module?.bytes;
+  program: AgentProgram | undefined,
+): Trial {
+  // If an actor's memory can't be restored from an image (`replayOnly`), each instance runs the module's initialisation
+  // itself, with the fuel of one message.
+  const fuelLimit = info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";
+  const { callDepthMax, memoryPagesMax } = limits;
+  const request: SandboxRequest = {
+    ...{ bytes, guestKind, callDepthMax, memoryPagesMax, fuelLimit },
+    program: program?.text,
+    globals: info.mutableGlobals.map(({ exportName }) => exportName),
+    fuel: limits[fuelLimit],
+  };
+  if (program !== undefined) return tryProgram(request, limits);
+  return { seen: runSandbox(request), memoryPagesMax, findings: [] };
 }
 
 function templateOf(

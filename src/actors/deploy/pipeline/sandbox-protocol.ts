@@ -12,10 +12,13 @@ export interface SandboxRequest {
   readonly program: Uint8Array | undefined;
   /** The module that compiles the program; undefined if the module in `bytes` compiles it. */
   readonly compiler?: Uint8Array | undefined;
+  /** The program, as an earlier run has compiled it. */
+  readonly bytecode?: Uint8Array | undefined;
   readonly fuel: number;
   /** Name of the limit in the manifest from which `fuel` is taken. */
   readonly fuelLimit: "fuelPerDeployment" | "fuelPerMessage";
   readonly callDepthMax: number;
+  readonly memoryPagesMax: number;
 }
 
 export type SandboxStep =
@@ -31,11 +34,14 @@ export interface SandboxFailure {
   readonly step: SandboxStep;
   readonly reason: string;
   readonly hint: string;
+  /** Set if a higher limit may let the step succeed. */
+  readonly lacks?: "memory" | "fuel" | undefined;
 }
 
 /** Results of running the module. If a step fails, the results of later steps are missing. */
 export interface SandboxObservation {
   readonly failure?: SandboxFailure;
+  readonly bytecode?: Uint8Array | undefined;
   readonly fuelInitialize?: number;
   /** The changes that initialisation made to the memory of a new instance. */
   readonly template?: MemoryDelta;

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { setFlagsFromString } from "node:v8";
 import { ensureError } from "../../../base/errors.ts";
+import { PAGE_BYTES } from "../../../base/size-advice.ts";
 import { START_FUEL } from "../../wasm/host/guest-adapter.ts";
 import { WasmInstance } from "../../wasm/instance.ts";
 import { deltaOf } from "../../wasm/memory-delta.ts";
@@ -25,6 +26,8 @@ import {
  * limits.bundleBytesMax and the limits of the build process already limit the work.
  */
 const INTERPRETER_FUEL = 10n ** 15n;
+
+const FULL_SHARE = 0.85;
 
 /** Compiled interpreters, keyed by their bytes. Many programs run in the same interpreter. */
 const compiled = new WeakMap<Uint8Array, WebAssembly.Module>();
@@ -60,7 +63,9 @@ class Sandbox {
     try {
       const { request } = this;
       const module = this.step("compile", () => compileModule(request));
-      const program = request.program && this.compileProgram(module, request.program);
+      const program =
+        request.bytecode ?? (request.program && this.compileProgram(module, request.program));
+      seen = { bytecode: program };
       const [instance, host] = this.instantiate(module);
       const fresh = instance.image().pages;
       this.step("initialize", () => {
@@ -99,15 +104,17 @@ class Sandbox {
       const described = this.step("migrations", () => instance.adapter.exportState(DESCRIBE));
       return { ...seen, migrations: described && parseDescription(described) };
     } catch (error) {
-      if (error instanceof StepFailed) return { ...seen, failure: error.failure };
-      throw error;
+      if (!(error instanceof StepFailed)) throw error;
+      return { memoryBytes: this.instance?.memoryBytes ?? 0, ...seen, failure: error.failure };
     }
   }
 
   /** Compiles the program in a separate instance, so that data of the compiler does not become part of the template. */
   private compileProgram(module: WebAssembly.Module, program: Uint8Array): Uint8Array | undefined {
     const { compiler } = this.request;
-    const [instance] = this.instantiate(compiler ? new WebAssembly.Module(compiler) : module);
+    const [instance] = this.instantiate(
+      compiler ? compileModule({ ...this.request, bytes: compiler }) : module,
+    );
     return this.step("program", () => {
       instance.initialize(INTERPRETER_FUEL);
       return instance.adapter.compile?.(program);
@@ -149,6 +156,7 @@ class Sandbox {
       return {
         reason: `it used all its fuel (${limit} is ${request.fuel})`,
         hint: `Do less before the first message, or raise ${limit} in the manifest.`,
+        lacks: "fuel",
       };
     }
     if (instance !== undefined && instance.depth() > request.callDepthMax) {
@@ -159,13 +167,17 @@ class Sandbox {
     }
     if (/out of memory|MemoryError/.test(error.message)) {
       const hint = "Import less, or raise limits.memoryPagesMax in the manifest.";
-      return { reason: "it used all its memory", hint };
+      return { reason: "it used all its memory", hint, lacks: "memory" };
     }
     if (step === "migrations") return { reason: error.message, hint: "See docs/releases.md." };
     if (request.program !== undefined) {
       const isSyntax = /^(Syntax|Indentation|Tab)Error:/.test(error.message);
       const hint = "The top level runs once, at deployment: without a message, state or effects.";
-      return { reason: error.message, hint: isSyntax ? "" : hint };
+      // Packages report a failed allocation in their own ways, and compiled ones trap.
+      const isFull =
+        (instance?.memoryBytes ?? 0) > FULL_SHARE * request.memoryPagesMax * PAGE_BYTES;
+      const lacks = isFull && !isSyntax ? "memory" : undefined;
+      return { reason: error.message, hint: isSyntax ? "" : hint, lacks };
     }
     return {
       reason: error.message,
