@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks format, lint and types of the Python that carries variables. Installs its tools into .cache/ at the first run.
+# Checks format, lint and types of the typed parts of the Python runtime. Installs its tools into .cache/ at the first run.
 set -eu
 cd "$(dirname "$0")/../sdk/python"
 
@@ -11,6 +11,7 @@ if [ "$(cat $environment/installed 2>/dev/null)" != "$tools" ]; then
   $environment/bin/pip install --quiet --disable-pip-version-check $tools
   echo "$tools" >$environment/installed
 fi
-$environment/bin/ruff format --check --no-cache runtime/caxton/upgrade
-$environment/bin/ruff check --no-cache runtime/caxton/upgrade
-$environment/bin/mypy --cache-dir $environment/cache runtime/caxton/upgrade
+set -- runtime/caxton/upgrade runtime/caxton/adapters runtime/caxton/json_values.py
+$environment/bin/ruff format --check --no-cache "$@"
+$environment/bin/ruff check --no-cache "$@"
+$environment/bin/mypy --cache-dir $environment/cache "$@"

@@ -5,7 +5,8 @@ from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping
 from logging import Logger
 from typing import Any, NamedTuple
 
-# A str is sent as text/plain, bytes as application/octet-stream, and anything else as application/json.
+# A str is sent as text/plain, bytes as application/octet-stream, and anything else as application/json. That may have
+# dataclasses, pydantic models, enums, sets, dates, UUIDs and Decimals.
 Content = Any
 
 def address(namespace: str, agent: str, key: str) -> str:
@@ -22,6 +23,9 @@ class AskError(Exception):
 
 class TerminalError(Exception):
     """Rejects a message for good. It is not retried, and the sender gets the text."""
+
+def is_interrupted(error: BaseException) -> bool:
+    """Whether a crash or a broken connection has cut a call or a stream (OUTCOME_UNKNOWN), however a package has wrapped it."""
 
 class Message:
     """A message that the agent receives."""

@@ -1,15 +1,5 @@
 /** Deployments of agents in Python that have no code to save or load anything, on a real server. */
-import { execFileSync } from "node:child_process";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -19,6 +9,7 @@ import { type Outcome, runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { oneLine, shown, stepsOf, Terminal } from "../support/terminal.ts";
 import { manifest } from "../support/wire.ts";
+import { installedPackages } from "./installed-packages.ts";
 
 const CONVERSATIONS = 200;
 const PACKAGES = ["attrs==26.1.0", "pydantic==1.10.27", "typing_extensions==4.16.0"];
@@ -145,25 +136,6 @@ test("conversations live through a week of ordinary changes", { timeout: 300_000
   expect(await ask("chat/waiting")).toBe("2 Be brief. waiting with free");
 });
 
-/** Returns a folder with PACKAGES. Installs them at the first run. */
-function installedPackages(): string {
-  const target = join(import.meta.dirname, "../../.cache/python-packages", PACKAGES.join());
-  if (existsSync(target)) return target;
-  const partial = `${target}.${process.pid}`;
-  execFileSync("python3", [
-    "-m",
-    "pip",
-    "install",
-    "--quiet",
-    "--no-deps",
-    "--target",
-    partial,
-    ...PACKAGES,
-  ]);
-  renameSync(partial, target);
-  return target;
-}
-
 const models = (more: string): string => `
 import attrs, pydantic
 from shop import cart
@@ -185,7 +157,7 @@ def handle(message, ctx):
 test("objects of attrs and pydantic get new fields, also with a client that does not name the author's files", async () => {
   const home = join(folder, "models");
   mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
-  symlinkSync(installedPackages(), join(home, ".venv/lib/python3/site-packages"));
+  symlinkSync(installedPackages(PACKAGES), join(home, ".venv/lib/python3/site-packages"));
   mkdirSync(join(home, "shop"));
   writeFileSync(join(home, "shop/__init__.py"), "cart = []");
   expect(await deploy("models", models(""), "{limits: {memoryPagesMax: 512}}")).toMatchObject({

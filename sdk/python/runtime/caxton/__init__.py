@@ -2,11 +2,11 @@
 
 from .address import address
 from .context import Context, current_context
-from .errors import AskError, TerminalError
+from .errors import AskError, TerminalError, is_interrupted
 from .http import Response
 from .message import Message
 
-__all__ = ["AskError", "Context", "Message", "Response", "TerminalError", "address", "current_context"]
+__all__ = ["AskError", "Context", "Message", "Response", "TerminalError", "address", "current_context", "is_interrupted"]
 
 
 def __getattr__(name: str) -> type:

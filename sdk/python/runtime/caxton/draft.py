@@ -3,6 +3,7 @@
 import json
 
 from . import codes
+from .json_values import json_value
 
 _OPTIONS = {
     "conversation_id": codes.TAG_CONVERSATION_ID,
@@ -20,7 +21,7 @@ def encoded(content) -> tuple[int, bytes]:
     if isinstance(content, (bytes, bytearray, memoryview)):
         return codes.OCTETS, bytes(content)
     try:
-        text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+        text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=json_value)
     except (TypeError, ValueError, RecursionError) as error:
         error.add_note(f"(This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)")
         raise

@@ -1,5 +1,7 @@
 """The errors that agents catch and raise."""
 
+from collections.abc import Iterator
+
 
 class AskError(Exception):
     """An ask got no reply. `code` says why, such as ASK_TIMEOUT: see docs/errors.md."""
@@ -19,3 +21,20 @@ class HandlerEnded(AskError):
 
     def __init__(self):
         super().__init__("AGENT_FAILED", "this handler has failed: what is left of it can have no effects")
+
+
+def is_interrupted(error: BaseException) -> bool:
+    """Whether a crash or a broken connection has cut a call or a stream, however a package has wrapped the error."""
+    return any(isinstance(cause, AskError) and cause.code == "OUTCOME_UNKNOWN" for cause in causes_of(error))
+
+
+def causes_of(error: BaseException) -> Iterator[BaseException]:
+    """Yields the error and all that have led to it, also those that `raise ... from None` hides."""
+    seen: set[int] = set()
+    todo: list[BaseException | None] = [error]
+    while todo:
+        one = todo.pop()
+        if one is not None and id(one) not in seen:
+            seen.add(id(one))
+            yield one
+            todo += (one.__context__, one.__cause__, *(one.exceptions if isinstance(one, BaseExceptionGroup) else ()))

@@ -7,6 +7,7 @@ from typing import Any
 from . import codes
 from .draft import encoded
 from .errors import AskError
+from .json_values import json_value
 
 _SERVER = re.compile(r"https?://([^/?@]{1,256})(?:[/?]|$)")
 _LINE_END = re.compile(r"[\r\n]")
@@ -18,7 +19,7 @@ _BODY_URL = "caxton:request"
 class Response:
     """The response to `ctx.fetch`, or one that a handler returns for the request of a route."""
 
-    __slots__ = ("_drop", "_is_taken", "_read", "_source", "content", "headers", "status")
+    __slots__ = ("_drop", "_head", "_is_taken", "_read", "_source", "content", "headers", "status")
 
     def __init__(self, content: Any = b"", *, status: int = 200, headers: Any = (), content_type: str | None = None) -> None:
         """An async iterator as `content` is streamed. `headers` is a mapping, or pairs that may repeat a name."""
@@ -40,8 +41,8 @@ class Response:
         """`read` requests the rest of a response that arrives in parts, and `drop` ends it."""
         self = cls()
         self._read, self._drop = read, drop
-        head, _, self.content = message.partition(b"\r\n\r\n")
-        first, *lines = head.decode("latin-1").split("\r\n")
+        self._head, _, self.content = message.partition(b"\r\n\r\n")
+        first, *lines = self._head.decode("latin-1").split("\r\n")
         self.status = int(first.split(" ")[1])
         self.headers = {}
         for line in lines:
@@ -161,7 +162,7 @@ def request(url: str, method: str, headers: dict | None, body, json) -> tuple[st
         raise ValueError(f"fetch can't call {url!r}: give the whole URL, such as https://example.com/")
     fields = {str(name).lower(): str(value) for name, value in (headers or {}).items()}
     if json is not None:
-        body = json_module.dumps(json, allow_nan=False)
+        body = json_module.dumps(json, allow_nan=False, default=json_value)
         fields.setdefault("content-type", "application/json")
     content = body.encode() if isinstance(body, str) else bytes(memoryview(body or b""))
     lines = [f"{method.upper()} {url} HTTP/1.1"]

@@ -87,6 +87,9 @@ class Loop(asyncio.AbstractEventLoop):
     def create_task(self, coro, *, name=None, context=None, **options):
         return asyncio.Task(coro, loop=self, name=name, context=context)
 
+    def get_task_factory(self):
+        return None
+
     def get_exception_handler(self):
         return self._exception_handler
 

@@ -10,7 +10,7 @@ from asyncio import events
 
 import _caxton
 
-from . import codes, handlers, standard
+from . import adapters, codes, handlers, standard
 from .context import Context
 from .failure import REFUSED, how_failed, release_reserve
 from .message import Message
@@ -62,6 +62,7 @@ def _start(_):
         if asyncio.iscoroutinefunction(getattr(_agent, name, None)):
             raise TypeError(f"{name} must not be async")
     _migrations = migrations_of(_agent)
+    adapters.after_top_level()
     initial.start(_agent.migrations if _migrations else ABSENT)
     # The collector would write to each object, so that an actor's image had most of the memory.
     gc.collect()
@@ -130,6 +131,7 @@ _entry = sys.modules["_caxton_boot"].Program.entry
 events._set_running_loop(handlers.loop)
 sys.set_asyncgen_hooks(finalizer=handlers.loop.finish_generator)
 standard.install()
+adapters.install()
 files.install(initial.add_late)
 for number, function in (
     (_FAILED, _fail),

@@ -3,11 +3,11 @@
 import importlib
 from collections import namedtuple
 from collections.abc import Callable, Container, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, cast
 
-from .fields import COMPUTED, REQUIRED, Default, fields_of, private_prefix
+from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
 from .files import assigned, files, is_own, mentioned
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
 
@@ -42,6 +42,8 @@ class _Plan:
         self.removed: dict[int, str] = {}
         self.defaults: dict[str, Default] = {}
         self.is_plain = False
+        # For a model of pydantic 2: the new name of each field that has lost its own.
+        self.renamed: dict[str, str | None] | None = None
 
 
 class Classes:
@@ -55,6 +57,7 @@ class Classes:
         self.old_assigned: Container[str] = ()
         # The old name of each class, and its old fields with their defaults.
         self._before: dict[type, tuple[str, dict[str, Any]]] = {}
+        self._models: list[tuple[Any, dict[str, str | None]]] = []
         self._plans: dict[tuple[type, tuple[str, ...]], _Plan] = {}
         # By the id of an object: the object, and its values in fields that its class no longer has. A space in front of a
         # name marks a value that is no loss.
@@ -87,8 +90,12 @@ class Classes:
         return found.popitem()[1] if len(found) == 1 else ABSENT
 
     def find_class(self, recipe: list[Any]) -> type:
-        _, file, module, name, base, fields = recipe
+        _, file, module, name, base, fields, *arguments = recipe
         cls = self.find(file, module, name)
+        if arguments and not any(is_stand_in(one) or type(one) is Missing for one in arguments):
+            # The class may no longer be generic.
+            with suppress(TypeError):
+                cls = cls[*arguments]
         if isinstance(cls, type):
             shape = shapes[cls]
             if shape.base is base or (base is tuple and fields and shape.kind == OBJECT):
@@ -97,7 +104,7 @@ class Classes:
         return self._stand_in(recipe)
 
     def _stand_in(self, recipe: list[Any]) -> type:
-        _, _, module, name, base, fields = recipe
+        _, _, module, name, base, fields, *_ = recipe
         if base is tuple and fields:
             base = cast(Any, namedtuple)("Old", fields, rename=True)
         values = {"_caxton_class": recipe, "__module__": module, "__qualname__": name}
@@ -128,11 +135,18 @@ class Classes:
         plan = self._plans.get((type(target), names)) or self._plan(type(target), names)
         if plan.is_plain:
             any(map(partial(object.__setattr__, target), names, values))
-            return
-        for name, value in self._adapted(target, plan, values).items():
-            set_attribute(target, name, value)
-        for name, default in plan.defaults.items():
-            set_attribute(target, name, default(target))
+        else:
+            for name, value in self._adapted(target, plan, values).items():
+                set_attribute(target, name, value)
+            for name, default in plan.defaults.items():
+                set_attribute(target, name, default(target))
+        if plan.renamed is not None:
+            self._models.append((target, plan.renamed))
+
+    def complete_models(self) -> None:
+        """Call it when all objects are filled."""
+        while self._models:
+            complete_model(*self._models.pop())
 
     def initial_attributes(self, target: Any, before: dict[str, Any]) -> dict[str, Any]:
         """Adapts the attributes that an object had after the old top level. The fields that are new count as unchanged."""
@@ -217,6 +231,8 @@ class Classes:
                 self.doubtful.add(cls)
         is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
         plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described and "__dict__" not in names
+        if is_model(cls) and (not plan.is_plain or has_side_values(cls)):
+            plan.renamed = {old: new for old, new in zip(names, plan.names, strict=True) if old != new}
         return plan
 
     @contextmanager

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from .files import instructions, is_own
-from .shapes import ATOMS, shapes
+from .shapes import ATOMS, attributes_of, shapes
 
 # Makes the default of a field for an object.
 Default = Callable[[Any], Any]
@@ -23,6 +23,9 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
     if issubclass(cls, tuple):
         defaults = getattr(cls, "_field_defaults", {})
         return {name: _constant(defaults[name]) if name in defaults else REQUIRED for name in getattr(cls, "_fields", ())}
+    if is_model(cls):
+        declared = {name: _model_default(field) for name, field in cls.__pydantic_fields__.items()}
+        return dict.fromkeys(shapes[cls].slots, OPTIONAL) | declared
     if not is_own(cls):
         return {}
     fields: dict[str, Default | str] = dict.fromkeys(shapes[cls].slots, OPTIONAL)
@@ -33,7 +36,9 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
         for method in ("__init__", "__post_init__", "__attrs_post_init__"):
             fields.update(_assigned_by(vars(one).get(method)))
     for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
-        if field.default is not dataclasses.MISSING:
+        if field.name in getattr(cls, "__pydantic_fields__", ()) and field.init:
+            fields[field.name] = _model_default(cls.__pydantic_fields__[field.name])
+        elif field.default is not dataclasses.MISSING:
             fields[field.name] = _constant(field.default)
         elif field.default_factory is not dataclasses.MISSING:
             fields[field.name] = partial(_call, field.default_factory)
@@ -52,6 +57,44 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
             is_required = getattr(model_field, "required", False)
             fields[name] = REQUIRED if is_required else partial(_call, model_field.get_default)
     return fields
+
+
+def is_model(cls: Any) -> bool:
+    """Whether a class is a model of pydantic 2. Those of packages count, because a new release of an SDK adds fields."""
+    return hasattr(cls, "__pydantic_fields__") and "__pydantic_fields_set__" in shapes[cls].slots
+
+
+def has_side_values(model_class: Any) -> bool:
+    return bool(model_class.__private_attributes__) or model_class.model_config.get("extra") == "allow"
+
+
+def complete_model(model: Any, renamed: dict[str, str | None]) -> None:
+    """Updates what pydantic 2 keeps beside the fields. `renamed` has the new name of each field that has lost its own."""
+    cls, values = type(model), vars(model)
+    # The order of the attributes is that of `repr` and of the keys in JSON.
+    values.update({name: values.pop(name) for name in cls.__pydantic_fields__ if name in values})
+    given = attributes_of(model).get("__pydantic_fields_set__") or set()
+    for old in given & renamed.keys():
+        given.remove(old)
+        given.update(filter(None, [renamed[old]]))
+    if cls.model_config.get("extra") == "allow" and attributes_of(model).get("__pydantic_extra__") is None:
+        object.__setattr__(model, "__pydantic_extra__", {})
+    if cls.__private_attributes__:
+        private = attributes_of(model).get("__pydantic_private__")
+        object.__setattr__(model, "__pydantic_private__", private := {} if private is None else private)
+        for name, attribute in cls.__private_attributes__.items():
+            if name not in private and (attribute.default_factory or repr(attribute.default) != "PydanticUndefined"):
+                private[name] = _default_for(attribute, model)
+
+
+def _model_default(field: Any) -> Default | str:
+    if field.is_required():
+        return REQUIRED
+    return _constant(field.default) if type(field.default) in ATOMS else partial(_default_for, field)
+
+
+def _default_for(field: Any, model: Any) -> Any:
+    return field.get_default(call_default_factory=True, validated_data=attributes_of(model))
 
 
 def plain_defaults(cls: Any) -> dict[str, Any]:

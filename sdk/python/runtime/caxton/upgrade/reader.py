@@ -33,6 +33,7 @@ class Reader:
         while True:
             operation, items = self._next()
             if operation == RESULT:
+                self._classes.complete_models()
                 return list(items)
             if operation == LEAVES:
                 nodes += items

@@ -116,6 +116,10 @@ class Recipes:
             return list(vars(value)["_caxton_class"])
         if value is type(None):
             return ["call", type, None]
+        generic = vars(value).get("__pydantic_generic_metadata__") if isinstance(value, type) else None
+        if generic and generic["origin"]:
+            # A class such as `Page[Item]` exists only after some code has asked for it.
+            return [*self._named(generic["origin"]), *generic["args"]]
         module = getattr(value, "__module__", None) or getattr(value, "__objclass__", object).__module__
         name = getattr(value, "__qualname__", "")
         path = getattr(sys.modules.get(module), "__file__", "")

@@ -1,0 +1,74 @@
+"""Adapts installed packages to an agent, which has no sockets and threads. Each module is changed when its import ends."""
+
+import logging
+import sys
+from collections.abc import Callable, Sequence
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+Adapt = Callable[[ModuleType], None]
+
+
+def install() -> None:
+    sys.meta_path.insert(0, _Finder)
+
+
+def after_top_level() -> None:
+    """Does once for all actors what packages leave to their first call."""
+    if "anyio" in sys.modules:
+        from .rehearsal import rehearse
+
+        rehearse()
+
+
+def _adapter_of(name: str) -> Adapt | None:
+    package, _, inner = name.partition(".")
+    if inner == "_transports.default" and package in ("httpx", "httpx2"):
+        from .httpx_transport import adapt_transports
+
+        return adapt_transports
+    if inner == "_base_client":
+        from .api_clients import adapt_clients
+
+        return adapt_clients
+    return _adapt_threads if name == "anyio.to_thread" else None
+
+
+def _adapt_threads(module: ModuleType) -> None:
+    async def run_sync(func: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        """Calls the function at once, as `asyncio.to_thread` does."""
+        return func(*args)
+
+    vars(module)["run_sync"] = run_sync
+
+
+class _Finder:
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
+        adapt = _adapter_of(name)
+        if adapt is None:
+            return None
+        for finder in sys.meta_path:
+            if finder is not _Finder and (spec := finder.find_spec(name, path, target)) is not None:
+                spec.loader = _Loader(spec.loader, adapt)  # type: ignore[assignment]
+                return spec
+        return None
+
+
+class _Loader:
+    def __init__(self, loader: Any, adapt: Adapt) -> None:
+        self._loader, self._adapt = loader, adapt
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._loader, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        self._loader.exec_module(module)
+        self._adapt(module)
+
+
+def quieten(package: str) -> None:
+    """Gives a package the level that loggers have elsewhere. An agent's log takes all levels, and so would get each prompt."""
+    logger = logging.getLogger(package)
+    logger.setLevel(logger.level or logging.WARNING)

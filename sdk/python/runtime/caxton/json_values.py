@@ -1,0 +1,35 @@
+"""Turns the objects in the content of a message or request into JSON values."""
+
+import dataclasses
+import json
+import sys
+from enum import Enum
+from typing import Any
+
+
+def json_value(value: Any) -> Any:
+    """Serves as `default` of `json.dumps`. A model's fields get their aliases, so that the model can read the result."""
+    cls = type(value)
+    if hasattr(cls, "__pydantic_serializer__"):
+        if hasattr(cls, "model_dump"):
+            return value.model_dump(mode="json", by_alias=True)
+        return cls.__pydantic_serializer__.to_python(value, mode="json", by_alias=True)
+    if hasattr(cls, "__fields_set__"):
+        # A model of pydantic 1.
+        return json.loads(value.json(by_alias=True))
+    if dataclasses.is_dataclass(cls):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(cls)}
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, (set, frozenset)):
+        return [*value]
+    if _is_a(value, "datetime", "date") or _is_a(value, "datetime", "time"):
+        return value.isoformat()
+    if _is_a(value, "decimal", "Decimal") or _is_a(value, "uuid", "UUID"):
+        return str(value)
+    raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
+
+
+def _is_a(value: Any, module: str, name: str) -> bool:
+    """Imports nothing, because that would take memory in each actor."""
+    return module in sys.modules and isinstance(value, getattr(sys.modules[module], name))
