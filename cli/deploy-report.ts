@@ -41,6 +41,7 @@ export function reportDeployment(answer: DeployAgentResponse, printer: Printer):
   ] as const) {
     if (count > 0) note(`  ${what}: ${count}`);
   }
+  if (answer.url !== "") note(`  its routes are at ${answer.url}`);
 }
 
 function reportUpgrade(upgrade: UpgradePreview): void {

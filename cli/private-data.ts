@@ -6,7 +6,7 @@ import type { Agent, Manifest } from "../src/gen/caxton/v1/agent.ts";
 const KEY_LENGTH_MIN = 8;
 /** Tokens of a node, JSON Web Tokens, credentials of HTTP, and the last segment of an event's path, with which anybody can settle it. */
 const TOKEN =
-  /caxton_[0-9a-f]{56}|(?<![\w-])e[wy][\w-]{10,}\.e[wy][\w-]{10,}(?:\.[\w-]*)?|(?<=\b(?:Bearer|Basic) )[\w.~+/=-]{8,}|(?<=\/events\/(?:[^\s/"]{1,800}\/){3})[^\s/"]+/g;
+  /caxton_[0-9a-f]{56}|caxton_user_[\w.-]+|(?<![\w-])e[wy][\w-]{10,}\.e[wy][\w-]{10,}(?:\.[\w-]*)?|(?<=\b(?:Bearer|Basic) )[\w.~+/=-]{8,}|(?<=\/events\/(?:[^\s/"]{1,800}\/){3})[^\s/"]+/g;
 
 /** Returns an agent with the names and numbers of its manifest, but without the texts in which a key can stand. */
 export function publicAgent({ manifest, ...agent }: Agent): object {

@@ -30,6 +30,7 @@ const REQUIRED: Readonly<Record<string, readonly string[]>> = {
   SetNamespaceRequest: ["manifest"],
   SetSecretRequest: ["namespace", "name", "value"],
   CreateTokenRequest: ["name"],
+  CreateUserTokenRequest: ["address", "user"],
   CreateGrantRequest: ["subject", "role", "scope"],
   RevokeGrantRequest: ["subject", "role", "scope"],
   CheckPermissionRequest: ["permission"],

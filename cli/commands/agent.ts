@@ -75,10 +75,12 @@ function addNamedCommands(command: Command): void {
     .argument(...argument)
     .action((text: string, _: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        const { agent, use } = await client.agents.getAgent(agentName(text));
+        const { agent, use, url } = await client.agents.getAgent(agentName(text));
         const canary = agent!.canaryVersion === "" ? [] : [CANARY];
         const outdated = agent!.outdatedActors.map(outdatedFact);
-        printer.facts({ ...agent!, use }, [...FACTS, ...useFacts({ use }), ...canary, ...outdated]);
+        const routes = url === "" ? [] : [{ title: "URL", value: () => url }];
+        const facts = [...FACTS, ...routes, ...useFacts({ use }), ...canary, ...outdated];
+        printer.facts({ ...agent!, use, url }, facts);
       }),
     );
   withYes(command.command("delete"))

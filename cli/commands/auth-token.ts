@@ -74,7 +74,26 @@ export function tokenCommand(): Command {
         printer.sentence(`Revoked ${many(revoked, "token")}.`, answer);
       }),
     );
-  return token;
+  return token.addCommand(forUserCommand());
+}
+
+function forUserCommand(): Command {
+  return new Command("for-user")
+    .description("print a short-lived token with which an end user calls the routes of one actor")
+    .argument("<address>", "address of the actor, such as shop/chat/ada")
+    .argument("<user>", "name of the user, which the agent gets")
+    .addOption(
+      new Option("--expires <duration>", "time until it expires, at most 1d")
+        .argParser(durationMs)
+        .default(0, "1h"),
+    )
+    .action((address: string, user: string, { expires }: CreateOptions, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        const answer = await client.tokens.createUserToken({ address, user, lifetimeMs: expires });
+        printer.sentence(answer.secret, answer);
+        for (const warning of answer.warnings) note(`warning: ${warning}`);
+      }),
+    );
 }
 
 function adviceFor(name: string, validTokens: number): string {

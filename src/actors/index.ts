@@ -11,10 +11,12 @@ export {
 export { type AgentManifest, compileManifest } from "./agent/manifest.ts";
 export {
   type HttpRoute,
+  issuersOf,
   keyOf,
   matchRoute,
   type RequestSignature,
   routeWarnings,
+  USER,
   streamMsOf,
 } from "./agent/http-routes.ts";
 export { compileNamespace, namespaceText } from "./agent/namespace.ts";

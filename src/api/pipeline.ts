@@ -138,8 +138,9 @@ export class Pipeline {
     throw error;
   }
 
-  /** Whether an access was allowed only by a grant for keys, to a caller that may not read the actor. */
+  /** Whether an access was allowed only by a route's `users` or by a grant for keys, to a caller that may not read the actor. */
   #isEndUser({ grant, resource }: AuditedAccess, caller: Caller): boolean {
+    if (caller.kind === "end-user") return true;
     const isForKeys = grant !== undefined && resourceAt(grant.scope).key !== undefined;
     const reads = (): boolean => this.gate.rightsOf(caller).allows("contents.read", resource);
     return isForKeys && !reads();

@@ -42,6 +42,8 @@ export interface ApiContext {
   readonly audit: AuditReader;
   /** Undefined if TLS is off. */
   readonly certificate: ServerCertificate | undefined;
+  /** Port of the REST listener, which sets it when it listens. */
+  restPort?: number;
   /** Receives finished spans. Undefined if tracing is off. */
   readonly spans: SpanSink | undefined;
 }

@@ -115,6 +115,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
       needs: "access.grant",
       request: { name: "pay-new", role: "nothing", scope: "pay" },
     },
+    CreateUserToken: { needs: "messages.send", request: { ...actor, user: "ada" } },
     ListTokens: { needs: "access.grant", isFiltered: true },
     RevokeToken: {
       needs: "access.grant",

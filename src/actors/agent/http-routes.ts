@@ -7,6 +7,7 @@ import { socketLimitsSchema } from "./socket-routes.ts";
 const ROUTES_MAX = 100;
 const STREAM_MS_DEFAULT = 600_000;
 const TEXT_LENGTH_MAX = 500;
+const LIST_LENGTH_MAX = 100;
 const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "ANY"] as const;
 
 /** Ways to sign requests. src/api/http/webhook-signature.ts checks them. */
@@ -17,10 +18,21 @@ const PATH = /^(?=.)(\/([A-Za-z0-9._~-]+|\{[a-z][a-z0-9-]*\}))*(\/\*)?$|^\/$/;
 const WILDCARD = "/*";
 /** Name of the parameter that has the part of a path for which the wildcard stands. */
 const REST = "rest";
+/** Name of the placeholder for the end user, in the key of a route with `users`. */
+export const USER = "user";
 /** Matches a placeholder for a parameter of the path, as in `{id}`, or for a header, as in `{headers.x-shop}`. */
 const PLACEHOLDER = /\{(headers\.)?([a-z0-9-]+)\}/g;
 
 const headerName = z.string().max(TEXT_LENGTH_MAX).regex(HEADER_NAME, "is no name of a header");
+
+const issuerName = z.string().regex(/^[a-z0-9-]{1,63}$/, "must be the name of an issuer");
+
+const origin = z
+  .string()
+  .max(TEXT_LENGTH_MAX)
+  .refine((text) => text === "*" || (URL.parse(text)?.origin === text && !text.includes("*")), {
+    error: 'must be an origin such as https://example.org, without a path or a wildcard, or "*"',
+  });
 
 const signatureSchema = z.strictObject({
   scheme: z.enum(SIGNATURE_SCHEMES).meta({
@@ -47,12 +59,27 @@ const routeSchema = z.strictObject({
     }),
   key: z.string().min(1).max(TEXT_LENGTH_MAX).default("default").meta({
     description:
-      "Key of the actor that gets the requests. It can have parameters of the path, such as `{id}`, and headers, such as `{headers.x-shop}`.",
+      "Key of the actor that gets the requests. It can have parameters of the path, such as `{id}`, and headers, such as `{headers.x-shop}`. With `users`, `{user}` is the name of the end user.",
   }),
   public: z.boolean().default(false).meta({
     description: "Whether callers need no token. A route with a `signature` never needs one.",
   }),
   signature: signatureSchema.optional(),
+  users: z
+    .union([z.boolean(), z.array(issuerName).min(1).max(LIST_LENGTH_MAX)], {
+      error: "must be true, or a list of names in auth.issuers such as [default]",
+    })
+    .optional()
+    .meta({
+      description:
+        "Makes it a route for end users, who need no grant. With `true` it takes the tokens of `caxton auth token for-user`, and with a list of names in `auth.issuers` also the tokens of these issuers. If the route is public, the token is optional.",
+      defaultText: "false",
+    }),
+  origins: z.array(origin).max(LIST_LENGTH_MAX).optional().meta({
+    description:
+      "Origins of other web pages that may call the route, such as `https://example.org`, also with cookies. `*` allows all, without cookies. Other pages get the status 403.",
+    defaultText: "api.rest.corsOrigins",
+  }),
   idHeader: headerName.optional().meta({
     description:
       "Header by which repeated requests are recognised. They get the first reply again, and the agent does not see them.",
@@ -89,7 +116,7 @@ const routeSchema = z.strictObject({
 
 export const httpRoutesSchema = z.array(routeSchema).max(ROUTES_MAX).default([]).meta({
   description:
-    "HTTP requests that the agent answers: webhooks and browsers. The first route that fits applies. See docs/waiting.md.",
+    "HTTP requests that the agent answers: webhooks and browsers. The first route that fits applies. See docs/web.md.",
 });
 
 export type HttpRoute = Readonly<z.output<typeof routeSchema>>;
@@ -101,12 +128,18 @@ export function streamMsOf({ streamMs = STREAM_MS_DEFAULT }: HttpRoute): number 
 
 /** Checks what the schema can't check. */
 export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
-  return routes.flatMap(({ path, key }, index) => {
+  return routes.flatMap((route, index) => {
+    const { path, key } = route;
     const parameters = new Set(placeholdersIn(path).map(({ name }) => name));
     if (path.endsWith(WILDCARD)) {
       const message = `has {${REST}}, which is the name of the parameter for *`;
       if (parameters.has(REST)) return { at: `spec.http.${index}.path`, message };
       parameters.add(REST);
+    }
+    if (route.users) {
+      const fault = faultOfUsers(route, parameters);
+      if (fault !== undefined) return { ...fault, at: `spec.http.${index}.${fault.at}` };
+      parameters.add(USER);
     }
     const unknown = placeholdersIn(key).filter(
       ({ name, isHeader }) => !isHeader && !parameters.has(name),
@@ -114,8 +147,36 @@ export function routeFindings(routes: readonly HttpRoute[]): Finding[] {
     return unknown.map(({ name }) => ({
       at: `spec.http.${index}.key`,
       message: `{${name}} is no parameter of the path ${path}`,
+      ...(name === USER && { hint: "For the name of the end user, add users: true to the route." }),
     }));
   });
+}
+
+/** Returns what contradicts `users` in a route, or would let one user reach the actor of another. */
+function faultOfUsers(route: HttpRoute, parameters: ReadonlySet<string>): Finding | undefined {
+  const { key } = route;
+  if (route.signature !== undefined) {
+    return { at: "users", message: "can't be combined with signature: make two routes" };
+  }
+  if (parameters.has(USER)) {
+    return { at: "path", message: `has {${USER}}, which is the end user in a route with users` };
+  }
+  if (!key.includes(`{${USER}}`)) return undefined;
+  if (route.public) {
+    return { at: "key", message: `has {${USER}}, but the callers of a public route need no name` };
+  }
+  const first = key.search(PLACEHOLDER);
+  if (placeholdersIn(key).length === 1 || key.startsWith(`{${USER}}/`, first)) return undefined;
+  return {
+    at: "key",
+    message: `must have {${USER}}/ before its other placeholders, or two users could get the same key`,
+    hint: `Write it like {${USER}}/{id}.`,
+  };
+}
+
+/** Returns the names of the issuers whose users may call a route. */
+export function issuersOf({ users }: HttpRoute): readonly string[] {
+  return Array.isArray(users) ? users : [];
 }
 
 /** Returns the first setting that nodes before WEB_CLUSTER_VERSION would ignore or misread, if there is one. */
@@ -124,6 +185,8 @@ export function firstWebSetting(routes: readonly HttpRoute[]): string | undefine
     const isUsed = {
       method: route.method === "ANY" || route.method === "OPTIONS",
       path: route.path.endsWith(WILDCARD),
+      users: route.users !== undefined,
+      origins: route.origins !== undefined,
       streamMs: route.streamMs !== undefined,
       websocket: route.websocket !== undefined,
     };

@@ -22,8 +22,9 @@ export type Caller = Identity & {
          * - `anonymous`: a caller without credentials. All texts are empty.
          * - `nats`: all clients of a NATS account. The NATS servers have authenticated them.
          * - `login`: a user of an issuer, or the holder of a certificate.
+         * - `end-user`: a user of a route with `users`. No grant counts for this caller.
          */
-        readonly kind: "anonymous" | "nats" | "login";
+        readonly kind: "anonymous" | "nats" | "login" | "end-user";
       }
     /** `sha256` is the hash of the token. */
     | { readonly kind: "token"; readonly sha256: string }

@@ -20,12 +20,14 @@ import { PeriodicCheck } from "../../base/periodic-check.ts";
 import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 import type { Storage } from "../../storage/index.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
+import { EndUsers } from "./end-users.ts";
 import { type Credentials, Logins } from "./logins.ts";
 import { openOperatorToken, type OperatorToken } from "./operator-token.ts";
 import { adminGrant, Policy } from "./policy.ts";
 import { type Grant, Rights } from "./rights.ts";
 import { faultOf, revealsToken, sha256Of } from "./token.ts";
 import { grantOf, hasExpired, type TokenHolder, tokenList, type TokenList } from "./token-list.ts";
+import { UserTokens } from "./user-tokens.ts";
 
 /** Holder of the operator's token. */
 export const OPERATOR: TokenHolder = { name: "operator" };
@@ -60,6 +62,8 @@ interface Known {
 export class Gate extends PeriodicCheck {
   readonly tokens: TokenList;
   readonly policy: Policy;
+  readonly userTokens: UserTokens;
+  readonly endUsers: EndUsers;
   readonly #operatorToken: OperatorToken | undefined;
   readonly #logins: Logins;
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
@@ -77,6 +81,9 @@ export class Gate extends PeriodicCheck {
     this.policy = new Policy(records, config);
     this.#operatorToken = operatorToken;
     this.#logins = logins;
+    this.userTokens = new UserTokens(records);
+    const { tokens, userTokens } = this;
+    this.endUsers = new EndUsers({ logins, tokens, userTokens, needsToken: () => this.needsToken });
     const { insecure } = config.current;
     this.#isExposed = !insecure && reachableFromOutside(config.current).length > 0;
   }
@@ -189,6 +196,7 @@ export class Gate extends PeriodicCheck {
   }
 
   #grantsOf(caller: Caller): Grant[] {
+    if (caller.kind === "end-user") return [];
     if (!this.needsToken) return [adminGrant("")];
     const granted = this.policy.grantsTo([caller.subject, ...caller.memberOf]);
     if (caller.kind !== "token") return granted;
@@ -260,6 +268,7 @@ export class Gate extends PeriodicCheck {
 
   /** Returns the reason why a caller that was admitted no longer is. */
   refusalOf(caller: Caller): CaxtonError | undefined {
+    if (caller.kind === "end-user") return this.endUsers.refusalOf(caller);
     if (caller.kind === "nats" || !this.needsToken) return undefined;
     if (caller.kind === "anonymous") return new CaxtonError("UNAUTHENTICATED");
     if (caller.kind !== "token") return this.#logins.refusalOf(caller);

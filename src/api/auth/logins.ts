@@ -1,8 +1,8 @@
 /** The logins that the configuration adds to the node's own tokens: tokens of issuers, and client certificates. */
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { DEFAULT_ISSUER } from "../../base/access/subject.ts";
-import type { IssuerConfig } from "../../base/config/config-issuers.ts";
+import { issuerOf } from "../../base/access/subject.ts";
+import { apiIssuers, type IssuerConfig } from "../../base/config/config-issuers.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { decodedPart, isJwt, isMeantFor } from "../../base/jwt-claims.ts";
@@ -11,6 +11,7 @@ import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 import type { Caller } from "./caller.ts";
 import { ClientCertificates } from "./client-certificates.ts";
 import type { OidcLogins } from "./oidc-logins.ts";
+import { sha256Of } from "./token.ts";
 
 /** Each part of a text that could be the payload of a JSON Web Token. */
 const PAYLOAD = /(?<=\.)[\w-]{20,}/g;
@@ -25,6 +26,8 @@ export interface Credentials {
 
 export class Logins {
   readonly #issuers: readonly IssuerConfig[];
+  /** Names of the issuers whose users may call the API. */
+  readonly #apiIssuers: ReadonlySet<string>;
   readonly #oidc: OidcLogins | undefined;
   readonly #certificates: ClientCertificates | undefined;
 
@@ -34,6 +37,7 @@ export class Logins {
     own: ServerCertificate | undefined,
   ) {
     this.#issuers = config.auth.issuers;
+    this.#apiIssuers = new Set(apiIssuers(this.#issuers).map(({ name }) => name));
     this.#oidc = oidc;
     this.#certificates = own?.paths.ca === undefined ? undefined : new ClientCertificates(own);
   }
@@ -49,19 +53,29 @@ export class Logins {
   }
 
   get isEmpty(): boolean {
-    return this.#oidc === undefined && this.#certificates === undefined;
+    return this.#apiIssuers.size === 0 && this.#certificates === undefined;
   }
 
   /** Returns true if the issuer or the authority of a subject is configured. */
   offers(subject: string): boolean {
     if (subject.startsWith("cert:")) return this.#certificates !== undefined;
-    const [, issuer = DEFAULT_ISSUER] = /^\w+@([^:]+)/.exec(subject) ?? [];
-    return this.#issuers.some(({ name }) => name === issuer);
+    return this.#apiIssuers.has(issuerOf(subject));
   }
 
   /** Returns undefined for a token that is no JSON Web Token. Fails with UNAUTHENTICATED or ISSUER_UNAVAILABLE. */
   admitToken(token: string, sha256: string): Caller | Promise<Caller> | undefined {
     if (!isJwt(token)) return undefined;
+    const forApi = (caller: Caller): Caller => {
+      if (this.offers(caller.subject)) return caller;
+      const text = `The issuer "${issuerOf(caller.subject)}" has routesOnly, so its tokens count only at routes that name it in users.`;
+      throw new CaxtonError("UNAUTHENTICATED", text);
+    };
+    const caller = this.verify(token, sha256);
+    return caller instanceof Promise ? caller.then(forApi) : forApi(caller);
+  }
+
+  /** Returns the user of a JSON Web Token of any issuer, also of one that is only for routes. Fails like `admitToken`. */
+  verify(token: string, sha256 = sha256Of(token)): Caller | Promise<Caller> {
     if (this.#oidc !== undefined) return this.#oidc.admit(token, sha256);
     const text = "The token is a JSON Web Token, but the node has no issuers in auth.issuers.";
     throw new CaxtonError("UNAUTHENTICATED", text);

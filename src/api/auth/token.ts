@@ -8,11 +8,16 @@ import { unescape } from "node:querystring";
 import { crc32 } from "node:zlib";
 
 const PREFIX = "caxton_";
+/** Start of the tokens in user-tokens.ts. */
+export const USER_TOKEN_PREFIX = `${PREFIX}user_`;
 const RANDOM_BYTES = 24;
 const CHECKSUM_LENGTH = 8;
 const LENGTH = PREFIX.length + 2 * RANDOM_BYTES + CHECKSUM_LENGTH;
 /** Also matches tokens that are cut or mistyped, because they give most of a token away. */
-const TOKEN_LIKE = new RegExp(`bearer +${PREFIX}|${PREFIX}[0-9a-f]{32}`, "i");
+const TOKEN_LIKE = new RegExp(
+  `bearer +${PREFIX}|${PREFIX}[0-9a-f]{32}|${USER_TOKEN_PREFIX}[0-9a-f]{16}`,
+  "i",
+);
 
 export function newToken(): string {
   const text = PREFIX + randomBytes(RANDOM_BYTES).toString("hex");
@@ -28,6 +33,9 @@ export function sha256Of(token: string): string {
 
 /** Returns what is wrong with the text of an unknown token. */
 export function faultOf(token: string): string {
+  if (token.startsWith(USER_TOKEN_PREFIX)) {
+    return "The token is for an end user, so it counts only at routes with the key users.";
+  }
   if (!token.startsWith(PREFIX)) {
     return `The token is unknown. Tokens of 'caxton auth token create' begin with ${PREFIX}.`;
   }

@@ -1,6 +1,6 @@
 /** Tells clients where they can log in: the metadata of a protected resource (RFC 9728). */
 import type { IncomingMessage } from "node:http";
-import type { IssuerConfig } from "../../base/config/config-issuers.ts";
+import { apiIssuers, type IssuerConfig } from "../../base/config/config-issuers.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 
 const METADATA = "/.well-known/oauth-protected-resource";
@@ -8,7 +8,8 @@ const METADATA = "/.well-known/oauth-protected-resource";
 const MCP_PATH = /^\/mcp(?:\/[a-z0-9-]+)?\/?(?=\?|$)/;
 
 /** Returns the issuers for users, or all if there are only issuers for programs. Clients take the first one. */
-export function announcedIssuers({ auth: { issuers } }: Config): readonly IssuerConfig[] {
+export function announcedIssuers({ auth }: Config): readonly IssuerConfig[] {
+  const issuers = apiIssuers(auth.issuers);
   const forUsers = issuers.filter(({ clientId }) => clientId !== undefined);
   return forUsers.length > 0 ? forUsers : issuers;
 }
@@ -37,7 +38,7 @@ export function resourceMetadata(
 
 /** Returns the header WWW-Authenticate for a request without a valid login. */
 export function challengeFor(request: IncomingMessage, config: Config): string {
-  if (config.auth.issuers.length === 0) return "Bearer";
+  if (announcedIssuers(config).length === 0) return "Bearer";
   const [resourcePath = ""] = MCP_PATH.exec(request.url ?? "") ?? [];
   return `Bearer resource_metadata="${calledOrigin(request, config)}${METADATA}${resourcePath}"`;
 }

@@ -30,10 +30,10 @@ interface RequestHead {
 export function refuseForeignPages(
   { method, headers }: RequestHead,
   config: Config,
-  needsToken: boolean,
+  isAnyHostAllowed: boolean,
 ): void {
   const { host = "", origin, "sec-fetch-site": site } = headers;
-  if (!needsToken && !isKnownHost(host, config)) {
+  if (!isAnyHostAllowed && !isKnownHost(host, config)) {
     throw new CaxtonError(
       "HOST_NOT_ALLOWED",
       `${shorten(host, SHOWN_LENGTH_MAX)} is not a name of this node.`,
@@ -68,7 +68,7 @@ export function allowsOrigin(origin: string, { api }: Config): boolean {
  * Returns true if the host of a page's origin is the host of this node. Ignores the scheme, because the node sees plain
  * HTTP behind a proxy that adds TLS.
  */
-function isSameOrigin(origin: string, host: string): boolean {
+export function isSameOrigin(origin: string, host: string): boolean {
   const page = URL.parse(origin);
   return page !== null && URL.parse(`${page.protocol}//${host}`)?.host === page.host;
 }

@@ -23,6 +23,7 @@ import { topicOf } from "../../base/nats/subjects.ts";
 import type { RateLimiter } from "../../base/rate-limiter.ts";
 import { ANONYMOUS } from "../auth/caller.ts";
 import { sendInput } from "../service/message-service.ts";
+import { isNodeHeader } from "../service/validate.ts";
 import type { AdmissionPorts } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
 import { headerOf, headersIfValid, headersIn, messageOf } from "./envelope-headers.ts";
@@ -138,6 +139,9 @@ export class Topics {
     try {
       const receiver = `${agent}/${SUBSCRIBER_KEY}`;
       const message = messageOf({ receiver, content: sent.data, headers: headersIn(sent) });
+      // A publisher may have copied the headers of a request.
+      const passed = Object.entries(message.headers).filter(([name]) => !isNodeHeader(name));
+      message.headers = Object.fromEntries(passed);
       message.id = this.idOf(sent, agent);
       message.client = userOf(published) ?? clients.shared.caller.name;
       message.headers["topic"] = topic;

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Config } from "../../base/config/config-schema.ts";
 import { allowsOrigin, ANY } from "../http/web-pages.ts";
 
-const EXPOSED_HEADERS =
+export const EXPOSED_HEADERS =
   "caxton-trace-id, etag, retry-after, deprecation, sunset, caxton-warning, www-authenticate";
 const PREFLIGHT_SECONDS = "600";
 
@@ -12,7 +12,7 @@ const PREFLIGHT_SECONDS = "600";
  * it and returns true.
  */
 export function allowOrigin(
-  { method, headers }: IncomingMessage,
+  request: IncomingMessage,
   response: ServerResponse,
   config: Config,
 ): boolean {
@@ -21,10 +21,18 @@ export function allowOrigin(
   const isForAny = corsOrigins.includes(ANY);
   // Tells caches to keep a separate answer for each origin.
   if (!isForAny) response.setHeader("vary", "origin");
-  const { origin } = headers;
+  const { origin } = request.headers;
   if (origin === undefined || !allowsOrigin(origin, config)) return false;
   response.setHeader("access-control-allow-origin", isForAny ? ANY : origin);
   response.setHeader("access-control-expose-headers", EXPOSED_HEADERS);
+  return answerPreflight(request, response);
+}
+
+/** Answers a preflight request of a page that is allowed, and returns true. Returns false for other requests. */
+export function answerPreflight(
+  { method, headers }: IncomingMessage,
+  response: ServerResponse,
+): boolean {
   const wanted = headers["access-control-request-method"];
   if (method !== "OPTIONS" || wanted === undefined) return false;
   // Allows what the page wants, because the routes of agents take all methods and headers.

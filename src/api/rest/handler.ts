@@ -28,6 +28,7 @@ import { decodeRequest } from "./decode-request.ts";
 import { deprecationsIn } from "./deprecated-use.ts";
 import { AgentRoutes } from "../web/agent-routes.ts";
 import { type AgentUrl, agentUrlOf } from "../web/find-route.ts";
+import { allowPage } from "../web/route-origins.ts";
 import { sendStream } from "../web/send-stream.ts";
 import { isEventPath, settleEvent } from "./settle-event.ts";
 import { a2aEndpoint } from "../a2a/a2a.ts";
@@ -106,19 +107,19 @@ export class RestHandler {
 
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { gate, config } = this.#api;
-    if (allowOrigin(request, response, config.current)) return;
     const { traceparent } = request.headers;
     let url: URL;
     let match: Match;
     try {
       url = targetOf(request);
-      if (isEventPath(url)) {
-        await this.#answerEvent(url, request, response);
-        return;
-      }
       const agentUrl = agentUrlOf(this.#api, url, request);
       if (agentUrl !== undefined) {
         await this.#answerAgent(agentUrl, request, response);
+        return;
+      }
+      if (allowOrigin(request, response, config.current)) return;
+      if (isEventPath(url)) {
+        await this.#answerEvent(url, request, response);
         return;
       }
       refuseForeignPages(request, config.current, gate.needsToken);
@@ -231,6 +232,7 @@ export class RestHandler {
   ): Promise<void> {
     const record = new RequestRecord(this.#api, AGENT_ROUTE, request.headers.traceparent);
     try {
+      if (await allowPage(this.#api, url, response, record)) return;
       const answer = await this.#agentRoutes.answer(url, request, record);
       const headers = { ...this.#headersOf(record), ...answer.headers };
       if ("body" in answer) response.writeHead(answer.status, headers).end(answer.body);

@@ -40,6 +40,7 @@ export async function startRest(
     },
   );
   const port = await listenHttp(server, "api.rest", listener);
+  api.restPort = port;
   return {
     port,
     stop: (drained) => closeHttp(server, api.config.current.api.drainMs + SLOW_READER_MS, drained),

@@ -244,6 +244,13 @@ export const TOKEN_RULES: AccessRules<TokenServiceService> = {
     ...granting,
     detail: ({ name, role, scope }) => described({ subject: `token:${name}`, role, scope }).trim(),
   },
+  // No change: nothing is stored, and a backend asks for a token as often as it sends messages.
+  createUserToken: {
+    kind: "message",
+    permission: "messages.send",
+    on: actor,
+    detail: ({ user }) => user,
+  },
   listTokens: { ...list("access.grant", server), filter: visible.tokens },
   revokeToken: {
     ...change("access.grant", ({ name }, { gate }) =>

@@ -2,6 +2,8 @@ import {
   checkSourceBytes,
   sourceBytes,
   rolloutWarnings,
+  type AgentManifest,
+  issuersOf,
   routeWarnings,
   SOURCE_LANGUAGES,
 } from "../../actors/index.ts";
@@ -19,6 +21,7 @@ import type {
 import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { logSource } from "./agent-log.ts";
 import type { ApiContext } from "../request.ts";
+import { urlOfAgent } from "../web/agent-hosts.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";
 import { readUse } from "./quota-use.ts";
@@ -72,6 +75,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
       return {
         agent: encodeAgent(agent),
         use: useOf(`${agent.namespace}/${agent.name}`, agent.manifest.quota),
+        url: urlOf(api, agent.manifest),
       };
     },
     deleteAgent: async (request: AgentName) => {
@@ -128,18 +132,38 @@ async function deploy(
       .find((each) => each.namespace === namespace && each.name === name);
   const warnings = [
     ...routeWarnings(deployed.http, deployed.limits.messageBytesMax),
+    ...issuerWarnings(api, deployed),
     ...rolloutWarnings(deployed, stable),
   ];
   return {
     agent: encodeAgent(result.agent),
     warnings: warnings.map((each) => ({ hint: "", ...each })),
     changed: result.changed,
+    url: urlOf(api, deployed),
     rollout: result.rollout,
     differences: [...(result.differences ?? [])],
     stages: result.stages.map(encodeStage),
     upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
     ...result.impact,
   };
+}
+
+function urlOf(api: ApiContext, { namespace, name, http }: AgentManifest): string {
+  return http.length === 0 ? "" : urlOfAgent(api, `${namespace}/${name}`);
+}
+
+/** An unknown issuer is no error, because the operator may add it later. */
+function issuerWarnings({ config }: ApiContext, { http }: AgentManifest): Finding[] {
+  const known = new Set(config.current.auth.issuers.map(({ name }) => name));
+  return http.flatMap((route, index) =>
+    issuersOf(route)
+      .filter((name) => !known.has(name))
+      .map((name) => ({
+        at: `spec.http.${index}.users`,
+        message: `names the issuer "${name}", which is not in auth.issuers, so its users get the status 401`,
+        hint: "Add the issuer to the settings of the nodes, or correct its name.",
+      })),
+  );
 }
 
 /** Returns the source of a deployment. Adds invalid fields to `findings`, and then the result must not be used. */

@@ -1,5 +1,5 @@
 /** Converts answers of the kernel to messages of the API. */
-import { plainAddress } from "../../actors/index.ts";
+import { issuersOf, plainAddress } from "../../actors/index.ts";
 import type {
   ActorInfo,
   AgentLogLine,
@@ -108,6 +108,9 @@ function encodeManifest(manifest: AgentManifest): Manifest {
     })),
     http: manifest.http.map(({ signature, ...route }) => ({
       ...route,
+      users: Boolean(route.users),
+      issuers: [...issuersOf(route)],
+      origins: [...(route.origins ?? [])],
       signatureScheme: signature?.scheme ?? "",
       idHeader: route.idHeader ?? "",
       bodyBytesMax: route.bodyBytesMax ?? manifest.limits.messageBytesMax,

@@ -1,3 +1,4 @@
+import { apiIssuers } from "../../base/config/config-issuers.ts";
 import { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import type { ApiContext } from "../request.ts";
 import type { Methods } from "./method.ts";
@@ -10,7 +11,7 @@ export function needsNoLogin(path: string): boolean {
 export function loginService({ config }: ApiContext): Methods<LoginServiceService> {
   return {
     listIssuers: async () => ({
-      issuers: config.current.auth.issuers.map(
+      issuers: apiIssuers(config.current.auth.issuers).map(
         ({ name, url, audience, clientId = "", scopes }) => ({
           name,
           url,

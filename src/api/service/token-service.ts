@@ -16,6 +16,7 @@ import { grantOf, hasExpired, type StoredToken } from "../auth/token-list.ts";
 import type { ApiContext } from "../request.ts";
 import { checkedScope, permissionsOfRole, requireRoles, requireToGive } from "./granting.ts";
 import type { Methods } from "./method.ts";
+import { createUserToken } from "./user-token.ts";
 import { nameFindings, refuse } from "./validate.ts";
 
 const DAY_MS = 86_400_000;
@@ -32,6 +33,7 @@ export function tokenService(api: ApiContext): Methods<TokenServiceService> {
   const { tokens } = gate;
   return {
     createToken: (request, { caller }) => createToken(api, request, caller),
+    createUserToken: (request, { caller }) => createUserToken(api, request, caller),
     listTokens: async () => {
       await tokens.refresh();
       return { tokens: tokens.all.map(encode) };

@@ -101,6 +101,11 @@ function messageFindings(message: OutgoingMessage): Finding[] {
   return findings;
 }
 
+/** Returns true for the headers by which agents know end users and WebSockets. No client can set them. */
+export function isNodeHeader(name: string): boolean {
+  return /^http-(user$|socket)/i.test(name);
+}
+
 function headerFindings(headers: Readonly<Record<string, string>>): Finding[] {
   const at = "message.headers";
   const entries = Object.entries(headers);
@@ -110,6 +115,7 @@ function headerFindings(headers: Readonly<Record<string, string>>): Finding[] {
     if (key === "" || key.includes("\0")) {
       return [{ at, message: "a key must not be empty nor hold a zero byte" }];
     }
+    if (isNodeHeader(key)) return [{ at, message: `only the node can set ${key.slice(0, 100)}` }];
     length += key.length + value.length;
   }
   if (length <= HEADERS_LENGTH_MAX) return [];

@@ -5,6 +5,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { calledOrigin } from "../http/protected-resource.ts";
 import type { ApiContext } from "../request.ts";
 import { MethodNotAllowed, unescaped } from "../rest/router.ts";
+import { agentAtHost } from "./agent-hosts.ts";
 
 const PREFIX = "/agents/";
 
@@ -14,7 +15,7 @@ export interface AgentUrl {
   readonly agent: string;
   /** Scheme, host and port by which the client has called the node. */
   readonly origin: string;
-  /** Path of the agent, such as `/agents/shop/web`. */
+  /** Path of the agent, such as `/agents/shop/web`. Empty at a host name of the agent's own. */
   readonly base: string;
   /** Path below `base`. Begins with a slash. */
   readonly path: string;
@@ -33,21 +34,20 @@ export interface RouteTarget extends AgentUrl {
 
 /** Returns undefined if a request is not for an agent. */
 export function agentUrlOf(
-  { config }: ApiContext,
+  api: ApiContext,
   { pathname, search }: URL,
   request: IncomingMessage,
 ): AgentUrl | undefined {
-  if (!pathname.startsWith(PREFIX)) return undefined;
+  const ofHost = agentAtHost(api, request.headers.host ?? "");
+  if (ofHost === undefined && !pathname.startsWith(PREFIX)) return undefined;
+  const called = { origin: calledOrigin(request, api.config.current), query: search.slice(1) };
+  // The agent's own paths below /agents mean the same at every host name.
+  if (ofHost !== undefined && !`${pathname}/`.startsWith(`${PREFIX}${ofHost}/`)) {
+    return { ...called, agent: ofHost, base: "", path: pathname };
+  }
   const [namespace = "", name = "", ...rest] = pathname.slice(PREFIX.length).split("/");
   const agent = `${namespace}/${name}`;
-  const origin = calledOrigin(request, config.current);
-  return {
-    agent,
-    origin,
-    base: PREFIX + agent,
-    path: `/${rest.join("/")}`,
-    query: search.slice(1),
-  };
+  return { ...called, agent, base: PREFIX + agent, path: `/${rest.join("/")}` };
 }
 
 /** Returns the first route that fits, of those that `isWanted` accepts. Throws UNKNOWN_PATH or METHOD_NOT_ALLOWED. */
@@ -57,9 +57,7 @@ export function findRoute(
   verb: string,
   isWanted: (route: HttpRoute) => boolean = () => true,
 ): RouteTarget {
-  const [namespace, name] = url.agent.split("/");
-  const manifests = kernel.agents.manifests();
-  const manifest = manifests.find((each) => each.namespace === namespace && each.name === name);
+  const manifest = kernel.agents.manifestOf(url.agent);
   const method = verb === "HEAD" ? "GET" : verb;
   const others: string[] = [];
   for (const route of manifest?.http ?? []) {

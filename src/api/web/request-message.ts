@@ -8,7 +8,7 @@
  * token of the node becomes part of the message.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { type AskInput, GATEWAY_HEADERS, type HttpRoute, keyOf } from "../../actors/index.ts";
+import { type AskInput, GATEWAY_HEADERS, type HttpRoute, keyOf, USER } from "../../actors/index.ts";
 import type { Gate } from "../auth/gate.ts";
 import { eventIdOf } from "../http/webhook-signature.ts";
 import { ID_PATTERN, refusal } from "../service/validate.ts";
@@ -16,28 +16,31 @@ import type { RouteTarget } from "./find-route.ts";
 
 /** Prefix of the message headers that this file adds. A request can't set them. */
 const OWN_HEADERS = "http-";
+/** Parameter of the query with the token of an end user, as in RFC 6750. */
+export const TOKEN_PARAMETER = "access_token";
 
 export interface RouteRequest {
   readonly method: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
+  /** Name of the end user, if the node has checked one. */
+  readonly user?: string | undefined;
 }
 
 type TokenFinder = Pick<Gate, "revealsToken">;
 
 /** Returns the message for a request. Throws INVALID_ARGUMENT if the request lacks something that the route needs. */
 export function messageOf(target: RouteTarget, request: RouteRequest, gate: TokenFinder): AskInput {
-  const { agent, path, route, parameters } = target;
+  const { path, route, parameters } = target;
   if (gate.revealsToken(target.origin + path)) {
     throw refusal({ at: "path", message: "has a token of the node, which agents must not get" });
   }
   const sent = withoutTokens(request.headers, gate);
   const header = (name: string): string | undefined => sent.get(name);
-  const key = keyOf(route, parameters, header);
-  if (key === "") throw refusal({ at: "request", message: `has no value for ${route.key}` });
+  const receiver = receiverOf(target, sent, request.user);
   const id = idOf(route, header, request.body);
   const omitted = new Set([...GATEWAY_HEADERS, "traceparent"]);
-  if (!route.public) omitted.add("authorization");
+  if (!route.public || route.users) omitted.add("authorization");
   const headers = Object.fromEntries(
     [...sent].filter(([name]) => !omitted.has(name) && !name.startsWith(OWN_HEADERS)),
   );
@@ -45,16 +48,35 @@ export function messageOf(target: RouteTarget, request: RouteRequest, gate: Toke
   headers["http-origin"] = target.origin;
   headers["http-base"] = target.base;
   headers["http-path"] = path;
-  headers["http-query"] = itemsWithoutTokens(target.query, "&", gate);
+  const query = route.users ? withoutTokenParameter(target.query) : target.query;
+  headers["http-query"] = itemsWithoutTokens(query, "&", gate);
+  if (request.user !== undefined) headers["http-user"] = request.user;
   for (const [name, value] of parameters) headers[`http-param-${name}`] = value;
   return {
-    receiver: `${agent}/${key}`,
+    receiver,
     performative: "request",
     ...(id !== undefined && { id }),
     contentType: header("content-type") ?? "application/octet-stream",
     content: request.body,
     headers,
   };
+}
+
+/** Returns the plain address of the actor for a request. Throws INVALID_ARGUMENT if its key would be empty. */
+export function receiverOf(
+  { agent, route, parameters }: RouteTarget,
+  headers: ReadonlyMap<string, string>,
+  user: string | undefined,
+): string {
+  const values = user === undefined ? parameters : new Map([...parameters, [USER, user]]);
+  const key = keyOf(route, values, (name) => headers.get(name));
+  if (key === "") throw refusal({ at: "request", message: `has no value for ${route.key}` });
+  return `${agent}/${key}`;
+}
+
+function withoutTokenParameter(query: string): string {
+  const isOther = (item: string): boolean => !new URLSearchParams(item).has(TOKEN_PARAMETER);
+  return query.split("&").filter(isOther).join("&");
 }
 
 /** Returns a header of a request. The name is in lower case. */
@@ -64,7 +86,10 @@ export function headerOf(headers: IncomingHttpHeaders, name: string): string | u
 }
 
 /** Returns the headers that have no token. Of the cookies, only those with a token are left out. */
-function withoutTokens(headers: IncomingHttpHeaders, gate: TokenFinder): Map<string, string> {
+export function withoutTokens(
+  headers: IncomingHttpHeaders,
+  gate: TokenFinder,
+): Map<string, string> {
   const all = Object.keys(headers).map((name) => {
     const value = headerOf(headers, name)!;
     return [name, name === "cookie" ? itemsWithoutTokens(value, ";", gate).trim() : value] as const;

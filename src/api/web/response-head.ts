@@ -1,27 +1,31 @@
 /**
  * Converts the reply of an agent to an HTTP response.
  *
- * All agents share one origin with each other and with the API. So a reply can't leave the browser's sandbox, and can't
- * set anything that holds for the whole origin.
+ * Below /agents, all agents share one origin with each other and with the API. So a reply can't leave the browser's sandbox,
+ * and can't set anything that holds for the whole origin. At a host name of the agent's own, it only can't reach other hosts.
  */
 import {
   GATEWAY_HEADERS,
   HEADER_NAME,
   HEADER_VALUE,
+  type HttpRoute,
   type Message,
   STATUS_HEADER,
 } from "../../actors/index.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
-import type { AgentUrl } from "./find-route.ts";
+import type { RouteTarget } from "./find-route.ts";
+import { exposeHeaders } from "./route-origins.ts";
 
 const POLICY_HEADER = "content-security-policy";
 const SANDBOX = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts";
-/** Headers that a browser applies to other paths of the origin too. They are not sent. */
+/** Header that reaches other paths, but no other host. */
+const WORKER_HEADER = "service-worker-allowed";
+/** Headers that a browser applies to other paths or hosts too. They are not sent. */
 const ORIGIN_HEADERS: ReadonlySet<string> = new Set([
   "alt-svc",
   "clear-site-data",
   "nel",
-  "service-worker-allowed",
+  WORKER_HEADER,
   "strict-transport-security",
 ]);
 const SHOWN_LENGTH_MAX = 100;
@@ -38,7 +42,7 @@ export interface AgentAnswer extends ResponseHead {
   readonly body: Uint8Array;
 }
 
-type AnsweredPath = Pick<AgentUrl, "base" | "path">;
+type AnsweredPath = Pick<RouteTarget, "base" | "path"> & { readonly route?: HttpRoute };
 
 /**
  * Makes the head of a response, without its length, of a reply or of the first part of a stream: the header `http-status` is the
@@ -53,13 +57,15 @@ export function headOf(
   if (!/^[2-5]\d\d$/.test(statusText)) throw notAllowed("status", statusText);
   const status = Number(statusText);
   const isText = contentType.startsWith("text/") && !contentType.includes(";");
-  const headers = new Map<string, string | string[]>([[POLICY_HEADER, SANDBOX]]);
+  const isOwnHost = asked.base === "";
+  const headers = new Map<string, string | string[]>(isOwnHost ? [] : [[POLICY_HEADER, SANDBOX]]);
   if (hasBody(status)) {
     headers.set("content-type", isText ? `${contentType}; charset=utf-8` : contentType);
   }
   for (const [written, value] of Object.entries(given)) {
     const name = written.toLowerCase();
-    if (!ORIGIN_HEADERS.has(name)) headers.set(name, sentValue(name, value, asked));
+    const isSent = !ORIGIN_HEADERS.has(name) || (isOwnHost && name === WORKER_HEADER);
+    if (isSent) headers.set(name, sentValue(name, value, asked));
   }
   headers.set("x-content-type-options", "nosniff");
   for (const [name, value] of headers) {
@@ -67,6 +73,7 @@ export function headOf(
       HEADER_NAME.test(name) && [value].flat().every((each) => HEADER_VALUE.test(each));
     if (!isValid || GATEWAY_HEADERS.has(name)) throw notAllowed("header", name);
   }
+  if (asked.route?.origins !== undefined) exposeHeaders(headers);
   return { status, headers: Object.fromEntries(headers) };
 }
 
@@ -91,7 +98,7 @@ function notAllowed(kind: "status" | "header", shown: string): CaxtonError {
 
 function sentValue(name: string, value: string, asked: AnsweredPath): string | string[] {
   // A browser enforces each policy of a list, so the agent's policy can only forbid more.
-  if (name === POLICY_HEADER) return `${SANDBOX}, ${value}`;
+  if (name === POLICY_HEADER && asked.base !== "") return `${SANDBOX}, ${value}`;
   if (name === "set-cookie") {
     return value.split(COOKIE_SEPARATOR).map((cookie) => confinedCookie(cookie, asked));
   }
@@ -101,6 +108,9 @@ function sentValue(name: string, value: string, asked: AnsweredPath): string | s
 /** Returns a cookie that the browser sends only to the agent that has set it. */
 function confinedCookie(cookie: string, { base, path }: AnsweredPath): string {
   const [pair = "", ...attributes] = cookie.split(";");
+  if (base === "") {
+    return [pair, ...attributes.filter((each) => !/^\s*domain\s*(=|$)/i.test(each))].join(";");
+  }
   const isPath = (attribute: string): boolean => /^\s*path\s*(=|$)/i.test(attribute);
   const named = attributes.findLast(isPath)?.replace(/^[^=]*=?/, "");
   // Without a path, a cookie belongs to the folder of the request.

@@ -13,6 +13,11 @@ export const SUBJECT_FORMS =
 /** Name of the issuer whose subjects have no `@ISSUER`. */
 export const DEFAULT_ISSUER = "default";
 
+/** Returns the name of the issuer in the subject of a user or of a group. */
+export function issuerOf(subject: string): string {
+  return /^\w+@([^:]+)/.exec(subject)?.[1] ?? DEFAULT_ISSUER;
+}
+
 /** Returns the only spelling of a subject that grants store, or undefined if the text is no subject. */
 export function canonicalSubject(text: string): string | undefined {
   if (!SUBJECT.test(text)) return undefined;

@@ -46,6 +46,11 @@ const issuerSchema = z.strictObject({
     description:
       "Claims that each token must have, each with a value or a list of allowed values. For issuers that sign for other customers too.",
   }),
+  routesOnly: z.boolean().optional().meta({
+    description:
+      "Whether its users are only end users of routes that name it in `users`. The API then refuses its tokens, and needs no login because of it.",
+    defaultText: "false",
+  }),
   caFile: filePath("File with authorities that are trusted for this issuer's HTTPS too, PEM."),
   clockToleranceMs: count(
     0,
@@ -56,6 +61,11 @@ const issuerSchema = z.strictObject({
 });
 
 export type IssuerConfig = Readonly<z.output<typeof issuerSchema>>;
+
+/** Returns the issuers at which callers of the API log in. */
+export function apiIssuers(issuers: readonly IssuerConfig[]): IssuerConfig[] {
+  return issuers.filter(({ routesOnly }) => routesOnly !== true);
+}
 
 export const issuersSchema = z
   .array(issuerSchema)

@@ -1,5 +1,6 @@
 /** The settings of the server, and the types of the loaded configuration. */
 import * as z from "zod";
+import { webSettings } from "./config-rest.ts";
 import { type CgroupConfig, cgroupSchema } from "./config-cgroup.ts";
 import { type AuditConfig, auditSchema } from "./config-audit.ts";
 import { type AuthConfig, authSchema } from "./config-auth.ts";
@@ -76,24 +77,7 @@ const grpcListener = listener(50_051, "Port of the gRPC API.").extend({
   ),
 });
 
-const restListener = listener(8080, "Port of the REST API.").extend({
-  corsOrigins: z
-    .string()
-    .refine((text) => text === "" || text.split(",").every(isOrigin), {
-      error: "must be origins such as https://example.org, separated by commas, or *",
-    })
-    .default("")
-    .meta({
-      description:
-        "Web origins that may call the REST API, separated by commas. * allows all, empty allows none.",
-      ...RELOADABLE,
-    }),
-});
-
-function isOrigin(text: string): boolean {
-  const origin = text.trim();
-  return origin === "*" || URL.parse(origin)?.origin === origin;
-}
+const restListener = listener(8080, "Port of the REST API.").extend(webSettings);
 
 function isHostName(text: string): boolean {
   const name = text.trim();

@@ -147,7 +147,7 @@ export const REQUEST_ERRORS = define({
     http: 403,
     retryable: false,
     text: "A web page of another origin sent the request.",
-    hint: "To allow the page, add its origin to api.rest.corsOrigins.",
+    hint: "To allow the page, add its origin to api.rest.corsOrigins, or to the origins of the route in spec.http.",
   },
   UNSUPPORTED_MEDIA_TYPE: {
     grpc: "INVALID_ARGUMENT",

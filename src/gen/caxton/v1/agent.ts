@@ -369,6 +369,8 @@ export interface DeployAgentResponse {
     | undefined;
   /** Only in a dry run: how the version differs from the newest one of the agent. */
   differences: Difference[];
+  /** The URL below which this node serves the routes of the agent. Empty if it has none. */
+  url: string;
 }
 
 /** Both texts are empty for packages, for the runtime, and for files after the first megabyte. */
@@ -506,6 +508,11 @@ export interface HttpRoute {
   bodyBytesMax: number;
   timeoutMs: number;
   requestsMax: number;
+  /** Whether the route is for end users, and the issuers whose tokens it takes. */
+  users: boolean;
+  issuers: string[];
+  /** Origins of the other web pages that may call the route. */
+  origins: string[];
 }
 
 export interface EgressRule {
@@ -576,6 +583,8 @@ export interface GetAgentResponse {
     | undefined;
   /** What its actors use, beside its quota. */
   use: QuotaUse[];
+  /** The URL below which this node serves the routes of the agent. Empty if it has none. */
+  url: string;
 }
 
 export interface DeleteAgentRequest {
@@ -1023,6 +1032,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     upgrade: undefined,
     rollout: undefined,
     differences: [],
+    url: "",
   };
 }
 
@@ -1057,6 +1067,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     for (const v of message.differences) {
       Difference.encode(v!, writer.uint32(82).fork()).join();
+    }
+    if (message.url !== "") {
+      writer.uint32(90).string(message.url);
     }
     return writer;
   },
@@ -1154,6 +1167,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.differences.push(Difference.decode(reader, reader.uint32()));
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.url = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1185,6 +1206,7 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
       ? Rollout.fromPartial(object.rollout)
       : undefined;
     message.differences = object.differences?.map((e) => Difference.fromPartial(e)) || [];
+    message.url = object.url ?? "";
     return message;
   },
 };
@@ -2463,6 +2485,9 @@ function createBaseHttpRoute(): HttpRoute {
     bodyBytesMax: 0,
     timeoutMs: 0,
     requestsMax: 0,
+    users: false,
+    issuers: [],
+    origins: [],
   };
 }
 
@@ -2494,6 +2519,15 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     }
     if (message.requestsMax !== 0) {
       writer.uint32(72).uint32(message.requestsMax);
+    }
+    if (message.users !== false) {
+      writer.uint32(80).bool(message.users);
+    }
+    for (const v of message.issuers) {
+      writer.uint32(90).string(v!);
+    }
+    for (const v of message.origins) {
+      writer.uint32(98).string(v!);
     }
     return writer;
   },
@@ -2583,6 +2617,30 @@ export const HttpRoute: MessageFns<HttpRoute> = {
             message.requestsMax = reader.uint32();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.users = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.issuers.push(reader.string());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.origins.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2609,6 +2667,9 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     message.bodyBytesMax = object.bodyBytesMax ?? 0;
     message.timeoutMs = object.timeoutMs ?? 0;
     message.requestsMax = object.requestsMax ?? 0;
+    message.users = object.users ?? false;
+    message.issuers = object.issuers?.map((e) => e) || [];
+    message.origins = object.origins?.map((e) => e) || [];
     return message;
   },
 };
@@ -3344,7 +3405,7 @@ export const GetAgentRequest: MessageFns<GetAgentRequest> = {
 };
 
 function createBaseGetAgentResponse(): GetAgentResponse {
-  return { agent: undefined, use: [] };
+  return { agent: undefined, use: [], url: "" };
 }
 
 export const GetAgentResponse: MessageFns<GetAgentResponse> = {
@@ -3354,6 +3415,9 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
     }
     for (const v of message.use) {
       QuotaUse.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.url !== "") {
+      writer.uint32(26).string(message.url);
     }
     return writer;
   },
@@ -3387,6 +3451,14 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
             message.use.push(QuotaUse.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.url = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3406,6 +3478,7 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
     const message = createBaseGetAgentResponse();
     message.agent = (object.agent !== undefined && object.agent !== null) ? Agent.fromPartial(object.agent) : undefined;
     message.use = object.use?.map((e) => QuotaUse.fromPartial(e)) || [];
+    message.url = object.url ?? "";
     return message;
   },
 };

@@ -55,6 +55,22 @@ export interface CreateTokenResponse {
   warnings: string[];
 }
 
+export interface CreateUserTokenRequest {
+  /** Address of the actor. */
+  address: string;
+  /** Name of the user, which the agent gets: 1 to 256 printable characters. */
+  user: string;
+  /** Time until the token expires, at most a day. 0 means an hour. */
+  lifetimeMs: number;
+}
+
+export interface CreateUserTokenResponse {
+  /** The token itself. The node does not store it. */
+  secret: string;
+  expiresAtMs: number;
+  warnings: string[];
+}
+
 export interface ListTokensRequest {
 }
 
@@ -360,6 +376,164 @@ export const CreateTokenResponse: MessageFns<CreateTokenResponse> = {
   },
 };
 
+function createBaseCreateUserTokenRequest(): CreateUserTokenRequest {
+  return { address: "", user: "", lifetimeMs: 0 };
+}
+
+export const CreateUserTokenRequest: MessageFns<CreateUserTokenRequest> = {
+  encode(message: CreateUserTokenRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.user !== "") {
+      writer.uint32(18).string(message.user);
+    }
+    if (message.lifetimeMs !== 0) {
+      writer.uint32(24).int64(message.lifetimeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CreateUserTokenRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCreateUserTokenRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.user = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lifetimeMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CreateUserTokenRequest>): CreateUserTokenRequest {
+    return CreateUserTokenRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CreateUserTokenRequest>): CreateUserTokenRequest {
+    const message = createBaseCreateUserTokenRequest();
+    message.address = object.address ?? "";
+    message.user = object.user ?? "";
+    message.lifetimeMs = object.lifetimeMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseCreateUserTokenResponse(): CreateUserTokenResponse {
+  return { secret: "", expiresAtMs: 0, warnings: [] };
+}
+
+export const CreateUserTokenResponse: MessageFns<CreateUserTokenResponse> = {
+  encode(message: CreateUserTokenResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.secret !== "") {
+      writer.uint32(10).string(message.secret);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(16).int64(message.expiresAtMs);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CreateUserTokenResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCreateUserTokenResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.secret = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CreateUserTokenResponse>): CreateUserTokenResponse {
+    return CreateUserTokenResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CreateUserTokenResponse>): CreateUserTokenResponse {
+    const message = createBaseCreateUserTokenResponse();
+    message.secret = object.secret ?? "";
+    message.expiresAtMs = object.expiresAtMs ?? 0;
+    message.warnings = object.warnings?.map((e) => e) || [];
+    return message;
+  },
+};
+
 function createBaseListTokensRequest(): ListTokensRequest {
   return {};
 }
@@ -625,6 +799,21 @@ export const TokenServiceService = {
     responseSerialize: (value: RevokeTokenResponse): Buffer => Buffer.from(RevokeTokenResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RevokeTokenResponse => RevokeTokenResponse.decode(value),
   },
+  /**
+   * Creates a short-lived token with which an end user calls one actor, at the routes that have `users`. The API does not take
+   * it. Needs the permission to send to the actor.
+   */
+  createUserToken: {
+    path: "/caxton.v1.TokenService/CreateUserToken" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CreateUserTokenRequest): Buffer =>
+      Buffer.from(CreateUserTokenRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CreateUserTokenRequest => CreateUserTokenRequest.decode(value),
+    responseSerialize: (value: CreateUserTokenResponse): Buffer =>
+      Buffer.from(CreateUserTokenResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CreateUserTokenResponse => CreateUserTokenResponse.decode(value),
+  },
 } as const;
 
 export interface TokenServiceServer extends UntypedServiceImplementation {
@@ -634,6 +823,11 @@ export interface TokenServiceServer extends UntypedServiceImplementation {
   listTokens: handleUnaryCall<ListTokensRequest, ListTokensResponse>;
   /** Revokes the tokens with a name. Their open streams end. */
   revokeToken: handleUnaryCall<RevokeTokenRequest, RevokeTokenResponse>;
+  /**
+   * Creates a short-lived token with which an end user calls one actor, at the routes that have `users`. The API does not take
+   * it. Needs the permission to send to the actor.
+   */
+  createUserToken: handleUnaryCall<CreateUserTokenRequest, CreateUserTokenResponse>;
 }
 
 export interface TokenServiceClient extends Client {
@@ -684,6 +878,25 @@ export interface TokenServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RevokeTokenResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Creates a short-lived token with which an end user calls one actor, at the routes that have `users`. The API does not take
+   * it. Needs the permission to send to the actor.
+   */
+  createUserToken(
+    request: CreateUserTokenRequest,
+    callback: (error: ServiceError | null, response: CreateUserTokenResponse) => void,
+  ): ClientUnaryCall;
+  createUserToken(
+    request: CreateUserTokenRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CreateUserTokenResponse) => void,
+  ): ClientUnaryCall;
+  createUserToken(
+    request: CreateUserTokenRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CreateUserTokenResponse) => void,
   ): ClientUnaryCall;
 }
 
