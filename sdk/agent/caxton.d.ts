@@ -105,6 +105,49 @@ declare module "caxton" {
     readonly message: Promise<Message>;
   }
 
+  /**
+   * A WebSocket. An agent takes them with the exports `onOpen(socket, ctx)`, `onSocketMessage(socket, message, ctx)` and
+   * `onClose(socket, close, ctx)`. The guide is docs/rooms.md.
+   */
+  export interface Socket<Data = unknown> {
+    /** Stays the same when the browser client resumes the socket. It is no secret. */
+    readonly id: string;
+    /** The end user, as the node has checked it. Undefined unless the route has `users`. */
+    readonly user: string | undefined;
+    /** A copy of the value of `setData`. Undefined before the first call. */
+    readonly data: Data;
+    /** Keeps a value of up to 4,096 bytes of JSON with the socket. */
+    setData(data: Data): void;
+    /** Sends a frame as soon as the turn is durable: a binary one for bytes, and a text for everything else. */
+    send(content: Content): void;
+    /** Closes the socket, by default with the code 1000. `onClose` follows in a later turn. */
+    close(code?: number, reason?: string): void;
+  }
+
+  /** The socket that `onOpen` gets. If `onOpen` throws a TerminalError, the client is refused. */
+  export interface OpeningSocket<Data = unknown> extends Socket<Data> {
+    readonly request: {
+      readonly url: string;
+      /** Parameters of the route's path. */
+      readonly params: Readonly<Record<string, string>>;
+      /** Names are in lower case. */
+      readonly headers: Readonly<Record<string, string>>;
+    };
+  }
+
+  /** The end of a socket. The code is 1006 if the connection was lost and the client has not come back. */
+  export interface Close {
+    readonly code: number;
+    readonly reason: string;
+  }
+
+  export interface Sockets {
+    list<Data = unknown>(): Socket<Data>[];
+    get<Data = unknown>(id: string): Socket<Data> | undefined;
+    /** Sends a frame to all sockets. The content is logged once, however many they are. */
+    broadcast(content: Content, options?: { readonly except?: Socket | string | undefined }): void;
+  }
+
   export interface Context {
     /** Address of this actor. */
     readonly self: string;
@@ -156,6 +199,8 @@ declare module "caxton" {
     /** Publishes an event under a topic. */
     emit(topic: string, content: Content): void;
     readonly state: State;
+    /** The open WebSockets of this actor. */
+    readonly sockets: Sockets;
     /** Returns a value from `config` in the manifest. Returns undefined if the name does not exist. */
     config(name: string): string | undefined;
     /** Returns a flag from the manifest or from `caxton flag set`. Returns false if the flag does not exist. */

@@ -7,12 +7,14 @@ import type {
   Message,
   MessageOptions,
   OutsideEvent,
+  Sockets,
   State,
   WaitOptions,
 } from "caxton";
 import { checkReceiver, plainAddress } from "./address.ts";
 import { bytesOf, draftOf } from "./draft.ts";
 import { INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
+import { SOCKET_KEY_PREFIX } from "../../../src/actors/message/socket-headers.ts";
 import {
   ask,
   delayOf,
@@ -68,11 +70,12 @@ class HandlerState implements State {
   }
 
   list(prefix = ""): string[] {
-    return keysOf(host.stateList(prefix));
+    return stateKeys(prefix).filter((key) => !key.startsWith(SOCKET_KEY_PREFIX));
   }
 }
 
-function keysOf(list: Uint8Array): string[] {
+export function stateKeys(prefix: string): string[] {
+  const list = host.stateList(prefix);
   const keys: string[] = [];
   for (let at = 0; at < list.length;) {
     const end = at + 2 + (list[at]! | (list[at + 1]! << 8));
@@ -84,6 +87,8 @@ function keysOf(list: Uint8Array): string[] {
 
 export class HandlerContext implements Context {
   readonly log: Log = log;
+  /** Defined by web/sockets.ts, in programs that name it. */
+  declare readonly sockets: Sockets;
   private readonly handler: Handler;
   private ownState: State | undefined = undefined;
 

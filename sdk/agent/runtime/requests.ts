@@ -1,5 +1,5 @@
 /** Requests of routes, as far as programs without Request and Response know them. web/serving.ts has the rest. */
-import type { Context } from "caxton";
+import type { Close, Context, Message, OpeningSocket, Socket } from "caxton";
 import { FLAG_CLIENT } from "../../../src/actors/message/envelope-codes.ts";
 import type { Handler } from "./handlers.ts";
 import type { IncomingMessage } from "./message.ts";
@@ -17,8 +17,18 @@ interface Serving {
   resume(handler: Handler, streamId: string): Response;
 }
 
-/** Has `serving` in programs that use fetch, Request or Response. */
-export const web: { serving?: Serving } = {};
+/** The exports of an agent that takes WebSockets. */
+export interface Room {
+  readonly onOpen?: (socket: OpeningSocket, ctx: Context) => unknown;
+  readonly onSocketMessage?: (socket: Socket, message: Message, ctx: Context) => unknown;
+  readonly onClose?: (socket: Socket, close: Close, ctx: Context) => unknown;
+}
+
+/** Has `serving` in programs that use fetch, Request or Response, and `socketEvent` in those that use sockets. */
+export const web: {
+  serving?: Serving;
+  socketEvent?: (room: Room, message: Message, ctx: Context) => unknown;
+} = {};
 
 /** Returns a header that the node adds to requests. Other actors can set any header, so theirs don't count. */
 export function nodeHeader(message: IncomingMessage | undefined, name: string): string | undefined {

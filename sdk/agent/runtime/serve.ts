@@ -23,13 +23,13 @@ import {
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
 import { IncomingMessage } from "./message.ts";
-import { type App, nodeHeader, web } from "./requests.ts";
+import { type App, nodeHeader, type Room, web } from "./requests.ts";
 import { TerminalError } from "./terminal-error.ts";
 import { migrationsOf, started } from "./variables/program.ts";
 import type { Instructions } from "./variables/report.ts";
 import { loadExporting, loadImporting } from "./variables/resident.ts";
 
-interface AgentModule {
+interface AgentModule extends Room {
   readonly default?: Partial<App> | null;
   readonly onMessage?: (message: Message, ctx: Context) => unknown;
   readonly exportState?: () => unknown;
@@ -48,18 +48,21 @@ const HEADER_BYTES = 5;
 /** Ids that are left to timers of the top level. So an id that a handler has stored is never one of theirs in a later version. */
 const TOP_LEVEL_TIMERS = 1000;
 const ONLY_REQUESTS =
-  "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage beside its default export.";
+  "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage too.";
 
 export function serve(agent: AgentModule): void {
   const onMessage = typeof agent.onMessage === "function" ? agent.onMessage : undefined;
   const app = typeof agent.default?.fetch === "function" ? (agent.default as App) : undefined;
-  if (onMessage === undefined && app === undefined) {
+  const isRoom = (agent.onOpen ?? agent.onSocketMessage ?? agent.onClose) !== undefined;
+  if (onMessage === undefined && app === undefined && !isRoom) {
     throw new TypeError(
       "the agent exports no function onMessage(message, ctx), and no default with fetch(request, ctx)",
     );
   }
   const handle = (handler: Handler): unknown => {
     const ctx = new HandlerContext(handler);
+    if (web.socketEvent !== undefined && nodeHeader(handler.message, "http-socket") !== undefined)
+      return web.socketEvent(agent, handler.message!, ctx);
     if (app !== undefined && nodeHeader(handler.message, "http-method") !== undefined)
       return web.serving!.fetch(app, handler, ctx);
     if (onMessage === undefined) throw new TerminalError(ONLY_REQUESTS);

@@ -47,7 +47,8 @@ export interface Lineage {
   readonly fields: ReadonlyMap<string, Field>;
 }
 
-const RUNTIME_CLASSES: Readonly<Record<string, unknown>> = {
+/** Classes of the runtime whose objects are carried. Files that only some programs have add theirs. */
+export const RUNTIME_CLASSES: Record<string, unknown> = {
   AskError,
   TerminalError,
   Message: IncomingMessage,

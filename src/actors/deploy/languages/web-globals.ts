@@ -27,6 +27,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
   "performance.ts": ["performance"],
   "regexp-statics.ts": ["lastMatch"],
   "serving.ts": ["fetch", "Request", "Response"],
+  "sockets.ts": ["onOpen", "onSocketMessage", "onClose", "sockets"],
   "sort.ts": ["sort", "toSorted"],
   "streams.ts": [
     ...["ReadableStream", "WritableStream", "TransformStream"],
