@@ -26,6 +26,13 @@ export function testManagementPaths(call: Call): void {
     expect((await call("DELETE", flag)).status).toBe(404);
   });
 
+  test("a token for an end user", async () => {
+    const request = { address: "default/absent/ada", user: "ada", lifetimeMs: 60_000 };
+    const { json } = await call("POST", "/api/v1/user-tokens", request);
+    expect(json["secret"]).toMatch(/^caxton_user_/);
+    expect(json["warnings"]).toEqual([expect.stringContaining("No route of default/absent")]);
+  });
+
   test("tokens: the first one closes the server, and revoking the last one opens it", async () => {
     const created = await call("POST", "/api/v1/tokens", { name: "web", lifetimeMs: 60_000 });
     expect(created.json).toMatchObject({ token: { name: "web" }, validTokens: 1 });

@@ -5,7 +5,9 @@ const cluster = [
   ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],
 ];
 const elsewhere = [
-  ...["grant", "revoke-grant", "grants", "whoami", "can-i"].map((name) => `auth ${name}`),
+  ...["grant", "revoke-grant", "grants", "whoami", "can-i", "token for-user"].map(
+    (name) => `auth ${name}`,
+  ),
   ...["list", "set", "delete"].map((name) => `auth role ${name}`),
   ...["login", "logout", "tls init", "tls server", "tls client"],
   ...["list", "use", "set", "remove"].map((name) => `context ${name}`),

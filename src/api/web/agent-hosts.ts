@@ -23,13 +23,14 @@ export function agentAtHost({ config, kernel }: ApiContext, host: string): strin
 }
 
 /** Returns the URL below which this node serves the routes of an agent. `agent` has the form `namespace/name`. */
-export function urlOfAgent({ config, restPort }: ApiContext, agent: string): string {
-  const { rest, tls } = config.current.api;
+export function urlOfAgent(api: ApiContext, agent: string): string {
+  const { rest, tls } = api.config.current.api;
   const [namespace, name] = agent.split("/");
   const [mapped] = [...agentHostsOf(rest.agentHosts)].find(([, each]) => each === agent) ?? [];
-  const own = mapped ?? (rest.agentDomain && `${name}.${namespace}.${rest.agentDomain}`);
+  const named = mapped ?? `${name}.${namespace}.${rest.agentDomain}`;
+  const own = agentAtHost(api, named) === agent ? named : "";
   if (tls.proxy && own !== "" && !own.endsWith(`.${LOCAL_DOMAIN}`)) return `https://${own}/`;
   const host = own || (/^(0\.0\.0\.0|::)$/.test(rest.host) ? LOCAL_DOMAIN : rest.host);
-  const origin = `${tls.cert === undefined ? "http" : "https"}://${hostPort(host, restPort ?? rest.port)}`;
+  const origin = `${tls.cert === undefined ? "http" : "https"}://${hostPort(host, api.restPort ?? rest.port)}`;
   return own === "" ? `${origin}/agents/${agent}/` : `${origin}/`;
 }
