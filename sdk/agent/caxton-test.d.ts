@@ -63,6 +63,13 @@ declare module "caxton/test" {
     send(to: string, content: unknown, options?: SendOptions): Promise<void>;
     /** Sends a message and resolves with the reply. */
     ask(to: string, content: unknown, options?: AskOptions): Promise<Reply>;
+    /** Where the node serves routes, such as `http://127.0.0.1:40123`. A restart changes it. */
+    readonly origin: string;
+    /**
+     * Sends an HTTP request to a route, such as `/agents/default/notes/list`, or to the path of an event. It is the `fetch` of
+     * Node.js: it resolves for every status, and follows redirects.
+     */
+    fetch(path: string, init?: RequestInit): Promise<Response>;
     /** Returns a committed value of an actor's key-value state. Returns undefined if the key does not exist. */
     state(address: string, key: string): Promise<Content | undefined>;
     /** Restarts the node as after `kill -9`: calls in flight fail, and only durable data remains. */

@@ -21,6 +21,9 @@ import {
 import { host } from "./host.ts";
 
 const HEADER_BYTES = 32;
+const AT_CONTENT_BYTES = 20;
+/** More than a message has before its content: 64 KiB of fields, its id and its addresses. */
+export const ENVELOPE_BYTES_MAX = 72 * 1024;
 
 /** Offsets of the message's parts. They are computed when the first part is read. */
 interface Layout {
@@ -34,9 +37,9 @@ interface Layout {
 export class IncomingMessage implements Message {
   /** The low byte of the message's flags. It contains all flags that the host sets. */
   readonly flags: number;
-  private readonly bytes: Uint8Array;
+  private bytes: Uint8Array;
   private known: Layout | undefined;
-  declare private headerOffsets: readonly number[] | undefined;
+  private headerOffsets: readonly number[] | undefined;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
@@ -66,8 +69,26 @@ export class IncomingMessage implements Message {
     // Does not use the layout, because most handlers read only the content. The content is the last part of the
     // message.
     const { bytes } = this;
-    const length = bytes[20]! | (bytes[21]! << 8) | (bytes[22]! << 16);
-    return bytes.subarray(bytes.length - length);
+    return bytes.subarray(bytes.length - this.contentBytes);
+  }
+
+  get contentBytes(): number {
+    const { bytes } = this;
+    return bytes[20]! | (bytes[21]! << 8) | (bytes[22]! << 16) | (bytes[23]! << 24);
+  }
+
+  /** Takes the bytes after the first ENVELOPE_BYTES_MAX of `buffer` as the content, and writes the envelope before them. */
+  replaceContent(buffer: Uint8Array): void {
+    const envelope = this.bytes.subarray(0, this.layout.contentAt);
+    this.bytes = buffer.subarray(ENVELOPE_BYTES_MAX - envelope.length);
+    this.bytes.set(envelope);
+    this.known = undefined;
+    this.layout.view.setUint32(AT_CONTENT_BYTES, buffer.length - ENVELOPE_BYTES_MAX, true);
+  }
+
+  /** True if the performative is none of FIPA-ACL. */
+  get hasOwnPerformative(): boolean {
+    return this.bytes[6] === OTHER;
   }
 
   get id(): string {
@@ -147,7 +168,8 @@ export class IncomingMessage implements Message {
 
   /** Returns one header. Decodes only the headers whose names have the same length. The name must be ASCII. */
   header(name: string): string | undefined {
-    for (const at of (this.headerOffsets ??= this.find(TAG_HEADER))) {
+    this.headerOffsets ??= this.find(TAG_HEADER);
+    for (const at of this.headerOffsets) {
       if (this.bytes[at + name.length] !== 0) continue;
       const text = this.value(at);
       if (text.startsWith(`${name}\0`)) return text.slice(name.length + 1);

@@ -7,6 +7,7 @@ import {
   FLAG_REPLY,
   FLAG_TIMER,
 } from "../../../src/actors/message/envelope-codes.ts";
+import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../../../src/actors/message/large-bodies.ts";
 import "./globals.ts";
 import {
   answered,
@@ -22,6 +23,7 @@ import {
 } from "./handlers.ts";
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
+import { interceptBody } from "./large-bodies.ts";
 import { IncomingMessage } from "./message.ts";
 import { type App, nodeHeader, type Room, web } from "./requests.ts";
 import { TerminalError } from "./terminal-error.ts";
@@ -73,12 +75,14 @@ export function serve(agent: AgentModule): void {
     if ((message.flags & FLAG_CANCEL) !== 0) cancelled(message.correlation);
     else if ((message.flags & FLAG_TIMER) !== 0) fired(message.correlation);
     else if ((message.flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) answered(message);
-    else begin(message, handle);
+    else begin(message, interceptBody(message) ?? handle);
   };
   host.serve(
     // The server reads the names at deployment.
     Object.assign(deliver, {
-      exports: [...Object.keys(agent), ...(app ? ["default.fetch"] : [])].join(","),
+      exports: [...Object.keys(agent), LARGE_BODIES_FEATURE, ...(app ? [APP_FEATURE] : [])].join(
+        ",",
+      ),
     }),
     finish,
     (request) => {

@@ -69,6 +69,14 @@ class LocalNode implements TestNode {
     });
   }
 
+  get origin(): string {
+    return this.#now.origin;
+  }
+
+  fetch(path: string, init: RequestInit = {}): Promise<Response> {
+    return this.#now.fetch(path, init);
+  }
+
   async state(address: string, key: string): Promise<Content | undefined> {
     try {
       const { entry } = await this.#now.call((client) => client.state.getState({ address, key }));
@@ -98,10 +106,14 @@ class Incarnation {
   readonly #directory: string;
   readonly #client: CaxtonClient;
   readonly #crashed = Promise.withResolvers<never>();
+  /** Ends HTTP requests, and the reading of their responses. */
+  readonly #requests = new AbortController();
+  readonly origin: string;
 
   private constructor(server: RunningServer, directory: string) {
     this.#server = server;
     this.#directory = directory;
+    this.origin = `http://127.0.0.1:${server.restPort}`;
     this.#client = connect({ endpoint: `127.0.0.1:${server.grpcPort}`, attemptsMax: 1 });
     // Prevents an unhandled rejection if no call is in flight when the node crashes.
     this.#crashed.promise.catch(() => undefined);
@@ -121,13 +133,24 @@ class Incarnation {
     }
   }
 
+  async fetch(path: string, init: RequestInit): Promise<Response> {
+    if (!path.startsWith("/")) {
+      const text = `The path "${path}" must begin with a slash, as in /agents/default/notes/list.`;
+      throw new NodeError("INVALID_ARGUMENT", text);
+    }
+    const signal = AbortSignal.any([this.#requests.signal, ...(init.signal ? [init.signal] : [])]);
+    return fetch(this.origin + path, { ...init, signal });
+  }
+
   /**
    * Simulates a crash: copies the data directory and fails all calls in flight. The server writes from the same thread,
    * so it can't write or answer while this synchronous function runs. Only one append may be in progress, and the copy
    * then has a torn write, as after a real crash.
    */
   crash(copy: string): void {
-    this.#crashed.reject(new NodeError("UNAVAILABLE", "The node crashed before it answered."));
+    const error = new NodeError("UNAVAILABLE", "The node crashed before it answered.");
+    this.#crashed.reject(error);
+    this.#requests.abort(error);
     cpSync(this.#directory, copy, { recursive: true, mode: constants.COPYFILE_FICLONE });
     // Deletes the marker by which a node detects copies whose files are from different moments. All files of this copy
     // are from the same moment.
@@ -136,6 +159,7 @@ class Incarnation {
 
   async end(): Promise<void> {
     this.#client.close();
+    this.#requests.abort(new NodeError("UNAVAILABLE", "The node has stopped."));
     await this.#server.stop();
     await rm(this.#directory, { recursive: true });
   }

@@ -7,6 +7,10 @@
  * 3. After the head, a failure is thrown in a turn that does nothing else. That turn is not retried, and undoes nothing.
  */
 import { INFORM } from "../../../../src/actors/message/envelope-codes.ts";
+import {
+  PART_BYTES_DEFAULT,
+  PART_BYTES_HEADER,
+} from "../../../../src/actors/message/large-bodies.ts";
 import { draftOf } from "../draft.ts";
 import { atTurnEnd, chain, type Handler, PART, reply, waitTimer, write } from "../handlers.ts";
 import { host } from "../host.ts";
@@ -21,8 +25,6 @@ export interface Head {
 }
 
 const PART_BYTES_MAX = 64 * 1024;
-/** Bytes of bodies in one turn, unless the node names a lower number: half of the default of limits.effectsBytesMax. */
-const TURN_BYTES_MAX = 256 * 1024;
 /** Estimate of a part's envelope. It counts when many responses send little. */
 const ENVELOPE_BYTES = 512;
 /** Chunks in one turn. A chunk that has passed the streams of the AI SDK has cost about a thousandth of the default fuel. */
@@ -55,7 +57,9 @@ export class ResponseSender {
     this.#head = head;
     this.#controller = controller;
     this.#streamMs = nodeHeader(handler.message, "http-stream-ms");
-    this.#turnBytesMax = Number(nodeHeader(handler.message, "http-part-bytes") ?? TURN_BYTES_MAX);
+    this.#turnBytesMax = Number(
+      nodeHeader(handler.message, PART_BYTES_HEADER) ?? PART_BYTES_DEFAULT,
+    );
   }
 
   /** Resolves when the handler has replied. */
@@ -64,12 +68,15 @@ export class ResponseSender {
     if (isBytes && content.length <= this.#turnBytesMax - spent.bytes) {
       atTurnEnd.add(resetBudget);
       spent.bytes += content.length;
-      return this.#reply(content, this.#head);
-    }
-    if (nodeHeader(this.#handler.message, "http-method") === "HEAD") {
+      this.#reply(content, this.#head);
+    } else if (nodeHeader(this.#handler.message, "http-method") === "HEAD") {
       if (!isBytes) content.cancel();
-      return this.#reply("", this.#head);
-    }
+      this.#reply("", this.#head);
+    } else await this.#stream(content);
+  }
+
+  async #stream(content: Uint8Array | ChunkReader): Promise<void> {
+    const isBytes = content instanceof Uint8Array;
     try {
       await (isBytes ? this.#add(content) : this.#read(content));
     } catch (error) {
@@ -86,8 +93,8 @@ export class ResponseSender {
       if (this.#hasHead) await this.#nextTurn();
       throw ending.error;
     }
-    if (!this.#hasHead) return this.#reply(joined(this.#chunks), this.#head);
-    this.#reply("", { headers: { "http-resume": this.#handler.message!.replyWith! } });
+    if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);
+    else this.#reply("", { headers: { "http-resume": this.#handler.message!.replyWith! } });
   }
 
   async #read(reader: ChunkReader): Promise<void> {

@@ -1,0 +1,97 @@
+/**
+ * Collects the bodies that the node sends in parts, ahead of their requests (see src/actors/message/large-bodies.ts).
+ *
+ * Owns these bodies until their requests come. An upgrade drops them. The node ends each body, unless the node crashes. So the
+ * start of a body drops those that have been idle for long.
+ */
+import { FLAG_CLIENT, INFORM } from "../../../src/actors/message/envelope-codes.ts";
+import {
+  BODY_AT_HEADER,
+  BODY_BYTES_HEADER,
+  BODY_DIGEST_BYTES,
+  BODY_ID_HEADER,
+  BODY_PART,
+  NO_BODY,
+} from "../../../src/actors/message/large-bodies.ts";
+import { draftOf } from "./draft.ts";
+import { type Handler, reply } from "./handlers.ts";
+import { host } from "./host.ts";
+import { log } from "./log.ts";
+import { type IncomingMessage, ENVELOPE_BYTES_MAX } from "./message.ts";
+
+interface Upload {
+  /** Has free space for the request's envelope before the body, so that the body is never copied. */
+  readonly buffer: Uint8Array;
+  received: number;
+  seenMs: number;
+}
+
+type Code = (handler: Handler) => unknown;
+
+/** Longer than a request waits for its actor, because its parts may be complete while it is still in the mailbox. */
+const IDLE_MS_MAX = 600_000;
+/** Applies if a new body finds no memory. */
+const CROWDED_IDLE_MS_MAX = 60_000;
+const LOST =
+  "The actor no longer has the body of this request, for example because of a deployment. Send the request again.";
+
+const uploads = new Map<string, Upload>();
+
+/** Returns the code that handles the message instead of the agent, if any. Puts a complete body into its request. */
+export function interceptBody(message: IncomingMessage): Code | undefined {
+  // Decodes nothing of most messages.
+  if ((message.flags & FLAG_CLIENT) === 0) return undefined;
+  if (!message.hasOwnPerformative && message.contentBytes !== BODY_DIGEST_BYTES) return undefined;
+  const id = message.header(BODY_ID_HEADER);
+  if (id === undefined) return undefined;
+  if (message.performative === BODY_PART) {
+    return (handler) => {
+      const headers = { [BODY_AT_HEADER]: String(addPart(id, message)) };
+      reply(handler, draftOf("", INFORM, { headers }));
+    };
+  }
+  const upload = uploads.get(id);
+  uploads.delete(id);
+  if (upload === undefined || upload.received + ENVELOPE_BYTES_MAX < upload.buffer.length) {
+    return refuse;
+  }
+  message.replaceContent(upload.buffer);
+  return undefined;
+}
+
+function refuse(handler: Handler): void {
+  log.warn(LOST);
+  reply(handler, draftOf(LOST, INFORM, { headers: { "http-status": "503", "retry-after": "1" } }));
+}
+
+/** Returns the offset of the next part. */
+function addPart(id: string, part: IncomingMessage): number {
+  const at = Number(part.header(BODY_AT_HEADER));
+  if (at === NO_BODY) {
+    uploads.delete(id);
+    return NO_BODY;
+  }
+  if (at === 0 && !uploads.has(id)) {
+    const bytes = ENVELOPE_BYTES_MAX + Number(part.header(BODY_BYTES_HEADER));
+    const buffer = allocate(bytes, IDLE_MS_MAX) ?? allocate(bytes, CROWDED_IDLE_MS_MAX);
+    if (buffer === undefined) return NO_BODY;
+    uploads.set(id, { buffer, received: 0, seenMs: 0 });
+  }
+  const upload = uploads.get(id);
+  if (upload === undefined) return 0;
+  upload.seenMs = host.now();
+  if (at === upload.received) {
+    upload.buffer.set(part.content, ENVELOPE_BYTES_MAX + at);
+    upload.received += part.contentBytes;
+  }
+  return upload.received;
+}
+
+function allocate(bytes: number, idleMsMax: number): Uint8Array | undefined {
+  for (const [id, { seenMs }] of uploads) if (host.now() - seenMs > idleMsMax) uploads.delete(id);
+  try {
+    return new Uint8Array(bytes);
+  } catch {
+    return undefined;
+  }
+}
