@@ -5,6 +5,7 @@ import { type Document, parseDocument } from "yaml";
 import { ensureError } from "../src/base/errors.ts";
 import { readText } from "../src/base/read-text.ts";
 import type { DeployAgentRequest } from "../src/gen/caxton/v1/agent.ts";
+import { note } from "./output.ts";
 import { pythonEntryIn, pythonFiles } from "./python-files.ts";
 import { UsageError } from "./usage-error.ts";
 import { bundleFolder, typeScriptEntry } from "./typescript-bundle.ts";
@@ -134,8 +135,12 @@ async function typeScript(folder: string, entry: string): Promise<Source> {
 }
 
 function python(folder: string, entry: string): Source {
-  const { files, ownFiles } = reading(join(folder, entry), () => pythonFiles(folder, entry));
-  return { $case: "bundle", value: { language: "python", files, ownFiles: { paths: ownFiles } } };
+  const { files, ownFiles, dataFiles, notes } = reading(join(folder, entry), () =>
+    pythonFiles(folder, entry),
+  );
+  for (const text of notes) note(text);
+  const more = { ownFiles: { paths: ownFiles }, dataFiles: { files: dataFiles } };
+  return { $case: "bundle", value: { language: "python", files, ...more } };
 }
 
 /**

@@ -1,25 +1,22 @@
 /**
- * Collects the files of an agent in Python: the entry file, and everything that it imports from its folder or from the
- * packages of a virtual environment.
+ * Collects the files of an agent in Python: the entry file, everything that it imports from its folder or from the
+ * packages of a virtual environment, and the data files and metadata of these packages.
  */
-import { existsSync, globSync, readFileSync, readdirSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { BUILT_IN_PACKAGES, PYDANTIC_DEPENDENCIES } from "../src/base/bundling/python-built-in.ts";
 import { pythonEntry } from "../src/base/bundling/python-entry.ts";
 import { readText } from "../src/base/read-text.ts";
-import { isStandardModule } from "../src/base/bundling/python-modules.ts";
-
-const ENVIRONMENTS = [".venv", "venv"];
-const PACKAGES = "lib/python3*/site-packages";
-
-/** Matches `import a.b, c as d` and `from a import b, c`, whose list can have parentheses and several lines. */
-const IMPORT =
-  /(?:^|[:;])[ \t]*(?:from[ \t]+([.\w]+)[ \t]+import[ \t]*(\([^)]*\)|[^\n#;]+)|import[ \t]+([^\n#;]+))/gm;
-/** Matches the import of a module whose name is a text. */
-const IMPORT_BY_NAME = /\b(?:import_module|__import__)\(\s*["']([\w.]+)["']/g;
-/** Matches the start of a computed name, such as `"docutils.readers." + name` or `f"docutils.readers.{name}"`. */
-const START_OF_NAME = /["']([a-z_]\w*(?:\.\w+)*)\.(?:["']|\{|%s)/g;
-const COMPUTED_IMPORT = /\b(?:import_module|__import__)\(/;
-const CONTINUED_LINE = /\\\r?\n/g;
+import {
+  filesNamedIn,
+  filesOfPackage,
+  PACKAGE_DATA_BYTES_MAX,
+  packageOf,
+} from "./python/data-files.ts";
+import { Environment, type Module } from "./python/environment.ts";
+import { computesImports, importedBy, searchedBy } from "./python/imports.ts";
+import { refuseUnusable } from "./python/refusal.ts";
+import { compiledCode } from "./python/unusable.ts";
 
 /** Returns the name of the file in the folder that answers messages; undefined if there is none. */
 export function pythonEntryIn(folder: string, needsHandle = false): string | undefined {
@@ -32,104 +29,146 @@ export function pythonEntryIn(folder: string, needsHandle = false): string | und
   );
 }
 
-/**
- * Returns the texts of the files by their paths, and the paths of those that no package manager has installed. A file of
- * compiled code is empty: the server only explains it.
- */
-export function pythonFiles(
-  folder: string,
-  entry: string,
-): { files: Record<string, string>; ownFiles: string[] } {
-  const roots = [folder, ...packageFolders(folder)];
-  const files: Record<string, string> = {};
-  const ownFiles: string[] = [];
-  const add = (path: string, root: string): void => {
-    if (Object.hasOwn(files, path)) return;
-    const text = readText(join(root, path));
-    files[path] = text;
-    if (root === folder || basename(root) !== "site-packages") ownFiles.push(path);
-    const around = path.split("/").slice(0, -1);
-    for (const name of importedBy(text, around)) find(name);
-    if (!COMPUTED_IMPORT.test(text)) return;
-    // Adds all modules of a package from which a name is computed.
-    for (const [, name] of text.matchAll(START_OF_NAME)) {
-      const within = join(root, name!.replaceAll(".", "/"));
-      const names = existsSync(join(within, "__init__.py")) ? readdirSync(within) : [];
-      for (const file of names) find([...name!.split("."), file.replace(/\.py$/, "")]);
+export interface PythonFiles {
+  /** The texts of the modules by their paths. A file of compiled code has only the reason why it can't be loaded. */
+  readonly files: Record<string, string>;
+  /** The paths of the modules that no package manager has installed. */
+  readonly ownFiles: string[];
+  /** Data, metadata, and modules that only a computed name can import. */
+  readonly dataFiles: Record<string, Buffer>;
+  /** For the author: where the agent will differ from the program on this machine. */
+  readonly notes: string[];
+}
+
+/** Throws a UsageError if the agent needs a package that can't work. */
+export function pythonFiles(folder: string, entry: string): PythonFiles {
+  const environment = new Environment(folder);
+  const first = { root: folder, path: entry, isInstalled: false };
+  refuseUnusable(environment, first);
+  return new Collection(environment).from(first);
+}
+
+class Collection {
+  readonly #environment: Environment;
+  readonly #result: PythonFiles = { files: {}, ownFiles: [], dataFiles: {}, notes: [] };
+  readonly #modules = new Map<string, Module>();
+  /** The first names of all imports. */
+  readonly #imported = new Set<string>();
+  /** Installed packages, by their paths. */
+  readonly #packages = new Map<string, { readonly root: string; computesImports: boolean }>();
+  /** True once all modules are known that the program imports by name. */
+  #isAtRest = false;
+
+  constructor(environment: Environment) {
+    this.#environment = environment;
+  }
+
+  from(entry: Module): PythonFiles {
+    this.#add(entry);
+    this.#isAtRest = true;
+    // Also visits the packages that are added meanwhile.
+    for (const [path, { root, computesImports }] of this.#packages) {
+      this.#addRest(root, path, computesImports);
     }
-  };
-  /** Adds a module and the packages around it. Ignores names that are no module, such as functions. */
-  const find = (name: readonly string[]): void => {
-    // Python finds its standard library before installed packages, such as the old package argparse.
-    const places = isStandardModule(name[0]!) ? [folder] : roots;
-    // As in Python, a module hides those of later folders, but a folder without __init__.py does not.
-    const home = places.find((root) => sourceOf(join(root, name[0]!)) !== undefined);
-    const within =
-      home === undefined ? places.filter((root) => existsSync(join(root, name[0]!))) : [home];
-    for (let length = 1; length <= name.length; length++) {
-      const path = name.slice(0, length).join("/");
-      const root = within.find((one) => sourceOf(join(one, path)) !== undefined);
-      if (root !== undefined) add(path + sourceOf(join(root, path))!, root);
-      else if (within.some((one) => globSync(`${path}.*.{so,pyd}`, { cwd: one }).length > 0)) {
-        files[`${path}.so`] = "";
+    this.#leaveToInterpreter();
+    for (const module of this.#modules.values()) {
+      const { metadata = {} } = this.#environment.distributionOf(module) ?? {};
+      for (const [path, text] of Object.entries(metadata)) {
+        this.#result.dataFiles[path] ??= Buffer.from(text);
       }
     }
-  };
-  add(entry, folder);
-  return { files, ownFiles };
-}
-
-/** Returns the end of the path of a module's source file; undefined if there is none. */
-function sourceOf(module: string): string | undefined {
-  return ["/__init__.py", ".py"].find((end) => existsSync(module + end));
-}
-
-/**
- * Returns the folders with installed packages: those of virtual environments in the agent's folder and the folders above,
- * then those of the active environment. Includes the folders of editable installations.
- */
-function packageFolders(folder: string): string[] {
-  const environments: string[] = [];
-  for (let place = resolve(folder); ; place = dirname(place)) {
-    environments.push(...ENVIRONMENTS.map((name) => join(place, name)));
-    if (place === dirname(place)) break;
+    return this.#result;
   }
-  const active = process.env["VIRTUAL_ENV"];
-  if (active !== undefined) environments.push(active);
-  return environments
-    .flatMap((place) => globSync(PACKAGES, { cwd: place }).map((path) => join(place, path)))
-    .flatMap((packages) => [packages, ...editable(packages)]);
-}
 
-/** Returns the folders that the .pth files of an environment name. */
-function editable(packages: string): string[] {
-  const lists = globSync("*.pth", { cwd: packages });
-  return lists
-    .flatMap((list) => readFileSync(join(packages, list), "utf8").split(/\r?\n/))
-    .filter((line) => line !== "")
-    .map((line) => resolve(packages, line))
-    .filter((folder) => existsSync(folder));
-}
-
-/** Returns the names of all modules that a file may import. `around` is the package that the file is in. */
-function importedBy(source: string, around: readonly string[]): string[][] {
-  const text = source.replaceAll(CONTINUED_LINE, " ");
-  const names = [...text.matchAll(IMPORT_BY_NAME)].map(([, name]) => name!);
-  for (const [, from, list = "", modules = ""] of text.matchAll(IMPORT)) {
-    names.push(...itemsOf(modules));
-    if (from === undefined) continue;
-    const [, dots, rest] = /^(\.*)(.*)$/.exec(from)!;
-    const above = dots === "" ? [] : around.slice(0, around.length + 1 - dots!.length);
-    const base = [...above, ...(rest === "" ? [] : [rest!])].join(".");
-    if (base !== "") names.push(base);
-    names.push(...itemsOf(list).map((item) => (base === "" ? item : `${base}.${item}`)));
+  #add(module: Module): void {
+    const { root, path, isInstalled } = module;
+    const { files, dataFiles, ownFiles } = this.#result;
+    if (this.#modules.has(path)) return;
+    this.#modules.set(path, module);
+    if (path.endsWith(".so")) {
+      const { reason, advice } = compiledCode(path);
+      files[path] = `${reason}. ${advice}`;
+      return;
+    }
+    const isData = this.#isAtRest && isInstalled;
+    if (isData) dataFiles[path] = readFileSync(join(root, path));
+    const text = isData ? dataFiles[path]!.toString() : (files[path] = readText(join(root, path)));
+    if (isInstalled) this.#notePackage(module, text);
+    else {
+      ownFiles.push(path);
+      for (const named of filesNamedIn(text, module))
+        dataFiles[named] = readFileSync(join(root, named));
+      // The interpreter's pydantic imports it for these types.
+      if (/\b(?:EmailStr|NameEmail)\b/.test(text)) this.#follow(["email_validator"], module);
+    }
+    for (const name of importedBy(text, path)) this.#follow(name, module);
+    for (const name of searchedBy(text)) {
+      const within = join(root, ...name);
+      const names = existsSync(join(within, "__init__.py")) ? readdirSync(within) : [];
+      for (const file of names) this.#follow([...name, file.replace(/\.py$/, "")], module);
+    }
   }
-  // A name that is only the start of a computed one ends with a dot.
-  return names.map((name) => name.replace(/\.$/, "").split("."));
-}
 
-/** Splits `a.b as c, d` into the names `a.b` and `d`. */
-function itemsOf(list: string): string[] {
-  const items = list.replaceAll(/#.*|[()\\]/g, "").split(",");
-  return items.map((item) => item.trim().split(/\s/)[0]!).filter((item) => /^[\w.]+$/.test(item));
+  #follow(name: readonly string[], from: Module): void {
+    this.#imported.add(name[0]!);
+    for (const module of this.#environment.find(name)) {
+      if (!this.#isAtRest || this.#isDeclared(module, from)) this.#add(module);
+    }
+  }
+
+  /** Modules that nothing imports are often plugins for tools, such as pytest or mypy. These tools are not sent. */
+  #isDeclared(module: Module, by: Module): boolean {
+    const [needed, own] = [module, by].map((one) => this.#environment.distributionOf(one));
+    return needed === undefined || needed === own || own?.requires.has(needed.name) === true;
+  }
+
+  #notePackage(module: Module, text: string): void {
+    const path = packageOf(module);
+    if (path === undefined) return;
+    const known = this.#packages.get(path) ?? { root: module.root, computesImports: false };
+    known.computesImports ||= computesImports(text);
+    this.#packages.set(path, known);
+  }
+
+  #addRest(root: string, folder: string, withModules: boolean): void {
+    const { dataFiles, notes } = this.#result;
+    const rest = filesOfPackage(root, folder).filter(
+      (path) => !this.#modules.has(path) && (withModules || !path.endsWith(".py")),
+    );
+    const bytes = rest.reduce((sum, path) => sum + statSync(join(root, path)).size, 0);
+    if (bytes > PACKAGE_DATA_BYTES_MAX) {
+      const limit = `${PACKAGE_DATA_BYTES_MAX >> 20} MiB`;
+      notes.push(`The data files of ${folder} are not sent, because they have more than ${limit}.`);
+      return;
+    }
+    for (const path of rest) {
+      if (path.endsWith(".py")) this.#add({ root, path, isInstalled: true });
+      else dataFiles[path] = readFileSync(join(root, path));
+    }
+  }
+
+  /** Notes other versions of the interpreter's packages, and leaves out what would be too old for its pydantic. */
+  #leaveToInterpreter(): void {
+    const environment = this.#environment;
+    const { files, dataFiles, notes } = this.#result;
+    const used = [...this.#imported].filter((top) => environment.isBuiltIn(top));
+    for (const top of used) {
+      const [installed, version] = [environment.installedVersion(top), BUILT_IN_PACKAGES[top]];
+      if (installed === undefined || version === undefined || installed === version) continue;
+      notes.push(
+        `The agent gets the interpreter's ${top} ${version}, not the installed ${installed}.`,
+      );
+    }
+    if (!used.includes("pydantic")) return;
+    for (const [top, version] of Object.entries(PYDANTIC_DEPENDENCIES)) {
+      const installed = environment.installedVersion(top);
+      if (installed === undefined || installed.localeCompare(version, "en", { numeric: true }) > 0)
+        continue;
+      for (const path of [...Object.keys(files), ...Object.keys(dataFiles)]) {
+        if (path !== `${top}.py` && !path.startsWith(`${top}/`)) continue;
+        for (const texts of [files, dataFiles]) Reflect.deleteProperty(texts, path);
+        this.#modules.delete(path);
+      }
+    }
+  }
 }

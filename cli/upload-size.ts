@@ -27,7 +27,8 @@ export async function checkUploadSize(
 
 function bytesOf(source: DeployAgentRequest["source"]): number {
   if (source?.$case !== "bundle") return source?.value.length ?? 0;
-  return Object.entries(source.value.files).reduce(
+  const { files, dataFiles } = source.value;
+  return Object.entries<string | Uint8Array>({ ...dataFiles?.files, ...files }).reduce(
     (sum, [path, text]) => sum + path.length + Buffer.byteLength(text),
     0,
   );

@@ -17,6 +17,8 @@ export interface AgentRevision extends Descendant {
   readonly moduleSha256: string;
   /** Hash of the blob with the initial memory of instances (see `LoadedModule`). */
   readonly templateSha256: string | undefined;
+  /** In Python: hash of the blob with the files of packages, and the key that covers it and the initial memory. */
+  readonly library?: { readonly sha256: string; readonly templateKey: string } | undefined;
   readonly manifest: AgentManifest;
   /** Whether an actor's memory can be restored only by replay, and not from an image. */
   readonly replayOnly: boolean;
@@ -44,7 +46,7 @@ export interface AgentRevision extends Descendant {
 
 /** Returns a key that identifies the module of a revision together with the initial memory of its instances. */
 export function templateKeyOf(revision: AgentRevision): string {
-  return revision.templateSha256 ?? revision.moduleSha256;
+  return revision.library?.templateKey ?? revision.templateSha256 ?? revision.moduleSha256;
 }
 
 /** Returns a key that is equal for revisions of which each can continue with the memory of the other's actors. */

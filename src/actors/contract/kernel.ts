@@ -297,6 +297,8 @@ export type DeploySource =
       readonly files: ReadonlyMap<string, string>;
       /** In Python, the paths that do not belong to packages. Earlier clients send none. */
       readonly ownFiles?: readonly string[] | undefined;
+      /** In Python, files that the program can read. */
+      readonly dataFiles?: ReadonlyMap<string, Uint8Array> | undefined;
     };
 
 export interface DeployRequest {

@@ -27,6 +27,7 @@ import {
 import type { BuiltCode } from "./pipeline/build.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
+import { templateKeyOfCode } from "./same-source.ts";
 
 export type { AgentRecord };
 
@@ -112,7 +113,9 @@ export class AgentRegistry {
       sourceMapSha256 === undefined
         ? undefined
         : Buffer.from(await this.blob(sourceMapSha256)).toString();
-    this.modules.set(key, { module, bytes, guestKind, globals, replayOnly, template, sourceMap });
+    const library = record.library && shared(await this.blob(record.library.sha256));
+    const loaded = { module, bytes, guestKind, globals, replayOnly, template, sourceMap, library };
+    this.modules.set(key, loaded);
   }
 
   /**
@@ -123,8 +126,7 @@ export class AgentRegistry {
     let compiled = this.compiled.get(sha256);
     if (compiled === undefined) {
       const stored = await this.blob(sha256);
-      const bytes = new Uint8Array(new SharedArrayBuffer(stored.length));
-      bytes.set(stored);
+      const bytes = shared(stored);
       // Compiles the module on other threads, because a large module takes seconds.
       compiled = { module: await WebAssembly.compile(Uint8Array.from(stored)), bytes };
       this.compiled.set(sha256, compiled);
@@ -249,7 +251,9 @@ export class AgentRegistry {
     return [...this.revisions.values()].flatMap((e) => [
       e.moduleSha256,
       e.originalSha256,
-      ...[e.templateSha256, e.sourceMapSha256].filter((sha256) => sha256 !== undefined),
+      ...[e.templateSha256, e.sourceMapSha256, e.library?.sha256].filter(
+        (sha256) => sha256 !== undefined,
+      ),
     ]);
   }
 
@@ -284,6 +288,10 @@ export class AgentRegistry {
       moduleSha256,
       templateSha256,
       originalSha256,
+      library: code.library && {
+        sha256: await blobs.put(code.library),
+        templateKey: templateKeyOfCode(code),
+      },
       sourceMapSha256,
       guestKind,
       exportsState,
@@ -355,4 +363,11 @@ function revisionKey(id: number): string {
 
 export function conflict(name: string): CaxtonError {
   return new CaxtonError("AGENT_CONFLICT", `${name} was changed by somebody else meanwhile.`);
+}
+
+/** Returns a copy that all threads share. */
+function shared(bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(new SharedArrayBuffer(bytes.length));
+  copy.set(bytes);
+  return copy;
 }

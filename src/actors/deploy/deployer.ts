@@ -126,6 +126,7 @@ export class Deployer {
     const hasDefault = stable?.manifest.limits.memoryPagesMax === manifest.limits.memoryPagesMax;
     const outcome = await builds.run({
       ...{ source, manifest, limits, deployedVersion, wantsBundles },
+      library: await this.libraryFor(before),
       choosesMemory: namedMemoryPages(request.manifest) === undefined,
       sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
     });
@@ -137,6 +138,13 @@ export class Deployer {
       case "built":
         return controller.alone(() => this.register(request, outcome));
     }
+  }
+
+  private async libraryFor(before: AgentRecord | undefined): Promise<BuildRequest["library"]> {
+    const { registry, controller } = this.ports;
+    if (controller.clusterVersion < WEB_CLUSTER_VERSION) return undefined;
+    const stored = before && registry.revision(newestRevision(before)).library;
+    return { earlier: stored && (await registry.blob(stored.sha256)) };
   }
 
   /**

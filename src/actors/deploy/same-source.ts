@@ -8,17 +8,25 @@ import type { AgentLimits } from "../agent/manifest.ts";
 import { decodeDelta, encodeDelta } from "../wasm/memory-delta.ts";
 import { withMemoryLimit } from "../wasm/rewrite/memory-limit.ts";
 import type { RevisionRecord } from "./agent-records.ts";
-import type { AgentRegistry } from "./agent-registry.ts";
 import type { BuiltCode } from "./pipeline/build.ts";
+import type { DeployedCode } from "./pipeline/pipeline.ts";
 
-type Blobs = Pick<AgentRegistry, "blob">;
+interface Blobs {
+  blob(sha256: string): Promise<Uint8Array>;
+}
 
 /** Limits that are part of a rewritten module. */
 const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as const;
 
 /** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
 export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
-  return hash("sha256", code.template ?? code.module.bytes) === templateKeyOf(revision);
+  return templateKeyOfCode(code) === templateKeyOf(revision);
+}
+
+/** Returns what `templateKeyOf` will return for a revision with this code. A replay must read the same library. */
+export function templateKeyOfCode({ template, module, library }: DeployedCode): string {
+  const key = hash("sha256", template ?? module.bytes);
+  return library === undefined ? key : hash("sha256", key + hash("sha256", library));
 }
 
 /** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */
@@ -27,7 +35,9 @@ export async function hasSameSource(
   revision: RevisionRecord,
   blobs: Blobs,
 ): Promise<boolean> {
-  const { original, code, sourceSha256, bundles } = built;
+  const { original, code, sourceSha256, bundles, withoutLibrary = [] } = built;
+  const known = revision.sourceSha256 ?? revision.sourceMapSha256;
+  if (revision.library === undefined && withoutLibrary.some((one) => one === known)) return true;
   if (revision.sourceSha256 !== undefined) return revision.sourceSha256 === sourceSha256;
   if (revision.originalSha256 === hash("sha256", original)) return true;
   if (code.guestKind === "python")
@@ -66,6 +76,7 @@ export async function withEarlierCode(
       template:
         template && encodeDelta(decodeDelta(template, earlier.moduleSha256), hash("sha256", bytes)),
       sourceMap: sourceMap && Buffer.from(sourceMap).toString(),
+      library: await read(earlier.library?.sha256),
       plainSha256: earlier.plainSha256,
       guestKind,
       exportsState,

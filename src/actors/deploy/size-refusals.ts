@@ -11,6 +11,7 @@ export function sourceBytes(source: DeploySource): number {
   if (source.kind === "module") return source.bytes.length;
   let bytes = 0;
   for (const [path, text] of source.files) bytes += path.length + Buffer.byteLength(text);
+  for (const [path, content] of source.dataFiles ?? []) bytes += path.length + content.length;
   return bytes;
 }
 

@@ -5,6 +5,7 @@
 import type { GuestKind } from "./guest-adapters.ts";
 import { writeDelta } from "./memory-delta.ts";
 import type { MemoryDelta, MemoryImage } from "./memory-delta.ts";
+import type { Library } from "./python/library.ts";
 import { withMemoryLimit } from "./rewrite/memory-limit.ts";
 import { HOST_EXPORT } from "./rewrite/host-exports.ts";
 
@@ -24,6 +25,8 @@ export interface LoadedModule {
   readonly template?: MemoryDelta | undefined;
   /** The source map from the program to its author's files; undefined for a module without a program. */
   readonly sourceMap?: string | undefined;
+  /** The files of a program in Python: a blob in shared memory, or the library itself during a deployment. */
+  readonly library?: Uint8Array | Library | undefined;
 }
 
 /** Modules with a higher memory limit, by the original module and the limit. */

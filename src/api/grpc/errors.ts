@@ -1,7 +1,7 @@
 /** Converts errors to a gRPC status, with the details in a trailer. */
 import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import type { GrpcStatusName } from "../../base/error-codes/definition.ts";
-import { type CaxtonError, ERRORS, shorten } from "../../base/errors.ts";
+import { type CaxtonError, ERRORS, shortenMiddle } from "../../base/errors.ts";
 import { ErrorDetail } from "../../gen/caxton/v1/error.ts";
 
 export const ERROR_TRAILER = "caxton-error-bin";
@@ -68,7 +68,7 @@ function encodeDetail(error: CaxtonError, traceId: string): Uint8Array {
   return bytes;
 }
 
-/** Shortens a long text, and replaces lone surrogates, which UTF-8 can't encode. */
+/** Shortens a long text but keeps its end, and replaces lone surrogates, which UTF-8 can't encode. */
 function shown(text: string): string {
-  return shorten(text, MESSAGE_LENGTH_MAX).toWellFormed();
+  return shortenMiddle(text, MESSAGE_LENGTH_MAX).toWellFormed();
 }

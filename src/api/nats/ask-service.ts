@@ -7,7 +7,13 @@
  */
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
 import { unescapeAddress } from "../../actors/index.ts";
-import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
+import {
+  asCaxtonError,
+  CaxtonError,
+  ensureError,
+  ERRORS,
+  shortenMiddle,
+} from "../../base/errors.ts";
 import { addressOf, ASK_SUBJECTS, isClientSubject } from "../../base/nats/subjects.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -162,7 +168,7 @@ export class AskService {
     const id = messageIdIn(headersIfValid(request)) ?? "";
     const { headers, body } = errorAnswer(error, { subject, id });
     headers.set("Nats-Service-Error-Code", String(ERRORS[error.code].http));
-    headers.set("Nats-Service-Error", oneLine(error.message).slice(0, 1000));
+    headers.set("Nats-Service-Error", oneLine(shortenMiddle(error.message, 1000)));
     request.respond(body, { headers });
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { JetStreamClient, JsMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
-import { type CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
+import { type CaxtonError, type ErrorCode, ERRORS, shortenMiddle } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import {
   DEAD_LETTER_SUBJECT,
@@ -76,7 +76,7 @@ export class DeadLetters {
       bytes += name.length + Buffer.byteLength(value);
     }
     headers.set(ERROR_CODE_HEADER, error.code);
-    headers.set("Caxton-Error", oneLine(error.message).slice(0, 1000));
+    headers.set("Caxton-Error", oneLine(shortenMiddle(error.message, 1000)));
     headers.set("Caxton-Subject", subject);
     headers.set(MESSAGE_ID_HEADER, letterId);
     headers.set(OWN_ID_HEADER, oneLine(id));

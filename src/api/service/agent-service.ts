@@ -173,7 +173,8 @@ function deploySource(request: DeployAgentRequest, findings: Finding[]): DeployS
     findings.push(...bundleFindings(source.value));
     const language = source.value.language as SourceLanguage;
     const files = new Map(Object.entries(source.value.files));
-    return { kind: "source", language, files, ownFiles: source.value.ownFiles?.paths };
+    const dataFiles = new Map(Object.entries(source.value.dataFiles?.files ?? {}));
+    return { kind: "source", language, files, ownFiles: source.value.ownFiles?.paths, dataFiles };
   }
   const bytes = source?.value ?? new Uint8Array();
   if (bytes.length === 0) {

@@ -17,3 +17,8 @@ export const PYDANTIC_DEPENDENCIES: Readonly<Record<string, string>> = {
   typing_extensions: "4.16.0",
   typing_inspection: "0.4.5",
 };
+
+/** The interpreter has a stand-in for `meteorjson`, which LangGraph imports. */
+export function isBuiltInPackage(top: string): boolean {
+  return Object.hasOwn(BUILT_IN_PACKAGES, top) || top === "meteorjson";
+}

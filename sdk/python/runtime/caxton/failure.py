@@ -1,4 +1,4 @@
-"""Describes exceptions for the host. The host adds the lines of code, which are not in an actor's memory."""
+"""Describes exceptions for the host. The host adds the lines of the author's code, which are not in an actor's memory."""
 
 import sys
 import traceback
@@ -9,6 +9,7 @@ FAILED, REFUSED = 1, 2
 _FRAMES_MAX = 12
 # The host cuts longer texts off, and the end is the most important part.
 _BYTES_MAX = 2000
+_LOGGED_BYTES_MAX = 6000
 # Frames of the runtime and of Python's import, which say nothing to authors.
 _HIDDEN = ("caxton/", "<frozen importlib", "/lib/importlib", "/lib/_caxton_boot")
 
@@ -27,22 +28,40 @@ def how_failed(error: BaseException) -> tuple[int, bytes]:
     if rejection is not None:
         return REFUSED, rejection.encode("utf-8", "replace")
     if isinstance(error, FileNotFoundError):
-        error.add_note("(An agent has no files. Put the data into a .py file, or send it to the agent.)")
+        error.add_note("(An agent has no files, except those that are deployed with it: see docs/python.md)")
     if isinstance(error, MemoryError):
         # The first error leads to others like it.
         error.__suppress_context__ = True
         error.add_note("(The actor's memory is full. Keep less, or raise limits.memoryPagesMax in the manifest.)")
-    if isinstance(error, ModuleNotFoundError) and error.name:
-        top = error.name.partition(".")[0]
-        if top in sys.stdlib_module_names:
-            error.add_note(f"({top} needs an operating system, which an agent does not have: see docs/python.md)")
-        else:
-            error.add_note(f"({top} is not beside the agent. Install packages in a folder .venv there: see docs/python.md)")
-    text = traced(error)
+    if isinstance(error, ImportError) and (note := _why_missing(error)):
+        error.add_note(f"({note})")
+    return FAILED, _end_of(traced(error), _BYTES_MAX).encode()
+
+
+def _end_of(text: str, bytes_max: int) -> str:
     utf8 = text.encode("utf-8", "replace")
-    if len(utf8) > _BYTES_MAX:
-        utf8 = "…".encode() + utf8[-_BYTES_MAX:].decode("utf-8", "ignore").encode()
-    return FAILED, utf8
+    return ("…" if len(utf8) > bytes_max else "") + utf8[-bytes_max:].decode("utf-8", "ignore")
+
+
+def _why_missing(error: ImportError) -> str | None:
+    """Explains a failed import. Packages often raise an error of their own instead, so its causes count too."""
+    library = sys.modules.get("caxton.library")
+    cause: BaseException | None = error
+    for _ in range(_FRAMES_MAX):
+        if library is None or not isinstance(cause, ImportError):
+            break
+        name = ".".join(filter(None, (cause.name, getattr(cause, "name_from", None))))
+        if reason := library.why_missing(name):
+            return reason
+        cause = cause.__cause__ or cause.__context__
+    if not isinstance(error, ModuleNotFoundError) or not error.name:
+        return None
+    top = error.name.partition(".")[0]
+    if top in sys.stdlib_module_names:
+        return f"{top} needs an operating system, which an agent does not have: see docs/python.md"
+    if top in sys.modules:
+        return f"If {error.name} is installed, import it in a file of yours, so that it is deployed: see docs/python.md"
+    return f"{top} is not beside the agent. Install packages in a folder .venv there: see docs/python.md"
 
 
 def _rejection(error: BaseException) -> str | None:
@@ -58,13 +77,16 @@ def _rejection(error: BaseException) -> str | None:
 def traced(error: BaseException) -> str:
     description = traceback.TracebackException.from_exception(error, limit=-_FRAMES_MAX, lookup_lines=False, compact=True)
     _hide_runtime(description)
-    return "".join(description.format()).rstrip()
+    return _end_of("".join(description.format()).rstrip(), _LOGGED_BYTES_MAX)
 
 
 def _hide_runtime(description):
     if description is None:
         return
     frames = [frame for frame in description.stack if not frame.filename.startswith(_HIDDEN)]
+    if description.exc_type_str == "MemoryError":
+        # The lines of packages would be read from their files.
+        frames = [(frame.filename, frame.lineno, frame.name, "") for frame in frames]
     description.stack = traceback.StackSummary.from_list(frames)
     _hide_runtime(description.__cause__)
     _hide_runtime(description.__context__)

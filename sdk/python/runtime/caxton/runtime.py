@@ -131,6 +131,8 @@ _entry = sys.modules["_caxton_boot"].Program.entry
 events._set_running_loop(handlers.loop)
 sys.set_asyncgen_hooks(finalizer=handlers.loop.finish_generator)
 standard.install()
+if "caxton.library" in sys.modules["_caxton_boot"].Program.modules:
+    importlib.import_module("caxton.library").install()
 adapters.install()
 files.install(initial.add_late)
 for number, function in (

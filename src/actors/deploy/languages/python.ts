@@ -1,9 +1,11 @@
-/** Collects the files of an agent in Python into one program for the CPython module. */
+/** Collects the files of an agent in Python into a program for the CPython module, and a library of its packages. */
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { asset, ROOT } from "../../../base/assets.ts";
 import type { Finding } from "../../../base/errors.ts";
+import { isBuiltInPackage, PYDANTIC_DEPENDENCIES } from "../../../base/bundling/python-built-in.ts";
 import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
+import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
 type ProgramResult =
@@ -12,7 +14,9 @@ type ProgramResult =
       /** The interpreter. */
       readonly module: Uint8Array;
       readonly program: Uint8Array;
-      /** The agent's files as JSON, keyed by path. Tracebacks show their lines. */
+      /** Undefined if the program has all files. */
+      readonly library: LibraryFiles | undefined;
+      /** The agent's files in the program as JSON, keyed by path. Tracebacks show their lines. */
       readonly sourceMap: string;
       readonly exports: readonly string[];
     }
@@ -21,6 +25,9 @@ type ProgramResult =
 /** Where `npm run python` puts the interpreter, and where a release has it. */
 const INTERPRETERS = [asset(".cache/python/python.wasm"), asset("libexec/python.wasm")];
 const RUNTIME = asset("sdk/python/runtime/");
+/** The runtime reads a library if the program has this file. */
+const LIBRARY_READER = "caxton/library.py";
+const FILES_MAX = 50_000;
 
 /** Functions with a meaning for the server, by their names in Python. */
 const EXPORTS: Readonly<Record<string, string>> = {
@@ -38,13 +45,18 @@ const NO_ENTRY: Finding = {
 const OF_A_PACKAGE = /\b__(?:version|author|license)__\b|^#.*\b(?:Copyright|SPDX-License)/m;
 const SINGLE_FILE_PACKAGES = ["six.py", "typing_extensions.py"];
 
-/** `ownFiles` has the paths of the author's files, whose variables an upgrade carries. Earlier clients send none. */
+/**
+ * `ownFiles` has the paths of the author's files, whose variables an upgrade carries. Earlier clients send none. Without
+ * `dataFiles`, which may be empty, there is no library: some node of the cluster could not read it.
+ */
 export function collectPython(
   files: ReadonlyMap<string, string>,
   bytesMax: number,
   ownFiles: readonly string[] = [],
+  dataFiles?: ReadonlyMap<string, Uint8Array>,
 ): ProgramResult {
-  const findings = [...checkSourceFiles(files), ...hidingFiles(files)];
+  const names = new Map([...(dataFiles?.keys() ?? []), ...files.keys()].map((path) => [path, ""]));
+  const findings = [...checkSourceFiles(names, FILES_MAX), ...hidingFiles(files)];
   const entry = pythonEntry(files);
   if (entry === undefined) findings.push(NO_ENTRY);
   const module = readInterpreter();
@@ -57,9 +69,21 @@ export function collectPython(
     return { kind: "failed", findings };
   }
   const text = files.get(entry)!;
-  const program = packed([[entry, text], ...files, ...runtimeFiles(), ownList(files, ownFiles)]);
-  if (program.length > bytesMax) {
-    const message = `The program has ${program.length} bytes; limits.bundleBytesMax is ${bytesMax}.`;
+  const { own, guessed } = ownPaths(files, ownFiles);
+  const library = dataFiles && libraryOf(files, new Set([entry, ...own]), dataFiles);
+  const inProgram = [...files].filter(([path]) => library?.modules.has(path) !== true);
+  const ownList = `OWN = {*${JSON.stringify(own)}}\nGUESSED = ${JSON.stringify(guessed)}\n`;
+  const runtime = runtimeFiles(library);
+  const program = packed([
+    [entry, text],
+    ...inProgram,
+    ...runtime,
+    ["caxton/upgrade/own.py", ownList],
+  ]);
+  const modules = [...(library?.modules.values() ?? [])];
+  const bytes = modules.reduce((sum, { length }) => sum + length, program.length);
+  if (bytes > bytesMax) {
+    const message = `The program has ${bytes} bytes; limits.bundleBytesMax is ${bytesMax}.`;
     const hint = `Import less, or raise the limit in the server's configuration. The largest packages: ${largest(files)}.`;
     return { kind: "failed", findings: [{ at: entry, message, hint }] };
   }
@@ -67,30 +91,50 @@ export function collectPython(
   const exports = Object.keys(EXPORTS).filter((name) =>
     new RegExp(`^\\S.*\\b${name}\\b`, "m").test(text),
   );
-  const sourceMap = JSON.stringify(Object.fromEntries(files));
+  const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
   return {
     kind: "collected",
     module,
     program,
+    library,
     sourceMap,
     exports: exports.map((name) => EXPORTS[name]!),
   };
 }
 
 /**
- * Returns the file that tells the runtime which files are the author's. If the upload does not say, these are all but those
+ * Returns the paths of the author's files. If the upload does not say, these are all but those
  * of evident packages, and upgrades name the packages that were left out.
  */
-function ownList(files: ReadonlyMap<string, string>, named: readonly string[]): [string, string] {
+function ownPaths(
+  files: ReadonlyMap<string, string>,
+  named: readonly string[],
+): { own: string[]; guessed: string[] } {
   const paths = [...files.keys()].sort();
-  const topOf = (path: string): string => path.split("/")[0]!;
   const isPackage = (top: string): boolean =>
     SINGLE_FILE_PACKAGES.includes(top) || OF_A_PACKAGE.test(files.get(`${top}/__init__.py`) ?? "");
   const guessed = named.length > 0 ? [] : [...new Set(paths.map(topOf))].filter(isPackage);
   const listed = new Set(named.length > 0 ? [...named, pythonEntry(files)] : paths);
   const own = paths.filter((path) => listed.has(path) && !guessed.includes(topOf(path)));
-  const text = `OWN = {*${JSON.stringify(own)}}\nGUESSED = ${JSON.stringify(guessed)}\n`;
-  return ["caxton/upgrade/own.py", text];
+  return { own, guessed };
+}
+
+/** Returns the files that stay outside of actors' memory; undefined if there are none. */
+function libraryOf(
+  files: ReadonlyMap<string, string>,
+  own: ReadonlySet<string>,
+  data: ReadonlyMap<string, Uint8Array>,
+): LibraryFiles | undefined {
+  // Earlier clients send the interpreter's packages too. These stay in the program, where the interpreter drops them.
+  const compiled = [...files.keys()].filter((path) => path.endsWith(".so")).map(topOf);
+  const builtIn = new Set(compiled.filter(isBuiltInPackage));
+  if (builtIn.has("pydantic_core")) {
+    for (const top of ["pydantic", ...Object.keys(PYDANTIC_DEPENDENCIES)])
+      builtIn.add(top).add(`${top}.py`);
+  }
+  const installed = [...files].filter(([path]) => !own.has(path) && !builtIn.has(topOf(path)));
+  if (installed.length + data.size === 0) return undefined;
+  return { modules: new Map(installed.map(([path, text]) => [path, Buffer.from(text)])), data };
 }
 
 /** Returns the names and sizes of the largest packages. */
@@ -126,9 +170,15 @@ function packed(files: readonly (readonly [string, string])[]): Uint8Array {
   );
 }
 
-function runtimeFiles(): [string, string][] {
+function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   const paths = globSync("**/*.py", { cwd: RUNTIME }).sort();
-  return paths.map((path) => [path, readFileSync(RUNTIME + path, "utf8")]);
+  return paths.flatMap((path): [string, string][] => {
+    const text = readFileSync(RUNTIME + path, "utf8");
+    if (path !== LIBRARY_READER) return [[path, text]];
+    if (library === undefined) return [];
+    // The version of an agent is a hash of its program, and must change with its packages.
+    return [[path, `${text}# ${hashOfFiles([...library.data, ...library.modules])}\n`]];
+  });
 }
 
 function readInterpreter(): Uint8Array | undefined {

@@ -14,9 +14,12 @@ const SCRIPT = /\.[cm]?[jt]sx?$/;
 /** Matches an inline source map at the end of a file. */
 const OWN_SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,[\w+/=]+\s*$/;
 
-export function checkSourceFiles(files: ReadonlyMap<string, string>): Finding[] {
-  if (files.size > FILES_MAX) {
-    return [{ at: "source", message: `${files.size} files are more than ${FILES_MAX}.` }];
+export function checkSourceFiles(
+  files: ReadonlyMap<string, string>,
+  filesMax = FILES_MAX,
+): Finding[] {
+  if (files.size > filesMax) {
+    return [{ at: "source", message: `${files.size} files are more than ${filesMax}.` }];
   }
   const folders = new Set([...files.keys()].filter(isPath).flatMap(foldersOf));
   return [...files].flatMap(([path, text]) => {

@@ -12,6 +12,12 @@ import { compileAssemblyScript } from "../languages/assemblyscript.ts";
 import { wrapAwaits } from "../languages/awaits.ts";
 import { Insertions } from "../languages/insertions.ts";
 import { collectPython } from "../languages/python.ts";
+import {
+  hashOfFiles,
+  LibraryDraft,
+  type LibraryFiles,
+  topOf,
+} from "../languages/python-library.ts";
 import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
 import type { GuestKind } from "../../wasm/guest-adapters.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
@@ -31,6 +37,8 @@ export interface BuildRequest {
   readonly sourceWithDefault?: string | undefined;
   /** Whether the agent has revisions that an earlier release has built. */
   readonly wantsBundles?: boolean;
+  /** Set if all nodes can read a library of Python. `earlier` is that of the agent's newest revision. */
+  readonly library?: { readonly earlier: Uint8Array | undefined } | undefined;
   /**
    * A language interpreter that another build process has already rewritten. It is sent only with the first request to
    * a new process.
@@ -53,6 +61,8 @@ export interface BuiltCode {
   readonly sourceSha256: string;
   /** Forms in which the programs of earlier releases would end with this bundle. Empty unless the request asks for them. */
   readonly bundles: readonly { readonly bytes: number; readonly sha256: string }[];
+  /** Hashes by which a revision without a library knows this source. */
+  readonly withoutLibrary?: readonly string[];
   /** See `memoryKeyOf`. A build leaves it out. */
   readonly memoryKey?: string | undefined;
 }
@@ -78,15 +88,24 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   if (interpreter !== undefined) {
     keepInterpreter(interpreter.guestKind, interpreter.limits, interpreter.module);
   }
-  const compiled = await compile(request.source, limits);
+  const compiled = await compile(request);
   if (compiled.kind === "failed") {
     return { kind: "refused", code: "COMPILE_FAILED", findings: compiled.findings };
   }
-  const { original, module, program, bundle } = compiled;
+  const { original, module, program, bundle, files } = compiled;
   if (versionOf(original, manifest) === request.deployedVersion) return { kind: "unchanged" };
-  const sourceSha256 = hash("sha256", bundle ?? contentOf(request.source));
-  const memoryChoice = memoryChoiceOf(request, sourceSha256);
-  const outcome = deployPipeline(module, manifest.limits, { ...limits, memoryChoice }, program);
+  const codeSha256 = hash("sha256", bundle ?? contentOf(request.source));
+  const hasData = files !== undefined && files.data.size > 0;
+  const sourceSha256 = hasData ? hash("sha256", codeSha256 + hashOfFiles(files.data)) : codeSha256;
+  const withoutLibrary = files ? hashesWithoutLibrary(request.source, files, codeSha256) : [];
+  const memoryChoice = memoryChoiceOf(request, [sourceSha256, ...withoutLibrary]);
+  const library = files && new LibraryDraft(files, module, request.library?.earlier);
+  const outcome = deployPipeline(
+    module,
+    manifest.limits,
+    { ...limits, memoryChoice },
+    program && { ...program, library },
+  );
   if (!outcome.passed) {
     const { code, findings } = outcome.refusal;
     return { kind: "refused", code, findings };
@@ -96,17 +115,35 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
     bytes: Buffer.byteLength(form),
     sha256: hash("sha256", form),
   }));
-  const built = { original, code: outcome.code, sourceSha256, bundles };
+  const code = { ...outcome.code, library: library?.finish() };
+  const built = { original, code, sourceSha256, bundles, withoutLibrary };
   const { stages, memoryPagesMax } = outcome;
   const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax } };
   return { kind: "built", built, stages, manifest: chosen };
 }
 
 /** A source that runs with the default memory keeps it, and so its version. */
-function memoryChoiceOf(request: BuildRequest, sourceSha256: string): MemoryChoice {
+function memoryChoiceOf(request: BuildRequest, sourceSha256s: readonly string[]): MemoryChoice {
   if (request.choosesMemory !== true) return "fixed";
   const { sourceWithDefault } = request;
-  return sourceWithDefault === "" || sourceWithDefault === sourceSha256 ? "needed" : "ample";
+  return ["", ...sourceSha256s].some((one) => one === sourceWithDefault) ? "needed" : "ample";
+}
+
+/**
+ * Returns the hash of the source and of the source map that an earlier release has stored for these modules. Data of
+ * installed packages belongs to their modules. Data of the author makes it another source.
+ */
+function hashesWithoutLibrary(
+  source: DeploySource,
+  { modules, data }: LibraryFiles,
+  codeSha256: string,
+): string[] {
+  const tops = new Set(
+    [...modules.keys(), ...[...data.keys()].filter((path) => path.endsWith(".py"))].map(topOf),
+  );
+  const isOfPackage = (top: string): boolean => tops.has(top) || top.endsWith(".dist-info");
+  if (source.kind === "module" || ![...data.keys()].map(topOf).every(isOfPackage)) return [];
+  return [codeSha256, hash("sha256", JSON.stringify(Object.fromEntries(source.files)))];
 }
 
 function earlierForms(bundle: string): string[] {
@@ -132,10 +169,11 @@ type Compiled =
       readonly program?: AgentProgram;
       /** The author's part of a program in TypeScript. */
       readonly bundle?: string;
+      readonly files?: LibraryFiles | undefined;
     }
   | { readonly kind: "failed"; readonly findings: readonly Finding[] };
 
-async function compile(source: DeploySource, limits: NodeLimits): Promise<Compiled> {
+async function compile({ source, limits, library }: BuildRequest): Promise<Compiled> {
   if (source.kind === "module") {
     return { kind: "compiled", original: source.bytes, module: source.bytes };
   }
@@ -153,11 +191,17 @@ async function compile(source: DeploySource, limits: NodeLimits): Promise<Compil
       return { kind: "compiled", original: text, module: readQuickJs(), program, bundle };
     }
     case "python": {
-      const collected = collectPython(source.files, limits.bundleBytesMax, source.ownFiles);
+      const dataFiles = library && (source.dataFiles ?? new Map<string, Uint8Array>());
+      const collected = collectPython(
+        source.files,
+        limits.bundleBytesMax,
+        source.ownFiles,
+        dataFiles,
+      );
       if (collected.kind === "failed") return collected;
       const { module, program: text, sourceMap, exports } = collected;
       const program = { guestKind: "python", text, sourceMap, exports } as const;
-      return { kind: "compiled", original: text, module, program };
+      return { kind: "compiled", original: text, module, program, files: collected.library };
     }
   }
 }

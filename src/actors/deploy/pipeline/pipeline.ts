@@ -12,6 +12,7 @@ import { OPTIONAL_EXPORTS } from "../../wasm/host/abi-exports.ts";
 import { OPTIONAL_FUNCTIONS } from "../../wasm/component/world.ts";
 import { type GuestKind, mapTrace } from "../../wasm/guest-adapters.ts";
 import { encodeDelta } from "../../wasm/memory-delta.ts";
+import type { Library } from "../../wasm/python/library.ts";
 import type { ModuleInfo } from "../../wasm/rewrite/module-info.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
 import { withMemoryLimit } from "../../wasm/rewrite/memory-limit.ts";
@@ -55,6 +56,8 @@ export interface DeployedCode {
   readonly migrations?: readonly string[] | undefined;
   /** Source map from the program to the author's files; undefined if the agent has no program for an interpreter. */
   readonly sourceMap: string | undefined;
+  /** The files of a program in Python that stay outside of actors' memory, as a blob. */
+  readonly library?: Uint8Array | undefined;
 }
 
 /** The program of an agent that runs in an interpreter. */
@@ -62,6 +65,7 @@ export interface AgentProgram {
   readonly guestKind: GuestKind;
   readonly text: Uint8Array;
   readonly sourceMap: string;
+  readonly library?: Library | undefined;
   /** Names that the entry file exports. Undefined if the running program tells them. */
   readonly exports?: readonly string[];
 }
@@ -192,6 +196,7 @@ function trialOf(
   const request: SandboxRequest = {
     ...{ bytes, guestKind, callDepthMax, memoryPagesMax, fuelLimit },
     program: program?.text,
+    library: program?.library,
     globals: info.mutableGlobals.map(({ exportName }) => exportName),
     fuel: limits[fuelLimit],
   };

@@ -1,6 +1,7 @@
 /** Types for the request and the result of a sandbox run, in which a module runs for the first time. */
 import type { GuestKind } from "../../wasm/guest-adapters.ts";
 import type { MemoryDelta } from "../../wasm/memory-delta.ts";
+import type { Library } from "../../wasm/python/library.ts";
 
 export interface SandboxRequest {
   /** The rewritten module. */
@@ -10,6 +11,7 @@ export interface SandboxRequest {
   readonly globals: readonly string[];
   /** The program that an interpreter runs; undefined if the module is the agent. */
   readonly program: Uint8Array | undefined;
+  readonly library?: Library | undefined;
   /** The module that compiles the program; undefined if the module in `bytes` compiles it. */
   readonly compiler?: Uint8Array | undefined;
   /** The program, as an earlier run has compiled it. */

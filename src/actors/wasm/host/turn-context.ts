@@ -77,6 +77,8 @@ export interface GuestMemory {
   readonly spend?: ((fuel: number) => void) | undefined;
   /** The ABI adapter of the instance. */
   readonly adapter?: GuestAdapter;
+  /** Data of the instance's revision that only its adapter knows. */
+  readonly loaded?: { readonly library?: object | undefined };
   refresh(): void;
 }
 

@@ -4,6 +4,7 @@ import type { AdapterKind } from "../host/guest-adapter.ts";
 import { caxtonImports } from "../host/host-calls.ts";
 import { wasiImports } from "../host/wasi.ts";
 import { handlerImports } from "./handler-imports.ts";
+import { withLibrary } from "./library.ts";
 import { PYTHON_EXPORT_NAMES, PythonGuest } from "./python-guest.ts";
 import { addSourceLines } from "./traceback.ts";
 
@@ -12,7 +13,7 @@ export const pythonAdapter = {
   imports: (turn) => {
     const caxton = caxtonImports(turn);
     return {
-      caxton,
+      caxton: { ...caxton, config_get: withLibrary(turn, caxton.config_get) },
       caxton_handlers: handlerImports(turn, caxton),
       wasi_snapshot_preview1: wasiImports(turn, WASI_IMPORT_NAMES),
     };

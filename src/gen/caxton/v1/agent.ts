@@ -332,12 +332,28 @@ export interface SourceBundle {
    * For Python: the author's own files, whose variables an upgrade carries. The others belong to packages. Without it,
    * the server guesses.
    */
-  ownFiles?: FileList | undefined;
+  ownFiles?:
+    | FileList
+    | undefined;
+  /**
+   * For Python: more files by their paths, which the program can read, such as data and metadata of packages. Modules among
+   * them are compiled when they are imported. Ignored while the cluster version is below 5.
+   */
+  dataFiles?: FileContents | undefined;
 }
 
 export interface SourceBundle_FilesEntry {
   key: string;
   value: string;
+}
+
+export interface FileContents {
+  files: { [key: string]: Uint8Array };
+}
+
+export interface FileContents_FilesEntry {
+  key: string;
+  value: Uint8Array;
 }
 
 export interface FileList {
@@ -807,7 +823,7 @@ export const DeployAgentRequest: MessageFns<DeployAgentRequest> = {
 };
 
 function createBaseSourceBundle(): SourceBundle {
-  return { language: "", files: {}, ownFiles: undefined };
+  return { language: "", files: {}, ownFiles: undefined, dataFiles: undefined };
 }
 
 export const SourceBundle: MessageFns<SourceBundle> = {
@@ -820,6 +836,9 @@ export const SourceBundle: MessageFns<SourceBundle> = {
     });
     if (message.ownFiles !== undefined) {
       FileList.encode(message.ownFiles, writer.uint32(26).fork()).join();
+    }
+    if (message.dataFiles !== undefined) {
+      FileContents.encode(message.dataFiles, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -864,6 +883,14 @@ export const SourceBundle: MessageFns<SourceBundle> = {
             message.ownFiles = FileList.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.dataFiles = FileContents.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -893,6 +920,9 @@ export const SourceBundle: MessageFns<SourceBundle> = {
     );
     message.ownFiles = (object.ownFiles !== undefined && object.ownFiles !== null)
       ? FileList.fromPartial(object.ownFiles)
+      : undefined;
+    message.dataFiles = (object.dataFiles !== undefined && object.dataFiles !== null)
+      ? FileContents.fromPartial(object.dataFiles)
       : undefined;
     return message;
   },
@@ -961,6 +991,139 @@ export const SourceBundle_FilesEntry: MessageFns<SourceBundle_FilesEntry> = {
     const message = createBaseSourceBundle_FilesEntry();
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseFileContents(): FileContents {
+  return { files: {} };
+}
+
+export const FileContents: MessageFns<FileContents> = {
+  encode(message: FileContents, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    globalThis.Object.entries(message.files).forEach(([key, value]: [string, Uint8Array]) => {
+      FileContents_FilesEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FileContents {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFileContents();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            const entry1 = FileContents_FilesEntry.decode(reader, reader.uint32());
+            if (entry1.value !== undefined) {
+              message.files[entry1.key] = entry1.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FileContents>): FileContents {
+    return FileContents.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FileContents>): FileContents {
+    const message = createBaseFileContents();
+    message.files = (globalThis.Object.entries(object.files ?? {}) as [string, Uint8Array][]).reduce(
+      (acc: { [key: string]: Uint8Array }, [key, value]: [string, Uint8Array]) => {
+        if (value !== undefined) {
+          acc[key] = value;
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseFileContents_FilesEntry(): FileContents_FilesEntry {
+  return { key: "", value: new Uint8Array(0) };
+}
+
+export const FileContents_FilesEntry: MessageFns<FileContents_FilesEntry> = {
+  encode(message: FileContents_FilesEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(18).bytes(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FileContents_FilesEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFileContents_FilesEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FileContents_FilesEntry>): FileContents_FilesEntry {
+    return FileContents_FilesEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FileContents_FilesEntry>): FileContents_FilesEntry {
+    const message = createBaseFileContents_FilesEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? new Uint8Array(0);
     return message;
   },
 };
