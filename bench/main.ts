@@ -49,6 +49,7 @@ import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
 import { tellHalfLoad } from "./scenarios/tell-half-load.ts";
 import { throughputCores } from "./scenarios/throughput-cores.ts";
 import { upgrade } from "./scenarios/upgrade.ts";
+import { web } from "./scenarios/web.ts";
 
 type Measured = Pick<Report, "figures" | "ratios"> & Partial<Pick<Report, "environment">>;
 
@@ -150,6 +151,10 @@ const upgradeOptions = {
 const outsideOptions = {
   calls: { type: "number", default: 10_000, describe: "HTTP calls in flight" },
   people: { type: "number", default: 10_000, describe: "handlers that wait for a person" },
+} as const;
+
+const webOptions = {
+  sockets: { type: "number", default: 10_000, describe: "idle WebSockets, each on its own actor" },
 } as const;
 
 const nativeOptions = {
@@ -329,6 +334,13 @@ await yargs(hideBin(process.argv))
     const { calls, people, ...common } = args as unknown as OutsideArguments;
     return run("outside", common, (options) => outside({ ...options, calls, people }));
   })
+  .command(
+    "web",
+    "first words of routes, and idle WebSockets",
+    webOptions,
+    ({ sockets, ...args }) =>
+      run("web", args as unknown as CommonArguments, (options) => web({ ...options, sockets })),
+  )
   .command("density", "live actors in a gigabyte", counterOptions(10_000, 2000), (args) =>
     runCounter("density", args as unknown as CounterArguments, density),
   )

@@ -12,8 +12,8 @@ export interface ScannedFrame {
   readonly header: FrameHeader;
   readonly frame: Buffer;
   /**
-   * Sequence number of the previous valid frame. Frames between the previous frame and this one were superseded by a
-   * later epoch.
+   * Sequence number of the previous frame that is valid or trimmed. Frames between the previous frame and this one were
+   * superseded by a later epoch.
    */
   readonly previous: number;
 }
@@ -25,12 +25,14 @@ async function* scan(
   from: number,
   to: number,
 ): AsyncGenerator<ScannedFrame, undefined> {
-  let previous: number | undefined;
+  let [previous, read] = [0, 0];
   for await (const { sequence, frame: bytes } of log.scan(partition, from)) {
     if (sequence > to) return;
     const frame = asBuffer(bytes);
     const header = readFrameHeader(frame);
-    previous ??= sequence - 1;
+    // The log may be trimmed before and during the scan.
+    if (sequence !== read + 1) previous = sequence - 1;
+    read = sequence;
     // Skips a superseded frame. In such a frame, the number in the header differs from the sequence number (see
     // `PartitionRecovery`).
     if (header.frameNo !== sequence) continue;
