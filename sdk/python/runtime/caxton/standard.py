@@ -110,6 +110,8 @@ def _run_no_program(*arguments, **options):
 
 
 def install():
+    # Packages look for their configuration there, and fail if `Path.home()` does.
+    os.environ["HOME"] = "/home"
     os.system = _run_no_program
     builtins.open = io.open = _find_no_file
     for name in ("listdir", "lstat", "mkdir", "open", "readlink", "remove", "rename", "scandir", "stat", "unlink"):

@@ -32,10 +32,23 @@ def _adapter_of(name: str) -> Adapt | None:
         from .api_clients import adapt_clients
 
         return adapt_clients
-    return _adapt_threads if name == "anyio.to_thread" else None
+    return {"anyio.to_thread": _adapt_anyio, "concurrent.futures.thread": _adapt_thread_pool}.get(name)
 
 
-def _adapt_threads(module: ModuleType) -> None:
+def _adapt_thread_pool(module: ModuleType) -> None:
+    def submit(self: Any, function: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        """Calls the function at once. LangGraph's `invoke` runs nodes and writes checkpoints in a pool."""
+        future = module._base.Future()
+        try:
+            future.set_result(function(*arguments, **options))
+        except Exception as error:
+            future.set_exception(error)
+        return future
+
+    module.ThreadPoolExecutor.submit = submit
+
+
+def _adapt_anyio(module: ModuleType) -> None:
     async def run_sync(func: Callable[..., Any], *args: Any, **options: Any) -> Any:
         """Calls the function at once, as `asyncio.to_thread` does."""
         return func(*args)
