@@ -18,6 +18,7 @@ import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
 import { registerQuotaMetrics } from "./quota-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
+import { SocketMetrics } from "./socket-metrics.ts";
 
 const ACTIVATION_SECONDS = [
   0.000_05, 0.000_1, 0.000_15, 0.000_2, 0.000_3, 0.000_5, 0.001, 0.002, 0.003, 0.005, 0.01, 0.1, 1,
@@ -30,6 +31,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly #registry = new Registry();
   readonly cluster = new ClusterMetrics(this.#registry);
   readonly rates = new RateMetrics(this.#registry);
+  readonly sockets = new SocketMetrics(this.#registry);
   readonly audit = new AuditMetrics(this.#registry);
   readonly #requests = new Histogram({
     name: "caxton_request_duration_seconds",

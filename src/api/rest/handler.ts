@@ -30,6 +30,7 @@ import { AgentRoutes } from "../web/agent-routes.ts";
 import { type AgentUrl, agentUrlOf } from "../web/find-route.ts";
 import { allowPage } from "../web/route-origins.ts";
 import { sendStream } from "../web/send-stream.ts";
+import { sendBrowserClient, wantsBrowserClient } from "../web/browser-client.ts";
 import { isEventPath, settleEvent } from "./settle-event.ts";
 import { a2aEndpoint } from "../a2a/a2a.ts";
 import type { RpcEndpoint } from "../json-rpc/json-rpc.ts";
@@ -112,6 +113,10 @@ export class RestHandler {
     let match: Match;
     try {
       url = targetOf(request);
+      if (wantsBrowserClient(url, request)) {
+        await sendBrowserClient(response);
+        return;
+      }
       const agentUrl = agentUrlOf(this.#api, url, request);
       if (agentUrl !== undefined) {
         await this.#answerAgent(agentUrl, request, response);
@@ -357,6 +362,7 @@ function headersOf(
     // Closes the connection. Otherwise the rest of the body would be read as the next request.
     ...(!request.complete && REFUSED_EARLY.has(error.code) && { connection: "close" }),
     ...(error instanceof MethodNotAllowed && { allow: error.allowed.join(", ") }),
+    ...(error.code === "WEBSOCKET_EXPECTED" && { upgrade: "websocket" }),
     ...(error.code === "UNAUTHENTICATED" && {
       "www-authenticate": challengeFor(request, config.current),
     }),

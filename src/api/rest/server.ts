@@ -3,6 +3,7 @@ import type { ListenerConfig } from "../../base/config/config-schema.ts";
 import { closeHttp, createHttpServer, headerOptionsOf, listenHttp } from "../http/listen.ts";
 import type { ApiContext } from "../request.ts";
 import type { ApiService } from "../service/services.ts";
+import { serveSockets, wantsWebSocket } from "../web/sockets/serve-sockets.ts";
 import { RestHandler } from "./handler.ts";
 
 /** Time for a client to send its request. */
@@ -32,6 +33,7 @@ export async function startRest(
     {
       requestTimeout: REQUEST_TIMEOUT_MS,
       headersTimeout: HEADERS_TIMEOUT_MS,
+      shouldUpgradeCallback: wantsWebSocket,
       ...headerOptionsOf(api.config.current),
     },
     (request, response) => {
@@ -41,8 +43,12 @@ export async function startRest(
   );
   const port = await listenHttp(server, "api.rest", listener);
   api.restPort = port;
+  const stopSweep = serveSockets(server, api);
   return {
     port,
-    stop: (drained) => closeHttp(server, api.config.current.api.drainMs + SLOW_READER_MS, drained),
+    stop: (drained) => {
+      stopSweep();
+      return closeHttp(server, api.config.current.api.drainMs + SLOW_READER_MS, drained);
+    },
   };
 }

@@ -50,19 +50,29 @@ export function agentUrlOf(
   return { ...called, agent, base: PREFIX + agent, path: `/${rest.join("/")}` };
 }
 
-/** Returns the first route that fits, of those that `isWanted` accepts. Throws UNKNOWN_PATH or METHOD_NOT_ALLOWED. */
+export function noSocketRoute(): CaxtonError {
+  return new CaxtonError(
+    "UNKNOWN_PATH",
+    "No agent has a route with websocket: true for this path.",
+  );
+}
+
+/** Returns the first route that fits. Upgrades to WebSockets have routes of their own. Throws if there is none. */
 export function findRoute(
   { kernel }: ApiContext,
   url: AgentUrl,
   verb: string,
-  isWanted: (route: HttpRoute) => boolean = () => true,
+  isUpgrade = false,
 ): RouteTarget {
   const manifest = kernel.agents.manifestOf(url.agent);
   const method = verb === "HEAD" ? "GET" : verb;
   const others: string[] = [];
+  let hasSockets = false;
   for (const route of manifest?.http ?? []) {
-    const found = isWanted(route) ? matchRoute(route, url.path) : undefined;
+    const found = matchRoute(route, url.path);
     if (found === undefined) continue;
+    hasSockets ||= route.websocket === true;
+    if ((route.websocket === true) !== isUpgrade) continue;
     if (route.method === method || route.method === "ANY") {
       const bodyBytesMax = Math.min(
         route.bodyBytesMax ?? Infinity,
@@ -79,6 +89,9 @@ export function findRoute(
     }
     others.push(route.method);
   }
+  if (isUpgrade) throw noSocketRoute();
+  if (hasSockets && method === "GET") throw new CaxtonError("WEBSOCKET_EXPECTED");
+  if (hasSockets) others.push("GET");
   if (others.length > 0) throw new MethodNotAllowed(verb, "This route", others);
   throw new CaxtonError("UNKNOWN_PATH", "No agent has a route for this path.");
 }

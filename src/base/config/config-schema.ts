@@ -339,6 +339,19 @@ export const configSchema = z.strictObject({
             "Host names by which clients may call REST and metrics, separated by commas, besides localhost and the node's own name. * allows all. Protects against DNS rebinding by web pages. Not used when clients need a token.",
           ...RELOADABLE,
         }),
+      socketsMax: count(
+        0,
+        1_000_000,
+        50_000,
+        "WebSockets that the node holds, with those that may still resume. A listener also takes only a quarter of the process's open files.",
+        RELOADABLE,
+      ),
+      socketPingMs: count(
+        100,
+        600_000,
+        20_000,
+        "Time between the pings of a WebSocket. A connection that has not answered by the next ping is lost.",
+      ),
       drainMs: count(
         0,
         600_000,
@@ -503,6 +516,8 @@ export interface Config {
     readonly tls: TlsConfig;
     readonly operatorTokenFile?: string | undefined;
     readonly allowedHosts: string;
+    readonly socketsMax: number;
+    readonly socketPingMs: number;
     readonly drainMs: number;
   };
   readonly auth: AuthConfig;

@@ -44,6 +44,20 @@ export const REQUEST_ERRORS = define({
     text: "The path does not support this method.",
     hint: "Use a method from the Allow header.",
   },
+  WEBSOCKET_EXPECTED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 426,
+    retryable: false,
+    text: "This route takes only WebSockets.",
+    hint: "Connect with a WebSocket client. If you did, a proxy in between has dropped the header Upgrade: see docs/rooms.md.",
+  },
+  SOCKET_EXPIRED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 410,
+    retryable: false,
+    text: "The WebSocket can't be resumed, because its actor has closed it.",
+    hint: "Open a new one; the browser client does that by itself. sockets.resumeMs of the route is the time to resume.",
+  },
   UNAUTHENTICATED: {
     grpc: "UNAUTHENTICATED",
     http: 401,

@@ -1,0 +1,276 @@
+/**
+ * A socket that this node holds: its connection, and the time in which its client may resume it.
+ *
+ * Owns the connection, and the socket's reader of the actor's outputs.
+ * 1. The client gets the outputs without a gap. If it can't get one, it gets no later one on this connection.
+ * 2. The actor learns of the end only after all messages that the node has read.
+ * 3. An idle socket has no timer and no buffer. socket-table.ts calls `tick`.
+ */
+import type { WebSocket } from "ws";
+import {
+  type Following,
+  type HttpRoute,
+  isAgentCloseCode,
+  type ListedSocket,
+  type Output,
+  type OutputReader,
+  SOCKET_CODE_HEADER,
+  SOCKET_EVENT_HEADER,
+  SOCKET_EXCEPT_HEADER,
+  SOCKET_LIMITS,
+  SOCKET_NUMBER_HEADER,
+  SOCKET_PREFIX,
+  SOCKET_REASON_HEADER,
+} from "../../../actors/index.ts";
+import { asCaxtonError, CaxtonError, hasCode } from "../../../base/errors.ts";
+import type { CloseCause } from "../../metrics/socket-metrics.ts";
+import type { OpenCall } from "../../open-calls.ts";
+import type { Access, AdmittedCall } from "../../pipeline.ts";
+import type { ApiContext } from "../../request.ts";
+import { eventHeaders } from "./socket-events.ts";
+import { type IntakePorts, SocketIntake } from "./socket-intake.ts";
+import * as wire from "./wire.ts";
+
+const ALL_SOCKETS = `${SOCKET_PREFIX}*`;
+export const LOST: wire.Close = { code: wire.CLOSE_LOST, reason: "" };
+/** Close codes by the errors of the package `ws`. */
+const FAULTS: Readonly<Record<string, number>> = {
+  WS_ERR_UNSUPPORTED_MESSAGE_LENGTH: wire.CLOSE_TOO_LARGE,
+  WS_ERR_INVALID_UTF8: wire.CLOSE_NOT_TEXT,
+};
+
+export interface SocketFacts extends ListedSocket {
+  readonly agent: string;
+  readonly route: HttpRoute;
+  readonly bodyBytesMax: number;
+  readonly access: Access;
+  readonly call: AdmittedCall;
+  readonly client: string;
+  readonly user: string | undefined;
+  /** True if the client speaks the subprotocol. */
+  readonly isResumable: boolean;
+}
+
+/** Removes a socket from its table. With `close`, the actor is told. */
+export type Release = (socket: HeldSocket, close: wire.Close | undefined) => void;
+
+export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
+  readonly isStream = true;
+  readonly facts: SocketFacts;
+  /** Set when the actor has had a key for the socket in its state. Kits of other languages may keep none. */
+  isListed = false;
+  readonly #api: ApiContext;
+  readonly #release: Release;
+  readonly #intake = new SocketIntake(this);
+  #connection: WebSocket | undefined;
+  #following: Following | undefined;
+  /** Frames that wait for the handshake. Undefined after it. */
+  #early: wire.Frame[] | undefined = [];
+  #earlyBytes = 0;
+  /** True from the turn that opened the socket. Earlier broadcasts are not for it. */
+  #hasBegun = false;
+  /** Set when the connection has ended or is ending. `untilMs` is the end of the time to resume. */
+  #ended: { readonly close: wire.Close; untilMs: number } | undefined;
+  #lastNumber = 0;
+  #pingedAtMs = performance.now();
+  #awaitsPong = false;
+
+  constructor(api: ApiContext, facts: SocketFacts, release: Release) {
+    this.#api = api;
+    this.facts = facts;
+    this.#release = release;
+  }
+
+  get isConnected(): boolean {
+    return this.#connection !== undefined && this.#ended === undefined;
+  }
+
+  get messagesPerSecond(): number {
+    return this.#limits.messagesPerSecond;
+  }
+
+  get #limits() {
+    return this.facts.route.sockets ?? SOCKET_LIMITS;
+  }
+
+  /** Begins to read the actor's outputs after a position that a client or the kernel has given. */
+  follow(after: string): void {
+    if (this.#ended !== undefined) return;
+    this.#hasBegun = !after.startsWith(wire.BEFORE_OPENING);
+    const position = this.#hasBegun ? after : after.slice(wire.BEFORE_OPENING.length);
+    try {
+      this.#following = this.#api.kernel.outputs.follow(this.facts.actor, position, this);
+    } catch (error) {
+      // The position may be from before a restore of the data.
+      this.failed(hasCode(error, "INVALID_ARGUMENT") ? new CaxtonError("SOCKET_EXPIRED") : error);
+    }
+    // The first outputs may have ended the connection already.
+    if (this.#hasEnded()) this.#following?.leave();
+  }
+
+  #hasEnded(): boolean {
+    return this.#ended !== undefined;
+  }
+
+  /** Called after the handshake. `greeting` is the first frame for a client of the subprotocol. */
+  attach(connection: WebSocket, greeting: wire.Frame): void {
+    const early = this.facts.isResumable ? [greeting, ...this.#early!] : this.#early!;
+    [this.#connection, this.#early] = [connection, undefined];
+    connection.on("message", (data, isBinary) => this.#received(data as Buffer, isBinary));
+    connection.on("pong", () => (this.#awaitsPong = false));
+    // The package answers each ping, also of a client that reads nothing.
+    connection.on("ping", () => this.#checkUnread());
+    connection.on("error", ({ code = "" }: NodeJS.ErrnoException) =>
+      this.disconnect("protocol", { code: FAULTS[code] ?? wire.CLOSE_PROTOCOL_ERROR, reason: "" }),
+    );
+    connection.on("close", (code, reason) => {
+      if (code === wire.CLOSE_LOST || code === wire.CLOSE_RECONNECTING) this.lose();
+      else this.disconnect("client", { code, reason: reason.toString() });
+    });
+    for (const { bytes, isBinary } of early) connection.send(bytes, { binary: isBinary });
+    if (this.#ended !== undefined) this.#hangUp(this.#ended.close);
+  }
+
+  deliver(output: Output): void {
+    const { receiver, headers } = output.message;
+    const { id, isResumable } = this.facts;
+    if (receiver === SOCKET_PREFIX + id) this.#hasBegun = true;
+    else if (receiver !== ALL_SOCKETS || headers[SOCKET_EXCEPT_HEADER] === id) return;
+    if (!this.#hasBegun || headers[SOCKET_EVENT_HEADER] !== undefined) return;
+    if (headers[SOCKET_CODE_HEADER] === undefined) {
+      this.#send(wire.frameOf(output, isResumable));
+      return;
+    }
+    const wanted = Number(headers[SOCKET_CODE_HEADER]);
+    const reason = wire.shortReason(headers[SOCKET_REASON_HEADER] ?? "");
+    this.#intake.clear();
+    this.disconnect("agent", { code: isAgentCloseCode(wanted) ? wanted : 1000, reason });
+  }
+
+  failed(error: unknown): void {
+    this.refused(asCaxtonError(error));
+  }
+
+  /** Ends the connection because of an error. */
+  refused(error: CaxtonError): void {
+    const mayResume = wire.isPassing(error) || hasCode(error, "UNAUTHENTICATED");
+    const cause = hasCode(error, "SUBSCRIBER_TOO_SLOW") ? "slow" : "refused";
+    this.disconnect(cause, wire.closeFor(error), mayResume);
+  }
+
+  /** Called when the node stops. The partition's owner closes a resumable socket if its client does not come back. */
+  end(): void {
+    const close = { code: wire.CLOSE_RESTART, reason: "NOT_READY: The node is stopping." };
+    this.#intake.clear();
+    this.disconnect("stopping", close, true);
+    this.#release(this, this.#ended!.untilMs > 0 ? undefined : this.#ended!.close);
+  }
+
+  /** Gives up a socket without telling its actor, which does not list this connection or soon lists another one. */
+  drop(cause: CloseCause = "replaced"): void {
+    const reason = "SOCKET_EXPIRED: The actor does not know this connection.";
+    this.#intake.clear();
+    this.#release(this, undefined);
+    this.disconnect(cause, { code: wire.CLOSE_RESTART, reason });
+  }
+
+  lose(): void {
+    this.disconnect("lost", LOST, true);
+  }
+
+  /** Ends the connection. The socket ends too, unless its client may resume it. */
+  disconnect(cause: CloseCause, close: wire.Close, mayResume = false): void {
+    if (this.#ended !== undefined) return;
+    const waits = mayResume && this.facts.isResumable;
+    this.#ended = { close, untilMs: waits ? performance.now() + this.#limits.resumeMs : 0 };
+    this.#following?.leave();
+    this.#api.metrics.sockets.closed(cause);
+    this.#hangUp(close);
+    this.#releaseIfOver(performance.now());
+  }
+
+  #hangUp({ code, reason }: wire.Close): void {
+    const connection = this.#connection;
+    if (connection === undefined || connection.readyState !== connection.OPEN) return;
+    // Reads on, or the client's answer to the close frame would not arrive.
+    connection.resume();
+    if (code === wire.CLOSE_LOST) connection.terminate();
+    else connection.close(code, reason);
+  }
+
+  #releaseIfOver(nowMs: number): void {
+    if (this.#ended === undefined || nowMs < this.#ended.untilMs || this.#intake.isBusy) return;
+    this.#release(this, this.#ended.close);
+  }
+
+  tick(nowMs: number, pingMs: number): void {
+    this.#releaseIfOver(nowMs);
+    if (!this.isConnected || nowMs - this.#pingedAtMs < pingMs) return;
+    const connection = this.#connection!;
+    if (this.#awaitsPong && !connection.isPaused) {
+      this.lose();
+      return;
+    }
+    [this.#pingedAtMs, this.#awaitsPong] = [nowMs, true];
+    connection.ping();
+    // Pages don't see pings. The position spares the next resumption the log until now.
+    if (!this.facts.isResumable) return;
+    const at = (this.#hasBegun ? "" : wire.BEFORE_OPENING) + this.#following!.position;
+    this.#send(wire.controlFrame({ at }));
+  }
+
+  #send(frame: wire.Frame): void {
+    this.#checkUnread();
+    if (this.#ended !== undefined) return;
+    this.#connection?.send(frame.bytes, { binary: frame.isBinary });
+    if (this.#early === undefined) return;
+    this.#early.push(frame);
+    this.#earlyBytes += frame.bytes.length;
+  }
+
+  #checkUnread(): void {
+    const { unreadBytesMax } = this.#limits;
+    if ((this.#connection?.bufferedAmount ?? this.#earlyBytes) <= unreadBytesMax) return;
+    const text = `The client has left more than ${unreadBytesMax} bytes unread (sockets.unreadBytesMax).`;
+    this.refused(new CaxtonError("SUBSCRIBER_TOO_SLOW", text));
+  }
+
+  #received(data: Buffer, isBinary: boolean): void {
+    if (this.#ended !== undefined) return;
+    const { isResumable, bodyBytesMax } = this.facts;
+    const frame = isResumable
+      ? wire.numberedFrameOf(data, isBinary)
+      : { bytes: data, isBinary, number: ++this.#lastNumber };
+    if (frame === undefined) {
+      const reason = 'INVALID_ARGUMENT: A frame must begin with a line such as {"n":1}.';
+      this.disconnect("protocol", { code: wire.CLOSE_PROTOCOL_ERROR, reason });
+    } else if (frame.bytes.length > bodyBytesMax) {
+      this.disconnect("protocol", { code: wire.CLOSE_TOO_LARGE, reason: "" });
+    } else this.#intake.add(frame);
+  }
+
+  async forward({ bytes, isBinary, number }: wire.NumberedFrame): Promise<void> {
+    const { pipeline, kernel } = this.#api;
+    const { actor, client, user, access, call, isResumable } = this.facts;
+    const headers = {
+      ...eventHeaders(this.facts, "message"),
+      [SOCKET_NUMBER_HEADER]: String(number),
+      ...(user !== undefined && { "http-user": user }),
+    };
+    const contentType = isBinary ? "application/octet-stream" : "text/plain";
+    const input = { receiver: actor, client, contentType, content: bytes, headers };
+    await pipeline.run(access, call, () => kernel.messages.send(input));
+    if (isResumable) this.#send(wire.controlFrame({ ack: number }));
+  }
+
+  pause(): void {
+    this.#connection?.pause();
+  }
+
+  drained(): void {
+    // A pong may wait behind the messages that were not read.
+    this.#awaitsPong = false;
+    this.#connection?.resume();
+    this.#releaseIfOver(performance.now());
+  }
+}

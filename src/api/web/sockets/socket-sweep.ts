@@ -1,0 +1,126 @@
+/**
+ * Compares the sockets that actors list with those that nodes hold, every few seconds, and mends each difference. So a lost node, a
+ * refused close or a rollback of an actor's state leaves no socket open for ever.
+ *
+ * - A partition's owner closes the sockets of processes that are gone, when their time to resume is over.
+ * - A process closes its own sockets that it no longer holds, and drops the connections that their actors no longer list.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { type ListedSocket, partitionOfReceiver, SOCKET_LIMITS } from "../../../actors/index.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import type { ApiContext } from "../../request.ts";
+import { type HeldSocket, LOST } from "./held-socket.ts";
+import type { CloseSender } from "./socket-events.ts";
+import type { SocketTable } from "./socket-table.ts";
+import { CLOSE_RESTART } from "./wire.ts";
+
+const SWEEP_MS_MAX = 5000;
+/** Time for which a living process of a cluster may be silent: twice the time between its requests for outputs. */
+const SILENT_MS_MAX = 10_000;
+
+export class SocketSweep extends PeriodicCheck {
+  readonly #api: ApiContext;
+  readonly #table: SocketTable;
+  readonly #closes: CloseSender;
+  #owned: ReadonlySet<number> = new Set();
+  /** Partitions whose sweep has not ended. One without an owner must not delay the others. */
+  readonly #running = new Set<number>();
+  /** The newest durable event for each socket that the last sweep of a partition has found, by holder. */
+  readonly #sent = new Map<number, ReadonlyMap<string, "close" | "forget" | undefined>>();
+  #unwatch: (() => void) | undefined;
+
+  constructor(api: ApiContext, table: SocketTable, closes: CloseSender) {
+    super(Math.min(SWEEP_MS_MAX, api.config.current.api.socketPingMs));
+    this.#api = api;
+    this.#table = table;
+    this.#closes = closes;
+  }
+
+  override start(): void {
+    super.start();
+    this.#unwatch = this.#api.kernel.messages.watchPartitions((open) => (this.#owned = open));
+  }
+
+  override stop(): void {
+    super.stop();
+    this.#unwatch?.();
+  }
+
+  check(): void {
+    const { count } = this.#api.config.current.partitions;
+    for (const socket of this.#table.all) this.#checkRoute(socket);
+    const held = Map.groupBy(this.#table.all, ({ facts }) =>
+      partitionOfReceiver(facts.actor, count),
+    );
+    for (const partition of new Set([...this.#owned, ...held.keys(), ...this.#sent.keys()])) {
+      if (this.#running.has(partition)) continue;
+      this.#running.add(partition);
+      this.#sweep(partition, held.get(partition) ?? [])
+        .catch((err: unknown) =>
+          this.#api.log.debug({ partition, err }, "skipped sweep of sockets"),
+        )
+        .finally(() => this.#running.delete(partition));
+    }
+  }
+
+  /** Makes a client pass the checks of its route again if a deployment has changed them. */
+  #checkRoute(socket: HeldSocket): void {
+    const { agent, route } = socket.facts;
+    const routes = this.#api.kernel.agents.manifestOf(agent)?.http ?? [];
+    const now = routes.find(({ websocket, path }) => websocket === true && path === route.path);
+    if (now === undefined) {
+      socket.refused(new CaxtonError("UNKNOWN_PATH", "The agent or its route was removed."));
+    } else if (!isDeepStrictEqual(now, route)) {
+      socket.disconnect(
+        "replaced",
+        { code: CLOSE_RESTART, reason: "The route has changed." },
+        true,
+      );
+    }
+  }
+
+  async #sweep(partition: number, held: readonly HeldSocket[]): Promise<void> {
+    const { actors, outputs } = this.#api.kernel;
+    // Shows the owner that this process lives, also if all its sockets wait for their clients.
+    if (held.length > 0) await outputs.position(held[0]!.facts.actor);
+    // The list has all that were connected before the question.
+    const connected = held.filter(({ isConnected }) => isConnected);
+    const own = `${outputs.holder}.`;
+    const listed = await actors.sockets(partition, this.#owned.has(partition) ? "" : own);
+    const holders = new Set(listed.map(({ holder }) => holder));
+    for (const socket of connected) {
+      if (holders.has(socket.facts.holder)) socket.isListed = true;
+      else if (socket.isListed) socket.drop();
+    }
+    const orphans = listed.filter((each) =>
+      each.holder.startsWith(own)
+        ? this.#table.find(each.id)?.facts.holder !== each.holder
+        : this.#isHolderGone(partition, each),
+    );
+    await this.#close(partition, orphans);
+  }
+
+  #isHolderGone(partition: number, { actor, holder }: ListedSocket): boolean {
+    const { kernel, cluster } = this.#api;
+    const routes = kernel.agents.manifestOf(actor.split("/", 2).join("/"))?.http ?? [];
+    const times = routes.map((route) =>
+      route.websocket ? (route.sockets ?? SOCKET_LIMITS).resumeMs : 0,
+    );
+    const withinMs = Math.max(0, ...times) + (cluster === undefined ? 0 : SILENT_MS_MAX);
+    return kernel.outputs.holders(partition, withinMs)?.has(holder.split(".")[0]!) === false;
+  }
+
+  /** Sends `close` once, and `forget` if the socket is still listed after that. A mailbox keeps their order. */
+  async #close(partition: number, orphans: readonly ListedSocket[]): Promise<void> {
+    const before = this.#sent.get(partition);
+    const sending = orphans.map(async (socket) => {
+      const last = before?.get(socket.holder);
+      const next = last === undefined ? "close" : "forget";
+      const isSent = last !== "forget" && (await this.#closes.send(socket, next, LOST));
+      return [socket.holder, isSent ? next : last] as const;
+    });
+    if (orphans.length === 0) this.#sent.delete(partition);
+    else this.#sent.set(partition, new Map(await Promise.all(sending)));
+  }
+}
