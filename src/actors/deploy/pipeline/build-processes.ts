@@ -133,8 +133,9 @@ export class BuildProcesses {
 function interpreterOf(outcome: BuildOutcome): Interpreter | undefined {
   if (outcome.kind !== "built") return undefined;
   const { limits } = outcome.manifest;
-  const { guestKind, module, sourceMap } = outcome.built.code;
-  return sourceMap === undefined ? undefined : { guestKind, limits, module };
+  const { plainSha256, module, sourceMap } = outcome.built.code;
+  if (sourceMap === undefined || plainSha256 === undefined) return undefined;
+  return { plainSha256, limits, module };
 }
 
 type Refusal = BuildOutcome & { readonly kind: "refused" };

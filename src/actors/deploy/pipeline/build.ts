@@ -19,7 +19,6 @@ import {
   topOf,
 } from "../languages/python-library.ts";
 import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
-import type { GuestKind } from "../../wasm/guest-adapters.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
 import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
 import type { MemoryChoice } from "./program-trial.ts";
@@ -48,7 +47,8 @@ export interface BuildRequest {
 
 /** A rewritten language interpreter, which all agents in that language run in. */
 export interface Interpreter {
-  readonly guestKind: GuestKind;
+  /** Hash of the module before it was rewritten. */
+  readonly plainSha256: string;
   readonly limits: AgentManifest["limits"];
   readonly module: RewrittenModule;
 }
@@ -86,7 +86,7 @@ export type BuildOutcome =
 export async function build(request: BuildRequest): Promise<BuildOutcome> {
   const { manifest, limits, interpreter } = request;
   if (interpreter !== undefined) {
-    keepInterpreter(interpreter.guestKind, interpreter.limits, interpreter.module);
+    keepInterpreter(interpreter.plainSha256, interpreter.limits, interpreter.module);
   }
   const compiled = await compile(request);
   if (compiled.kind === "failed") {

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import type { Finding } from "../../../base/errors.ts";
 import { nearest } from "../../../base/config/nearest.ts";
 import { CORE_ABI, MEMORY_EXPORT, type ModuleAbi } from "../../wasm/host/abi-exports.ts";
@@ -54,25 +55,25 @@ export function runStaticStage(
 }
 
 /**
- * Cache of rewritten interpreters, keyed by kind of guest and limits. Most agents have the same limits, and rewriting
- * an interpreter takes longer than the rest of a deployment.
+ * Cache of rewritten interpreters. Most agents have the same limits, and rewriting an interpreter takes longer than the
+ * rest of a deployment. The key has the hash of the plain module, because `npm run python` replaces it under a running node.
  */
 const interpreters = new Map<string, RewrittenModule>();
 const INTERPRETERS_MAX = 4;
 
-function interpreterKey(guestKind: GuestKind, limits: RewriteLimits): string {
+function interpreterKey(plainSha256: string, limits: RewriteLimits): string {
   const { memoryPagesMax, tableElementsMax, callDepthMax } = limits;
-  return [guestKind, memoryPagesMax, tableElementsMax, callDepthMax].join(" ");
+  return [plainSha256, memoryPagesMax, tableElementsMax, callDepthMax].join(" ");
 }
 
 /** Caches an interpreter that this or another build process of the node has rewritten. */
 export function keepInterpreter(
-  guestKind: GuestKind,
+  plainSha256: string,
   limits: RewriteLimits,
   module: RewrittenModule,
 ): void {
   if (interpreters.size >= INTERPRETERS_MAX) interpreters.clear();
-  interpreters.set(interpreterKey(guestKind, limits), module);
+  interpreters.set(interpreterKey(plainSha256, limits), module);
 }
 
 function rewriteInterpreter(
@@ -81,10 +82,11 @@ function rewriteInterpreter(
   guestKind: GuestKind,
   exports: readonly string[],
 ): StaticOutcome {
-  const known = interpreters.get(interpreterKey(guestKind, limits));
+  const plainSha256 = hash("sha256", bytes);
+  const known = interpreters.get(interpreterKey(plainSha256, limits));
   if (known !== undefined) return { findings: [], module: known, guestKind };
   const { findings, module } = tryRewriteModule(bytes, limits, exports);
-  if (module !== undefined) keepInterpreter(guestKind, limits, module);
+  if (module !== undefined) keepInterpreter(plainSha256, limits, module);
   return { findings, module, guestKind };
 }
 
