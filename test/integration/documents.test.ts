@@ -31,7 +31,13 @@ afterEach(async () => {
 });
 
 const hasCurl = spawnSync("curl", ["--version"]).status === 0;
-const WITH_CURL = ["docs/rest.md", "docs/security.md", "docs/mcp.md", "docs/waiting.md"];
+const WITH_CURL = [
+  "docs/rest.md",
+  "docs/security.md",
+  "docs/mcp.md",
+  "docs/waiting.md",
+  "docs/web.md",
+];
 
 test.for([
   "README.md",
