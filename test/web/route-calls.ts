@@ -11,8 +11,8 @@ export async function onMessage(message, ctx) {
   const query = new URLSearchParams(headers["http-query"]);
   if (query.has("fail")) throw new Error("a private reason");
   if (query.has("stream")) {
-    ctx.write("first", { headers: { "http-status": "200" } });
-    await ctx.sleep(60_000);
+    const start = (body) => body.enqueue(new TextEncoder().encode("first"));
+    return new Response(new ReadableStream({ start, pull: () => ctx.sleep(60_000) }));
   }
   if (query.has("page")) return ctx.reply("<title>page</title>", { contentType: "text/html" });
   if (headers.topic !== undefined) ctx.state.set("published", JSON.stringify(headers));

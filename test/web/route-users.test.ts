@@ -39,7 +39,7 @@ beforeAll(async () => {
     { path: "/me", users: ["default"], key: "{user}" },
     { path: "/staff", key: "ada" },
   ];
-  await deployMirror(admin, "shop/web", { http, subscribe: ["news"] });
+  await deployMirror(admin, "shop/web", { http, subscribe: ["shop.news"] });
   await cluster.add("b", undefined, undefined, WITH_OPERATOR);
   await until(async () => (await call(`POST ${BASE}/staff`, OPERATOR_TOKEN)).status === 200);
 });
@@ -83,6 +83,16 @@ test("a route takes the users of the issuers that it names, and gives them nothi
   }
 });
 
+test("a login with a grant for keys can't make a token under another name", async () => {
+  const grant = { subject: "user:bob", role: "caller", scope: "shop/web/{sub}" };
+  await callers.admin.access.createGrant(grant);
+  const { tokens } = callers.with(await staff.mint({ sub: "bob" }));
+  const asking = () => tokens.createUserToken({ address: "shop/web/bob", user: "ada" });
+  await expect(asking()).rejects.toThrow("is an end user itself");
+  await callers.admin.access.createGrant({ ...grant, scope: "shop/web" });
+  expect((await asking()).secret).toMatch(/^caxton_user_/);
+});
+
 test("an end user has the rate of a caller", async () => {
   const token = await staff.mint({ sub: "eager" });
   const answers = await Promise.all(
@@ -112,11 +122,11 @@ test("no client can name an end user or a socket", async () => {
   forged.set("kept", "yes");
   const reply = await nats.request("caxton.v1.ask.shop.web.ada", "", { headers: forged });
   expect(reply.string()).toContain("only the node can set http-user");
-  await jetstream(nats).publish("caxton.v1.topic.news", "", { headers: forged });
+  await jetstream(nats).publish("caxton.v1.topic.shop.news", "", { headers: forged });
   const read = () => admin.state.getState({ address: "shop/web", key: "published" });
-  await until(() => read().then(Boolean, () => false));
+  await expect.poll(() => read().then(Boolean, () => false), { timeout: 20_000 }).toBe(true);
   const published: unknown = JSON.parse(Buffer.from((await read()).entry!.value).toString());
-  expect(published).toEqual({ kept: "yes", topic: "news" });
+  expect(published).toEqual({ kept: "yes", topic: "shop.news" });
 });
 
 test("routes for users and their tokens wait for the cluster version", async () => {

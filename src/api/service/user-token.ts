@@ -25,6 +25,11 @@ export async function createUserToken(
   // Earlier nodes would not recognise the token, and pass it to public routes.
   requireClusterVersion("A token for a user", WEB_CLUSTER_VERSION, clusterVersionOf(api));
   const { namespace, agent } = actorAt(actor);
+  const rights = gate.rightsOf(caller);
+  if (caller.kind === "login" && !rights.allows("messages.send", { namespace, agent })) {
+    const reason = "A login with a grant for keys is an end user itself, and can't name another.";
+    throw rights.refusal("messages.send", { namespace, agent }, reason);
+  }
   const routes = kernel.agents.manifestOf(`${namespace}/${agent}`)?.http ?? [];
   const warnings = routes.some(({ users }) => Boolean(users))
     ? []
