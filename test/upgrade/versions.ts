@@ -14,6 +14,8 @@ export const CLUSTER_VERSION_2 = "acbafe35";
 export const MISREAD_COMMENTS = "e302d90c";
 /** The last release without roles and namespaces. */
 export const WITHOUT_ROLES = "82791748";
+/** The last release without streams and WebSockets. */
+export const WITHOUT_STREAMS = "899fa0c8";
 /** The last release: frames of version 5, checkpoints of version 10, cluster version 4. Its nodes work in one cluster with nodes of this version. */
 export const PREVIOUS = "899fa0c8";
 export const PREVIOUS_CLUSTER_VERSION = 4;
