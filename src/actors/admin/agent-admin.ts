@@ -72,8 +72,10 @@ export class AgentAdmin implements AgentOperations {
       const counts = { agent: fullName(record), actorsWithOpenHandlers, actorsWithTimers };
       this.log.info(counts, "kept actors on the previous version until handlers and timers end");
     }
+    const revision = this.registry.revision(newestRevision(record));
     return {
-      agent: describe(record, this.registry.revision(newestRevision(record)), shares),
+      agent: describe(record, revision, shares),
+      features: revision.features ?? [],
       rollout: isRolling(record) ? await this.rollouts.describe(record) : undefined,
       ...deployed,
     };
@@ -153,6 +155,13 @@ export class AgentAdmin implements AgentOperations {
   manifestOf(agent: string): AgentManifest | undefined {
     const record = this.registry.named(agent);
     return record && this.registry.revision(record.revision).manifest;
+  }
+
+  hasFeature(agent: string, feature: string): boolean {
+    const record = this.registry.named(agent);
+    if (record === undefined) return false;
+    const revisions = [record.revision, newestRevision(record)];
+    return revisions.every((id) => this.registry.revision(id).features?.includes(feature) === true);
   }
 
   topics(): AgentTopics[] {

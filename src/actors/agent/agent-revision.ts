@@ -27,6 +27,8 @@ export interface AgentRevision extends Descendant {
    * wait until these timers have ended.
    */
   readonly importsTimers?: boolean;
+  /** Features that the code's kit has declared (see src/actors/message/large-bodies.ts). */
+  readonly features?: readonly string[] | undefined;
   /**
    * Whether messages carry the trace context of the turn that sent them. Not set in old revisions, because a replay of
    * their turns must give the same bytes as before.

@@ -86,7 +86,8 @@ const routeSchema = z.strictObject({
     defaultText: "the id of the event if the route has a `signature`, otherwise none",
   }),
   bodyBytesMax: z.int().min(0).optional().meta({
-    description: "Size of a request's body. A value above `limits.messageBytesMax` has no effect.",
+    description:
+      "Size of a request's body. A value above `limits.messageBytesMax` needs TypeScript or Python, and memory for the body. See docs/web.md.",
     defaultText: "limits.messageBytesMax",
   }),
   websocket: z.boolean().optional().meta({
@@ -194,18 +195,6 @@ export function firstWebSetting(routes: readonly HttpRoute[]): string | undefine
     if (key !== undefined) return `spec.http.${index}.${key}`;
   }
   return undefined;
-}
-
-/** Returns the settings that have no effect. They are no errors, because earlier releases have accepted them. */
-export function routeWarnings(routes: readonly HttpRoute[], messageBytesMax: number): Finding[] {
-  return routes.flatMap(({ bodyBytesMax = 0 }, index) => {
-    if (bodyBytesMax <= messageBytesMax) return [];
-    return {
-      at: `spec.http.${index}.bodyBytesMax`,
-      message: `is ${bodyBytesMax}, but bodies of more than ${messageBytesMax} bytes get the status 413, because a body is one message`,
-      hint: "Raise spec.limits.messageBytesMax, or lower bodyBytesMax.",
-    };
-  });
 }
 
 function placeholdersIn(text: string): { name: string; isHeader: boolean }[] {

@@ -342,6 +342,8 @@ export interface DeployResult {
   /** Has the version and manifest of this deployment, also during its rollout. */
   readonly agent: AgentInfo;
   readonly rollout: RolloutInfo | undefined;
+  /** Features that the kit of this version has declared. */
+  readonly features: readonly string[];
   /** Whether the agent was changed. False if this version was already deployed. */
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];
@@ -482,6 +484,8 @@ export interface AgentOperations {
   manifests(): AgentManifest[];
   /** Returns the manifest of `namespace/name`, or undefined. Fast enough for each message. */
   manifestOf(agent: string): AgentManifest | undefined;
+  /** Whether the kit of the agent's version has declared a feature; during a rollout, the kits of both versions. */
+  hasFeature(agent: string, feature: string): boolean;
   /** Lists the agents that subscribe to topics or publish to them. */
   topics(): AgentTopics[];
 }

@@ -297,6 +297,7 @@ export class AgentRegistry {
       exportsState,
       importsState,
       importsTimers,
+      features: code.features,
       migrations: code.migrations,
       plainSha256: code.plainSha256,
       sourceSha256,

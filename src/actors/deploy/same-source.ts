@@ -82,6 +82,7 @@ export async function withEarlierCode(
       exportsState,
       importsState,
       importsTimers,
+      features: earlier.features,
       migrations,
     },
   };

@@ -131,7 +131,7 @@ async function deploy(
       .manifests()
       .find((each) => each.namespace === namespace && each.name === name);
   const warnings = [
-    ...routeWarnings(deployed.http, deployed.limits.messageBytesMax),
+    ...routeWarnings(deployed, result.features),
     ...issuerWarnings(api, deployed),
     ...rolloutWarnings(deployed, stable),
   ];

@@ -13,6 +13,7 @@ import { receive } from "../rest/request-body.ts";
 import { admitToRoute, routeCallOf } from "./admit-to-route.ts";
 import { RouteAsker } from "./ask-route.ts";
 import { type AgentUrl, findRoute, type RouteTarget } from "./find-route.ts";
+import { bodyLimitOf } from "./large-bodies.ts";
 import { headerOf } from "./request-message.ts";
 import type { AgentAnswer } from "./response-head.ts";
 import type { StreamedAnswer } from "./send-stream.ts";
@@ -49,14 +50,18 @@ export class AgentRoutes {
       };
       return api.pipeline.refuse(access, admitted.call, error);
     });
-    return this.#asker.answer(target, routeCallOf(api, admitted, body));
+    const answer = await this.#asker.answer(target, routeCallOf(api, admitted, body));
+    if (request.method !== "HEAD" || !("body" in answer) || answer.body.length > 0) return answer;
+    // Frameworks answer HEAD without the body, so its length is unknown.
+    const { "content-length": _, ...headers } = answer.headers;
+    return { ...answer, headers };
   }
 
-  #receive(request: IncomingMessage, { route, bodyBytesMax }: RouteTarget): Promise<Buffer> {
+  #receive(request: IncomingMessage, target: RouteTarget): Promise<Buffer> {
+    const limit = bodyLimitOf(this.#api, target);
     const checkBytes = (bytes: number): void => {
-      if (bytes <= bodyBytesMax) return;
-      const limit = bodyBytesMax === route.bodyBytesMax ? "bodyBytesMax" : "limits.messageBytesMax";
-      const text = `The body has more than ${bodyBytesMax} bytes (${limit}).`;
+      if (bytes <= limit.bytes) return;
+      const text = `The body has more than ${limit.bytes} bytes (${limit.name}).`;
       throw new CaxtonError("MESSAGE_TOO_LARGE", text);
     };
     checkBytes(Number(request.headers["content-length"] ?? 0));

@@ -8,6 +8,7 @@ import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
 import { isOpen, type RouteCall } from "./admit-to-route.ts";
 import type { RouteTarget } from "./find-route.ts";
+import { LargeBodies, partHeaderOf } from "./large-bodies.ts";
 import { RequestCounts } from "./request-counts.ts";
 import { type AgentAnswer, answerOf, headOf } from "./response-head.ts";
 import type { StreamedAnswer } from "./send-stream.ts";
@@ -24,6 +25,8 @@ const ONLY_EVENTS = /^text\/event-stream\s*(;[^,]*)?$/i;
 /** One request, from its admission to the end of its response. */
 interface Exchange extends RouteCall {
   readonly target: RouteTarget;
+  /** Has no large body any more when the actor is asked. */
+  message: RouteCall["message"];
   reader: StreamReader | undefined;
   asking: Promise<Message> | undefined;
   /** Called when the client has its response, or has failed. */
@@ -34,11 +37,13 @@ interface Exchange extends RouteCall {
 export class RouteAsker {
   readonly #api: ApiContext;
   readonly #counts = new RequestCounts();
+  readonly #bodies: LargeBodies;
   /** Never becomes false again. */
   #hasStreams = false;
 
   constructor(api: ApiContext) {
     this.#api = api;
+    this.#bodies = new LargeBodies(api);
   }
 
   /** Resolves with the reply to a request that can't be answered with a stream. */
@@ -77,7 +82,10 @@ export class RouteAsker {
     try {
       return await pipeline.run(routeCall.access, routeCall.call, async () => {
         release = this.#counts.take(target);
-        const answer = await openCalls.untilStopped(withTimeout(route.timeoutMs, work(exchange)));
+        const answer = await this.#bodies.send(target, routeCall.message, (message) => {
+          exchange.message = message;
+          return openCalls.untilStopped(withTimeout(route.timeoutMs, work(exchange)));
+        });
         if (answer !== undefined) return [answer, exchange];
         throw new CaxtonError(
           "ASK_TIMEOUT",
@@ -94,7 +102,11 @@ export class RouteAsker {
     const { message, target } = exchange;
     const offer = stream !== undefined && {
       replyWith: stream,
-      headers: { ...message.headers, [STREAM_MS_HEADER]: String(streamMsOf(target.route)) },
+      headers: {
+        ...message.headers,
+        ...partHeaderOf(this.#api, target.agent),
+        [STREAM_MS_HEADER]: String(streamMsOf(target.route)),
+      },
     };
     const asked = this.#api.kernel.messages.ask({
       ...message,

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { systemClock, type Clock } from "../../../base/clock.ts";
 import { CaxtonError, type ErrorCode, type Finding } from "../../../base/errors.ts";
+import { FEATURE_PREFIX } from "../../message/large-bodies.ts";
 import { PAGE_BYTES } from "../../../base/size-advice.ts";
 import type { DeployStage, DeployStageName } from "../../contract/kernel.ts";
 import type { AgentLimits } from "../../agent/manifest.ts";
@@ -52,6 +53,8 @@ export interface DeployedCode {
   readonly importsState: boolean;
   /** True if the code exports `importTimers`, which takes over the timers that the previous version has set. */
   readonly importsTimers: boolean;
+  /** See `AgentRevision`. */
+  readonly features?: readonly string[] | undefined;
   /** Names of the migrations, in order. Undefined unless the code has a runtime that carries variables. */
   readonly migrations?: readonly string[] | undefined;
   /** Source map from the program to the author's files; undefined if the agent has no program for an interpreter. */
@@ -161,6 +164,7 @@ export function deployPipeline(
       plainSha256: createHash("sha256").update(bytes).digest("hex"),
       migrations: seen.migrations,
       importsTimers: exported.includes("importTimers"),
+      features: exported.filter((name) => name.startsWith(FEATURE_PREFIX)),
     },
   };
 }

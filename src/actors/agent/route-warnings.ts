@@ -1,0 +1,51 @@
+/** Finds routes that won't work as their author expects. These are no errors, because earlier releases have accepted them. */
+import type { Finding } from "../../base/errors.ts";
+import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../message/large-bodies.ts";
+import type { AgentManifest } from "./manifest.ts";
+
+const PAGE_BYTES = 65_536;
+/** Copies of a body that a framework holds while it reads a file from a form. */
+const BODY_COPIES = 5;
+/** Memory that a small program takes itself. */
+const PROGRAM_PAGES = 64;
+
+const NO_ROUTE: Finding = {
+  at: "spec.http",
+  message: "has no route, so no request reaches the agent's web application",
+  hint: "Add a route, such as: http: [{ method: ANY, path: /*, public: true }]",
+};
+
+/** `features` are those that the kit of the deployed code has declared. */
+export function routeWarnings(
+  { http, limits }: AgentManifest,
+  features: readonly string[],
+): Finding[] {
+  if (http.length === 0) return features.includes(APP_FEATURE) ? [NO_ROUTE] : [];
+  const { messageBytesMax, memoryPagesMax } = limits;
+  return http.flatMap(({ bodyBytesMax = 0, websocket }, index) => {
+    if (bodyBytesMax <= messageBytesMax) return [];
+    const at = `spec.http.${index}.bodyBytesMax`;
+    if (websocket === true || !features.includes(LARGE_BODIES_FEATURE)) {
+      const why = websocket
+        ? "a WebSocket takes single messages"
+        : "only the kits for TypeScript and Python take a body in parts, and unchanged source keeps the kit of its first deployment";
+      return {
+        at,
+        message: `is ${bodyBytesMax}, but more than ${messageBytesMax} bytes are refused: ${why}`,
+        hint: "Raise spec.limits.messageBytesMax, or lower bodyBytesMax.",
+      };
+    }
+    const pages = Math.ceil((BODY_COPIES * bodyBytesMax) / PAGE_BYTES) + PROGRAM_PAGES;
+    if (pages <= memoryPagesMax) return [];
+    const memoryBytes = memoryPagesMax * PAGE_BYTES;
+    const effect =
+      bodyBytesMax >= memoryBytes
+        ? "such a body can't fit, and gets the status 413"
+        : `a form or JSON needs up to ${BODY_COPIES} times its size while it is read`;
+    return {
+      at,
+      message: `is ${bodyBytesMax}, but an actor has ${memoryBytes} bytes of memory: ${effect}`,
+      hint: `Set spec.limits.memoryPagesMax to ${pages}, or lower bodyBytesMax.`,
+    };
+  });
+}
