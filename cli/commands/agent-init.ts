@@ -1,8 +1,9 @@
-/** The command `agent init` creates the folder of a new agent from the templates and typings in sdk/. */
+/** The command `agent init` creates the folder of a new agent from the templates and typings in sdk/, or from an example. */
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { asset, packageFile, ROOT } from "../../src/base/assets.ts";
+import { copyExample, TEMPLATES } from "../example-templates.ts";
 import { UsageError } from "../usage-error.ts";
 import { inSession, type Session } from "../session.ts";
 
@@ -44,6 +45,7 @@ const COMPILER_IN_TEMPLATES = "/path/to/assemblyscript";
 
 interface InitOptions {
   readonly lang: keyof typeof LANGUAGES;
+  readonly template?: string;
 }
 
 export function initCommand(): Command {
@@ -55,8 +57,14 @@ export function initCommand(): Command {
         .choices(Object.keys(LANGUAGES))
         .default("ts"),
     )
+    .addOption(
+      new Option(
+        "--template <template>",
+        "start from a working example with a test, in TypeScript or Python",
+      ).choices(Object.keys(TEMPLATES)),
+    )
     .action((name: string, options: InitOptions, own: Command) =>
-      inSession(own, async (session) => init(session, name, LANGUAGES[options.lang])),
+      inSession(own, async (session) => init(session, name, options)),
     );
 }
 
@@ -65,24 +73,38 @@ function folderName(text: string): string {
   throw new InvalidArgumentError("It must be 1 to 63 of a-z, 0-9 and -.");
 }
 
-function init({ printer }: Session, name: string, language: Language): void {
+function init({ printer }: Session, name: string, { lang, template }: InitOptions): void {
+  const language: Language = LANGUAGES[lang];
+  const isScript = lang === "ts" || lang === "python";
+  if (template !== undefined && !isScript) {
+    throw new UsageError(
+      `There is no template ${template} in ${language.name}.`,
+      "Use --lang ts or --lang python, or leave out --template.",
+    );
+  }
   if (existsSync(name)) {
     throw new UsageError(`${name} exists already.`, "Choose another name, or remove it first.");
   }
-  cpSync(join(SDK, "agent/templates", language.template), name, { recursive: true });
-  for (const file of globSync(language.kit, { cwd: SDK })) {
+  if (template !== undefined) copyExample(template, name, lang === "python");
+  else cpSync(join(SDK, "agent/templates", language.template), name, { recursive: true });
+  // Tests are in TypeScript for both languages.
+  const testKit = template === undefined ? [] : ["agent/caxton-test.d.ts"];
+  for (const file of globSync([...language.kit, ...testKit], { cwd: SDK })) {
     cpSync(join(SDK, file), join(name, basename(file)));
   }
   const files = globSync("**/*.*", { cwd: name }).sort();
   for (const file of files) fillIn(join(name, file), name);
   // Only scripts keep their variables without functions that export them.
-  const reset = language === LANGUAGES.ts || language === LANGUAGES.python ? "" : "--reset-memory";
+  const reset = isScript ? "" : "--reset-memory";
+  const example = template === undefined ? undefined : TEMPLATES[template];
   const next = [
     `cd ${name}`,
-    ...language.steps,
-    "caxton server                                    # in another terminal",
+    ...(example === undefined ? language.steps : ["caxton agent test"]),
+    `${`${example?.variables ?? ""}caxton server`.padEnd(48)} # in another terminal`,
     `caxton agent deploy . --watch ${reset.padEnd(18)} # in a third one`,
-    `caxton message ask --to default/${name}/door --content Ada`,
+    ...(example?.tryIt(name, `http://${name}.default.localhost:8080`) ?? [
+      `caxton message ask --to default/${name}/door --content Ada`,
+    ]),
   ];
   const text = [`Created ${name} in ${language.name}. Next:`, ...next.map((step) => `  ${step}`)];
   printer.sentence(text, { name, files, next });

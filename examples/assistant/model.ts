@@ -5,6 +5,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
 
 interface Said {
   readonly role: string;
@@ -15,10 +16,11 @@ type Say = (words: string) => void;
 
 /**
  * Starts the server. Resolves with its base URL. `before` is called with each conversation. It may begin the answer with
- * words of its own, and delay the rest.
+ * words of its own, and delay the rest. `wordMs` is the time for each word.
  */
 export async function startModel(
   before: (said: readonly Said[], say: Say) => Promise<void> = () => Promise.resolve(),
+  wordMs = 0,
 ): Promise<string> {
   const server = createServer((request, response) => {
     void json(request).then(async (body) => {
@@ -29,7 +31,14 @@ export async function startModel(
         response.write(`data: ${JSON.stringify(chunk)}\n\n`);
       };
       await before(messages, (content) => send({ content }));
-      send(answerTo(messages.at(-1)!));
+      const answer = answerTo(messages.at(-1)!);
+      if (typeof answer !== "string") send(answer);
+      else {
+        for (const content of answer.split(/(?<= )/)) {
+          send({ content });
+          if (wordMs > 0) await setTimeout(wordMs);
+        }
+      }
       response.end("data: [DONE]\n\n");
     });
   });
@@ -38,9 +47,9 @@ export async function startModel(
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1`;
 }
 
-function answerTo({ role, content }: Said): object {
+function answerTo({ role, content }: Said): object | string {
   const text = content ?? "";
-  if (role === "tool") return { role: "assistant", content: inOwnWords(text) };
+  if (role === "tool") return inOwnWords(text);
   const wantsTicket = /\bticket\b/i.test(text);
   const call = wantsTicket
     ? {

@@ -19,8 +19,10 @@ export interface Model {
 /** The node with its agents. After a crash, `restart` continues where the node was. */
 export class Assistant {
   readonly caxton: CaxtonClient;
-  /** Address of the REST API, where approvals go. */
+  /** Address of the REST API, where approvals can go. */
   readonly rest: string;
+  /** Address of the web page, which the agent serves. */
+  readonly page: string;
   readonly #place: NodePlace;
   #node: NodeProcess;
 
@@ -30,16 +32,20 @@ export class Assistant {
     this.#place = { ...place, grpcPort: portOf(grpc), settings };
     this.#node = node;
     this.rest = `http://${rest}`;
+    this.page = `http://assistant.default.localhost:${portOf(rest)}/`;
     this.caxton = connect({ endpoint: grpc, client: "web", timeoutMs: ASK_MS });
   }
 
   /** Starts a node with its data in `folder`. The conversations of an earlier run are still there. */
-  static async start(folder: string, model: Model): Promise<Assistant> {
+  static async start(folder: string, model: Model, port = 0): Promise<Assistant> {
     const { hostname } = new URL(model.url);
     const isHere = hostname === "127.0.0.1" || hostname === "localhost";
     const place = {
       ...{ folder, grpcPort: 0, storage: "embedded" as const },
-      settings: isHere ? { "egress.allowedAddresses": "127.0.0.1" } : {},
+      settings: {
+        "api.rest.port": port,
+        ...(isHere && { "egress.allowedAddresses": "127.0.0.1" }),
+      },
       env: { CAXTON_SECRET_MODEL: model.key },
     };
     const node = new NodeProcess(place);

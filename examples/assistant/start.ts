@@ -4,7 +4,6 @@ import { parseArgs } from "node:util";
 import { bold, caxtonPath, optionsOr, printHelp, say } from "../wordcount/program.ts";
 import { startModel } from "./model.ts";
 import { Assistant, type Model } from "./parts.ts";
-import { startWeb } from "./web.ts";
 
 const HELP = `Usage: npm run assistant -- [--port N]
 
@@ -12,7 +11,7 @@ Starts an assistant for Caxton's documentation, and a web page to talk to it.
 Conversations are kept in .caxton/assistant.
 
 Options:
-  --port N  port of the web page (default: 8090)
+  --port N  port of the node that serves the page (default: 8090)
   --help    show this help
 
 Variables:
@@ -21,6 +20,7 @@ Variables:
   OPENAI_MODEL     name of the model (default: gpt-5-mini)
 `;
 
+const WORD_MS = 25;
 const FOLDER = join(import.meta.dirname, "../../.caxton/assistant");
 
 const port = optionsOr(HELP, () => {
@@ -36,14 +36,13 @@ async function chooseModel(): Promise<Model> {
   if (url !== undefined) return { url, name, key };
   if (key !== "none") return { url: "https://api.openai.com/v1", name, key };
   say("There is no OPENAI_API_KEY, so a small program stands in for the model.\n");
-  return { url: await startModel(), name: "stand-in", key };
+  return { url: await startModel(undefined, WORD_MS), name: "stand-in", key };
 }
 
 async function main(): Promise<never> {
-  const assistant = await Assistant.start(FOLDER, await chooseModel());
-  const page = await startWeb(assistant, port);
+  const assistant = await Assistant.start(FOLDER, await chooseModel(), port);
   say(`
-The assistant runs. Open ${bold(page)}
+The assistant runs. Open ${bold(assistant.page)}
 
 Kill its node whenever you like, also while it waits for the model or for you. It goes on where it was:
 

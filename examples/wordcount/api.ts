@@ -139,7 +139,7 @@ export function factsOf(partitions: readonly PartitionStatus[]): NodeFacts {
 
 /** Returns the TypeScript sources in a folder, for a deployment. Returns undefined if there are none. */
 export function typeScriptIn(folder: string) {
-  const names = readdirSync(folder).filter((name) => name.endsWith(".ts"));
+  const names = readdirSync(folder).filter((name) => /\.(ts|html)$/.test(name));
   if (names.length === 0) return undefined;
   const files = names.map((name) => [name, readFileSync(join(folder, name), "utf8")] as const);
   const value = { language: "typescript", files: Object.fromEntries(files) };

@@ -18,6 +18,8 @@ export const OWN_FILES = [
   "cli/shells/*",
   "{deploy,docs,proto}/**",
   "examples/wordcount/*/**",
+  // The templates of `agent init`.
+  "examples/{chat,room,webhook,workflow}/**",
   "scripts/{nats-server,debian-packages}.sh",
   "sdk/agent/*.d.ts",
   "sdk/agent/{node,runtime,templates}/**",

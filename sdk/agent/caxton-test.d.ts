@@ -78,7 +78,14 @@ declare module "caxton/test" {
     stop(): Promise<void>;
   }
 
-  export function startNode(): Promise<TestNode>;
+  export interface NodeOptions {
+    /** Values of the secrets that manifests name. */
+    readonly secrets?: Readonly<Record<string, string>>;
+    /** Settings of docs/configuration.md. `{ "egress.allowedAddresses": "127.0.0.1" }` lets agents call a server of the test. */
+    readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  }
+
+  export function startNode(options?: NodeOptions): Promise<TestNode>;
 
   export interface TestContext {
     /** Registers a function that runs after the test, whether the test passes or fails. */

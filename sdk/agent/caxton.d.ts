@@ -252,3 +252,24 @@ declare module "caxton" {
   /** Returns the address of an actor: the three parts, joined by slashes. The key is not escaped. */
   export function address(namespace: string, agent: string, key: string): string;
 }
+
+/** Files of these kinds are imported as text. */
+declare module "*.html" {
+  const text: string;
+  export default text;
+}
+
+declare module "*.md" {
+  const text: string;
+  export default text;
+}
+
+declare module "*.svg" {
+  const text: string;
+  export default text;
+}
+
+declare module "*.txt" {
+  const text: string;
+  export default text;
+}

@@ -1,5 +1,6 @@
 /** Asks a language model, and sends its words to the user as they arrive. */
-import type { Context } from "caxton";
+import { isInterrupted } from "caxton";
+import type { Exchange } from "./exchanges.ts";
 
 export interface Call {
   readonly id: string;
@@ -33,16 +34,15 @@ const ATTEMPTS_MAX = 3;
 export async function askModel(
   messages: readonly Said[],
   tools: readonly object[],
-  ctx: Context,
+  exchange: Exchange,
 ): Promise<Said> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await answerTo(messages, tools, ctx);
+      return await answerTo(messages, tools, exchange);
     } catch (error) {
       // The node or the model has stopped in the middle of the answer, so the model has to begin again.
-      const isCut = (error as { code?: string }).code === "OUTCOME_UNKNOWN";
-      if (!isCut || attempt === ATTEMPTS_MAX) throw error;
-      ctx.write("\n");
+      if (!isInterrupted(error) || attempt === ATTEMPTS_MAX) throw error;
+      exchange.restart();
     }
   }
 }
@@ -50,8 +50,9 @@ export async function askModel(
 async function answerTo(
   messages: readonly Said[],
   tools: readonly object[],
-  ctx: Context,
+  exchange: Exchange,
 ): Promise<Said> {
+  const { ctx } = exchange;
   const response = await fetch(`${ctx.config("url")!}/chat/completions`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -67,7 +68,7 @@ async function answerTo(
     const { content: words, tool_calls: pieces = [] } = choices[0]?.delta ?? {};
     if (typeof words === "string" && words !== "") {
       content += words;
-      ctx.write(words);
+      exchange.say(words);
     }
     for (const { index, id, function: called } of pieces) {
       const { id: known = "", function: before = { name: "", arguments: "" } } = calls[index] ?? {};

@@ -7,10 +7,18 @@
  * 2. stop() stops all servers that were started and deletes their directories.
  */
 import { constants, cpSync, rmSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { AskOptions, Content, DeployOptions, Reply, SendOptions, TestNode } from "caxton/test";
+import type {
+  AskOptions,
+  Content,
+  DeployOptions,
+  NodeOptions,
+  Reply,
+  SendOptions,
+  TestNode,
+} from "caxton/test";
 import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
@@ -29,8 +37,21 @@ const SETTINGS = [
   "log.level=error",
 ];
 
-export async function startNode(): Promise<TestNode> {
-  return new LocalNode(await Incarnation.start(await newDirectory()));
+/** Folders in the directory of a node. */
+const DATA = "data";
+const SECRETS = "secrets";
+
+export async function startNode({
+  secrets = {},
+  settings = {},
+}: NodeOptions = {}): Promise<TestNode> {
+  const directory = await newDirectory();
+  await mkdir(join(directory, SECRETS));
+  for (const [name, value] of Object.entries(secrets)) {
+    await writeFile(join(directory, SECRETS, name), value, { mode: 0o600 });
+  }
+  const sets = Object.entries(settings).map(([key, value]) => `${key}=${String(value)}`);
+  return new LocalNode(await Incarnation.start(directory, sets), sets);
 }
 
 class NodeError extends Error {
@@ -45,9 +66,11 @@ class NodeError extends Error {
 
 class LocalNode implements TestNode {
   #now: Incarnation;
+  readonly #sets: readonly string[];
   readonly #endings: Promise<void>[] = [];
 
-  constructor(first: Incarnation) {
+  constructor(first: Incarnation, sets: readonly string[]) {
+    this.#sets = sets;
     this.#now = first;
   }
 
@@ -92,7 +115,7 @@ class LocalNode implements TestNode {
     const directory = await newDirectory();
     this.#now.crash(directory);
     this.#endings.push(this.#now.end());
-    this.#now = await Incarnation.start(directory);
+    this.#now = await Incarnation.start(directory, this.#sets);
   }
 
   async stop(): Promise<void> {
@@ -119,8 +142,12 @@ class Incarnation {
     this.#crashed.promise.catch(() => undefined);
   }
 
-  static async start(directory: string): Promise<Incarnation> {
-    const config = new LiveConfig({ sets: [...SETTINGS, `storage.directory=${directory}`] });
+  static async start(directory: string, sets: readonly string[]): Promise<Incarnation> {
+    const folders = [
+      `storage.directory=${join(directory, DATA)}`,
+      `egress.secretsDirectory=${join(directory, SECRETS)}`,
+    ];
+    const config = new LiveConfig({ sets: [...SETTINGS, ...folders, ...sets] });
     return new Incarnation(await startServer(config, createLogger(config.current.log)), directory);
   }
 
@@ -154,7 +181,7 @@ class Incarnation {
     cpSync(this.#directory, copy, { recursive: true, mode: constants.COPYFILE_FICLONE });
     // Deletes the marker by which a node detects copies whose files are from different moments. All files of this copy
     // are from the same moment.
-    rmSync(join(copy, "IN_USE"), { force: true });
+    rmSync(join(copy, DATA, "IN_USE"), { force: true });
   }
 
   async end(): Promise<void> {

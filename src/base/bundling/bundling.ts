@@ -116,7 +116,7 @@ async function buildAgent(
     sourcemap: "inline",
     sourcesContent: false,
     define: { "process.env.NODE_ENV": '"production"' },
-    loader: { ".css": "empty" },
+    loader: { ".css": "empty", ".html": "text", ".md": "text", ".svg": "text" },
     // Chooses the files of packages that are for browsers, but need no document. "module" is a default of the bundler.
     conditions: ["worker", "module"],
     inject: [NODE_GLOBALS],

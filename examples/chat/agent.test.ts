@@ -1,0 +1,35 @@
+import { assert, startNode, test } from "caxton/test";
+
+const CHAT = "/agents/default/chat/chats/first";
+
+/** Joins the words of an answer's events. */
+async function textOf(response: Response): Promise<string> {
+  const events = (await response.text()).match(/(?<=^data: ).*/gm) ?? [];
+  return events.map((event) => (JSON.parse(event) as { text: string }).text).join("");
+}
+
+// This test expects the stand-in. For a real model, pass its key to startNode as `secrets`.
+test("streams an answer, and finishes it after a crash", async (t) => {
+  const node = await startNode();
+  t.after(() => node.stop());
+  await node.deploy(".", { name: "chat" });
+  const ask = (body: string) => node.fetch(`${CHAT}/messages`, { method: "POST", body });
+
+  // The response begins with the first word. The browser then leaves, and the node crashes.
+  const asked = await ask("Are you there?");
+  assert.equal(asked.headers.get("content-type"), "text/event-stream");
+  await asked.body!.cancel();
+  assert.equal((await ask("Hello?")).status, 409);
+  await node.restart();
+
+  const answer = await textOf(await node.fetch(`${CHAT}/answer`));
+  assert.match(answer, /^That was your question number 1\. .* I go on\.$/);
+  assert.deepEqual(await (await node.fetch(`${CHAT}/messages`)).json(), {
+    messages: [
+      { role: "user", content: "Are you there?" },
+      { role: "assistant", content: answer },
+    ],
+    isAnswering: false,
+  });
+  assert.equal((await ask(" ")).status, 400);
+});

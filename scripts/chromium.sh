@@ -1,0 +1,56 @@
+#!/bin/sh
+# Prints the path of a Chromium for tests: CAXTON_CHROMIUM, or one on PATH. If the machine has none, unpacks the distribution's
+# packages into .cache/. Needs no root rights and installs nothing outside this folder. Writes its progress to standard error.
+set -eu
+cd "$(dirname "$0")/.."
+# shellcheck source=/dev/null
+. scripts/debian-packages.sh
+
+cache=$PWD/.cache/chromium
+
+find_one() {
+  command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome || command -v "$cache/chromium"
+}
+
+find_one && exit
+if ! command -v apt-get >/dev/null 2>&1; then
+  echo "chromium: there is none, and no apt-get to fetch one. Install Chromium or Chrome, and name it in CAXTON_CHROMIUM." >&2
+  exit 1
+fi
+mkdir -p .cache
+if command -v flock >/dev/null 2>&1; then
+  exec 9>.cache/chromium.lock
+  flock 9
+  find_one && exit
+fi
+work=$(mktemp -d "$PWD/.cache/chromium-fetch.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM
+
+echo "chromium: fetching the packages of the distribution" >&2
+# shellcheck source=/dev/null
+sources_for "$(. /etc/os-release && echo "${VERSION_CODENAME:-}")" deb
+apt_here apt-get update
+# This also downloads the libraries that the machine lacks.
+apt_here apt-get install --download-only --reinstall --no-install-recommends --yes \
+  -o Dir::State::status=/var/lib/dpkg/status chromium chromium-common fonts-dejavu-core
+mkdir "$work/root"
+for package in "$work"/cache/archives/*.deb; do
+  dpkg-deb -x "$package" "$work/root"
+done
+# Chromium can't lay out text without a font.
+cat >"$work/root/fonts.conf" <<END
+<fontconfig><dir>$cache/usr/share/fonts</dir><cachedir>$cache/font-cache</cachedir></fontconfig>
+END
+cat >"$work/root/chromium" <<'END'
+#!/bin/sh
+root=$(dirname "$0")
+LD_LIBRARY_PATH=$(printf '%s:' "$root"/usr/lib/*-linux-* "$root"/usr/lib/*-linux-*/pulseaudio "$root"/lib/*-linux-*)$root/usr/lib/chromium
+export LD_LIBRARY_PATH FONTCONFIG_FILE="$root/fonts.conf"
+exec "$root/usr/lib/chromium/chromium" "$@"
+END
+chmod +x "$work/root/chromium"
+"$work/root/chromium" --version >&2
+rm -rf "$cache"
+mv "$work/root" "$cache"
+find_one
