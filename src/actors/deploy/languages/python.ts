@@ -6,6 +6,7 @@ import { isBuiltInPackage, PYDANTIC_DEPENDENCIES } from "../../../base/bundling/
 import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
+import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
 type ProgramResult =
@@ -91,6 +92,8 @@ export function collectPython(
   const exports = Object.keys(EXPORTS).filter((name) =>
     new RegExp(`^\\S.*\\b${name}\\b`, "m").test(text),
   );
+  const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
+  const features = [LARGE_BODIES_FEATURE, ...(hasHandle ? [] : [APP_FEATURE])];
   const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
   return {
     kind: "collected",
@@ -98,7 +101,7 @@ export function collectPython(
     program,
     library,
     sourceMap,
-    exports: exports.map((name) => EXPORTS[name]!),
+    exports: [...exports.map((name) => EXPORTS[name]!), ...features],
   };
 }
 

@@ -8,6 +8,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from .. import handlers
+from ..adapters import quieten
 from ..context import Context
 from ..failure import REFUSED, how_failed
 from ..message import Message
@@ -29,6 +30,8 @@ class Server:
     def __init__(self, app: App) -> None:
         self._app = app
         self._lifespan: _Lifespan | None = None
+        for package in ("python_multipart", "sse_starlette"):
+            quieten(package)
         if tempfile := sys.modules.get("tempfile"):
             # Keeps large uploads in memory, because there is no disk.
             tempfile.SpooledTemporaryFile.rollover = lambda _: None
@@ -50,7 +53,7 @@ class _Lifespan:
         self._has_begun = False
         self._settled = asyncio.Event()
         # Belongs to no request, so that it outlasts one that fails.
-        self._task = handlers.start_task(handlers.Handler(), self._run(app))
+        self._task = handlers.start_task(handlers.Handler(), self._run(app))  # type: ignore[no-untyped-call]
 
     async def started(self) -> dict[str, Any]:
         await self._settled.wait()
@@ -69,7 +72,7 @@ class _Lifespan:
 
     async def _receive(self) -> Event:
         if self._has_begun:
-            await handlers.loop.create_future()
+            await asyncio.Future()
         self._has_begun = True
         return {"type": "lifespan.startup"}
 

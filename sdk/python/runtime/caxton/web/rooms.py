@@ -140,7 +140,7 @@ class Room:
 
     async def _call(self, name: str, *arguments: Any) -> Any:
         function = getattr(self._agent, name, None)
-        result = function and function(*arguments)
+        result: Any = function and function(*arguments)
         return await result if hasattr(result, "__await__") else result
 
     async def _open(self, id: str, message: Message, ctx: Context) -> Response | None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from typing import Any
+from typing import Any, cast
 
 from .. import handlers
 from ..draft import encoded
@@ -46,7 +46,7 @@ class _Turn:
         self._bytes = self._chunks = 0
         for sender in senders:
             # Each has a callback of its own, because the host may refuse one of them.
-            handlers.loop.call_soon(sender.flush)
+            asyncio.get_running_loop().call_soon(sender.flush)
 
 
 _turn = _Turn()
@@ -62,7 +62,7 @@ class Sender:
 
     def __init__(self, handler: handlers.Handler) -> None:
         self._handler = handler
-        self._task: asyncio.Task[Any] = handler.task
+        self._task = cast(asyncio.Task[Any], handler.task)
         self._request: dict[str, str] = handler.message._web_headers
         # None if the caller can only get a whole reply.
         self._stream_ms = self._request.get("http-stream-ms")
@@ -131,7 +131,8 @@ class Sender:
         if self._head is not None:
             self._write_part(self._head)
             self._head = None
-            self._deadline = handlers.loop.call_later(int(self._stream_ms) / 1000, self._expire, context=self._task.get_context())
+            loop = self._task.get_loop()
+            self._deadline = loop.call_later(int(self._stream_ms) / 1000, self._expire, context=self._task.get_context())
         while self._buffer:
             self._write_part({})
 
@@ -172,7 +173,7 @@ async def respond(handler: handlers.Handler, response: Response) -> None:
     async def produce() -> None:
         sender.start(response.status, response.headers.items())
         # A response that an earlier release has fetched lacks the attribute.
-        chunks: AsyncIterator[Any] = aiter(getattr(response, "_source", None) or response.parts())
+        chunks: AsyncIterator[Any] = aiter(getattr(response, "_source", None) or response.parts())  # type: ignore[no-untyped-call]
         try:
             async for chunk in chunks:
                 await sender.write(encoded(chunk)[1])

@@ -1,0 +1,33 @@
+"""A board on which everybody sees the same notes."""
+
+from caxton import Close, Response, Socket
+
+notes = []
+
+
+def on_open(socket: Socket, ctx):
+    name = socket.request.headers["http-query"]
+    if name == "stranger":
+        return Response("members only", status=403)
+    socket.data = {"name": name}
+    socket.send({"notes": notes, "present": sorted(one.data["name"] for one in ctx.sockets.list())})
+    ctx.sockets.broadcast(f"{name} has come", exclude=socket)
+
+
+async def on_socket_message(socket, message, ctx):
+    if message.content_type == "application/octet-stream":
+        socket.send(message.content[::-1])
+    elif message.text == "bye":
+        socket.close(4001, "as you wish")
+    else:
+        notes.append(message.text)
+        ctx.sockets.broadcast(f"first {len(notes)} {socket.data['name']}: {message.text}")
+
+
+def on_close(socket, close: Close, ctx):
+    ctx.sockets.broadcast(f"{socket.data['name']} has left with {close.code}")
+    raise ValueError("must not bring the socket back")
+
+
+def handle(message, ctx):
+    return {"keys": ctx.state.list(), "sockets": len(ctx.sockets.list())}

@@ -1,0 +1,7 @@
+apiVersion: caxton/v1
+kind: Agent
+metadata:
+  name: board
+spec:
+  http:
+    - { method: GET, path: "/{id}", key: "{id}", websocket: true }

@@ -1,0 +1,35 @@
+"""Answers requests without a framework."""
+
+import hashlib
+import time
+
+from caxton import Response
+
+# Is no web application, as in programs with LangGraph.
+app = {"runs": 0}
+
+
+async def broken():
+    app["runs"] += 1
+    yield f"data: {time.time() > 0}\n\n"
+    raise ValueError("no more tea")
+
+
+async def handle(message, ctx):
+    match message.headers.get("http-path"):
+        case "/created":
+            headers = [("Set-Cookie", "a=1"), ("Set-Cookie", "b=2"), ("Location", "/there"), ("Content-Length", "1")]
+            return Response({"made": True}, status=201, headers=headers)
+        case "/forged":
+            return Response("mine", headers={"http-resume": "stream.1.other", "http-status": "500"})
+        case "/large":
+            return Response(bytes(range(250)) * 4000)
+        case "/digest":
+            return hashlib.sha256(message.content).hexdigest()
+        case "/broken":
+            return Response(broken(), content_type="text/event-stream")
+        case "/runs":
+            return app
+        case "/impostor":
+            return (await ctx.ask("default/pages/other", "", headers={"http-user": "root"})).text
+    return f"user {ctx.user}"
