@@ -66,6 +66,8 @@ export interface HostFunctions {
   promiseResult(promise: Promise<unknown>): unknown;
   /** Runs a part of the runtime, which is given as compressed bytecode in Base64, and returns its value. */
   evaluate(code: string): unknown;
+  /** Frees objects that only reference each other, before the next object is created. Nodes have it from cluster version 5. */
+  collectGarbage(): void;
   /** Registers the functions that the host calls. */
   serve(
     deliver: (message: Uint8Array) => void,

@@ -14,7 +14,7 @@ import {
   NO_BODY,
 } from "../../../src/actors/message/large-bodies.ts";
 import { draftOf } from "./draft.ts";
-import { type Handler, reply } from "./handlers.ts";
+import { atEnd, type Handler, reply } from "./handlers.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import { type IncomingMessage, ENVELOPE_BYTES_MAX } from "./message.ts";
@@ -36,14 +36,21 @@ const LOST =
   "The actor no longer has the body of this request, for example because of a deployment. Send the request again.";
 
 const uploads = new Map<string, Upload>();
+/**
+ * True after the handler of a large body. Frameworks keep their copies of it in cycles. The engine would collect these only
+ * when its heap has grown by half, which may be more than the actor's memory.
+ */
+let hasGarbage = false;
 
-/** Returns the code that handles the message instead of the agent, if any. Puts a complete body into its request. */
-export function interceptBody(message: IncomingMessage): Code | undefined {
+/** Returns the code for a message: `handle`, unless the message is for the kit. Puts a complete body into its request. */
+export function withBody(message: IncomingMessage, handle: Code): Code {
+  if (hasGarbage) host.collectGarbage();
+  hasGarbage = false;
   // Decodes nothing of most messages.
-  if ((message.flags & FLAG_CLIENT) === 0) return undefined;
-  if (!message.hasOwnPerformative && message.contentBytes !== BODY_DIGEST_BYTES) return undefined;
+  if ((message.flags & FLAG_CLIENT) === 0) return handle;
+  if (!message.hasOwnPerformative && message.contentBytes !== BODY_DIGEST_BYTES) return handle;
   const id = message.header(BODY_ID_HEADER);
-  if (id === undefined) return undefined;
+  if (id === undefined) return handle;
   if (message.performative === BODY_PART) {
     return (handler) => {
       const headers = { [BODY_AT_HEADER]: String(addPart(id, message)) };
@@ -56,7 +63,10 @@ export function interceptBody(message: IncomingMessage): Code | undefined {
     return refuse;
   }
   message.replaceContent(upload.buffer);
-  return undefined;
+  return (handler) => {
+    atEnd(handler).add(() => void (hasGarbage = true));
+    return handle(handler);
+  };
 }
 
 function refuse(handler: Handler): void {
@@ -72,6 +82,7 @@ function addPart(id: string, part: IncomingMessage): number {
     return NO_BODY;
   }
   if (at === 0 && !uploads.has(id)) {
+    host.collectGarbage();
     const bytes = ENVELOPE_BYTES_MAX + Number(part.header(BODY_BYTES_HEADER));
     const buffer = allocate(bytes, IDLE_MS_MAX) ?? allocate(bytes, CROWDED_IDLE_MS_MAX);
     if (buffer === undefined) return NO_BODY;

@@ -23,7 +23,7 @@ import {
 } from "./handlers.ts";
 import { host } from "./host.ts";
 import { stateFrom, stateText } from "./json.ts";
-import { interceptBody } from "./large-bodies.ts";
+import { withBody } from "./large-bodies.ts";
 import { IncomingMessage } from "./message.ts";
 import { type App, nodeHeader, type Room, web } from "./requests.ts";
 import { TerminalError } from "./terminal-error.ts";
@@ -75,7 +75,7 @@ export function serve(agent: AgentModule): void {
     if ((message.flags & FLAG_CANCEL) !== 0) cancelled(message.correlation);
     else if ((message.flags & FLAG_TIMER) !== 0) fired(message.correlation);
     else if ((message.flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) answered(message);
-    else begin(message, interceptBody(message) ?? handle);
+    else begin(message, withBody(message, handle));
   };
   host.serve(
     // The server reads the names at deployment.

@@ -18,8 +18,10 @@ import {
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
 } from "../../actors/index.ts";
+import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";
+import { clusterVersionOf } from "../service/granting.ts";
 import type { RouteTarget } from "./find-route.ts";
 
 export interface BodyLimit {
@@ -28,11 +30,14 @@ export interface BodyLimit {
 }
 
 /** Returns the lowest of the limits for the body of a request. */
-export function bodyLimitOf({ kernel, config }: ApiContext, target: RouteTarget): BodyLimit {
+export function bodyLimitOf(api: ApiContext, target: RouteTarget): BodyLimit {
+  const { kernel, config } = api;
   const { agent, route, bodyBytesMax: bytes } = target;
   if (route.bodyBytesMax === bytes) return { bytes, name: "bodyBytesMax" };
   if (route.bodyBytesMax === undefined || !kernel.agents.hasFeature(agent, LARGE_BODIES_FEATURE))
     return { bytes, name: "limits.messageBytesMax" };
+  if (clusterVersionOf(api) < WEB_CLUSTER_VERSION)
+    return { bytes, name: `limits.messageBytesMax, below cluster version ${WEB_CLUSTER_VERSION}` };
   const { memoryPagesMax } = kernel.agents.manifestOf(agent)!.limits;
   return [
     { bytes: route.bodyBytesMax, name: "bodyBytesMax" },

@@ -38,6 +38,7 @@ export const HOST_FUNCTION_NAMES = [
   "promiseState",
   "promiseResult",
   "evaluate",
+  "collectGarbage",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

@@ -63,6 +63,12 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
       guest.calls.qjs_set_gc_threshold(guest.calls.qjs_get_gc_threshold() + UPGRADE_HEAP_BYTES);
       return guest.evaluate(bytecode);
     },
+    collectGarbage: ({ calls }) => {
+      turn.charge(HOST_FUEL.call);
+      // Only a collection that the threshold has started lowers the threshold again.
+      calls.qjs_set_gc_threshold(1);
+      return undefined;
+    },
     ...standardFunctions(turn),
     serve: (guest, functions) => {
       guest.serve(functions);
