@@ -14,8 +14,8 @@ import {
   packageOf,
 } from "./python/data-files.ts";
 import { Environment, type Module } from "./python/environment.ts";
-import { computesImports, importedBy, searchedBy } from "./python/imports.ts";
-import { refuseUnusable } from "./python/refusal.ts";
+import { computesImports, importedBy, searchedBy, triedBy } from "./python/imports.ts";
+import { checkTopLevel } from "./python/refusal.ts";
 import { compiledCode } from "./python/unusable.ts";
 
 /** Returns the name of the file in the folder that answers messages; undefined if there is none. */
@@ -44,27 +44,39 @@ export interface PythonFiles {
 export function pythonFiles(folder: string, entry: string): PythonFiles {
   const environment = new Environment(folder);
   const first = { root: folder, path: entry, isInstalled: false };
-  refuseUnusable(environment, first);
-  return new Collection(environment).from(first);
+  return new Collection(environment, checkTopLevel(environment, first)).from(first);
 }
+
+/** Size from which an optional package is sent only if the agent seems to use it. SDKs of models are this large. */
+const LARGE_BYTES = 5_000_000;
+/** Matches the modules with which a package runs as a command. */
+const OF_A_COMMAND = /\/(?:_main|__main__)\.py$/;
 
 class Collection {
   readonly #environment: Environment;
+  readonly #certain: ReadonlySet<string>;
+  /** Modules of large optional packages that other packages import, by the paths of these packages. */
+  readonly #postponed = new Map<string, Module[]>();
   readonly #result: PythonFiles = { files: {}, ownFiles: [], dataFiles: {}, notes: [] };
   readonly #modules = new Map<string, Module>();
   /** The first names of all imports. */
   readonly #imported = new Set<string>();
+  /** Paths of the packages that the top level tries to import. */
+  readonly #tried = new Set<string>();
   /** Installed packages, by their paths. */
   readonly #packages = new Map<string, { readonly root: string; computesImports: boolean }>();
   /** True once all modules are known that the program imports by name. */
   #isAtRest = false;
 
-  constructor(environment: Environment) {
+  /** `certain` has the paths of the modules that the top level is certain to import. */
+  constructor(environment: Environment, certain: ReadonlySet<string>) {
     this.#environment = environment;
+    this.#certain = certain;
   }
 
   from(entry: Module): PythonFiles {
     this.#add(entry);
+    this.#addPostponed();
     this.#isAtRest = true;
     // Also visits the packages that are added meanwhile.
     for (const [path, { root, computesImports }] of this.#packages) {
@@ -101,6 +113,11 @@ class Collection {
       // The interpreter's pydantic imports it for these types.
       if (/\b(?:EmailStr|NameEmail)\b/.test(text)) this.#follow(["email_validator"], module);
     }
+    if (isInstalled && this.#certain.has(path)) {
+      // A package in a namespace has two names, such as google.genai.
+      for (const name of triedBy(text, path))
+        this.#tried.add(name[0]!).add(name.slice(0, 2).join("/"));
+    }
     for (const name of importedBy(text, path)) this.#follow(name, module);
     for (const name of searchedBy(text)) {
       const within = join(root, ...name);
@@ -112,14 +129,41 @@ class Collection {
   #follow(name: readonly string[], from: Module): void {
     this.#imported.add(name[0]!);
     for (const module of this.#environment.find(name)) {
-      if (!this.#isAtRest || this.#isDeclared(module, from)) this.#add(module);
+      const [needed, own] = [module, from].map((one) => this.#environment.distributionOf(one));
+      if (!needed || !own || needed === own || own.requires.has(needed.name)) this.#add(module);
+      else if (needed.bytes >= LARGE_BYTES) {
+        const named = packageOf(module) ?? name[0]!;
+        const waiting = this.#postponed.get(named) ?? [];
+        this.#postponed.set(named, waiting).get(named)!.push(module);
+      }
+      // Modules that nothing imports are often plugins for tools, such as pytest or mypy. These tools are not sent.
+      else if (this.#isAtRest ? own.mayUse.has(needed.name) : !OF_A_COMMAND.test(from.path))
+        this.#add(module);
     }
   }
 
-  /** Modules that nothing imports are often plugins for tools, such as pytest or mypy. These tools are not sent. */
-  #isDeclared(module: Module, by: Module): boolean {
-    const [needed, own] = [module, by].map((one) => this.#environment.distributionOf(one));
-    return needed === undefined || needed === own || own?.requires.has(needed.name) === true;
+  /**
+   * Frameworks import the SDK of each provider somewhere. Adds those that the agent uses anyway, or names as in
+   * `Agent("openai:gpt-5")`. Leaves an explanation in place of the others.
+   */
+  #addPostponed(): void {
+    const { files, ownFiles } = this.#result;
+    const words = new Set(
+      ownFiles.flatMap((path) => files[path]!.toLowerCase().match(/\w+/g) ?? []),
+    );
+    const isUsed = ([path]: [string, Module[]]): boolean =>
+      this.#packages.has(path) ||
+      this.#tried.has(path) ||
+      path.split("/").some((name) => words.has(name));
+    for (let used; (used = [...this.#postponed].find(isUsed));) {
+      this.#postponed.delete(used[0]);
+      for (const module of used[1]) this.#add(module);
+    }
+    for (const path of this.#postponed.keys()) {
+      const name = path.replaceAll("/", ".");
+      files[`${path}.so`] =
+        `${name} is optional and large, so it was not deployed. Add 'import ${name}' to the agent.`;
+    }
   }
 
   #notePackage(module: Module, text: string): void {

@@ -24,7 +24,11 @@ export interface Distribution {
   readonly version: string;
   /** The files for `importlib.metadata`, by their paths. */
   readonly metadata: Readonly<Record<string, string>>;
+  /** Size of its modules. */
+  readonly bytes: number;
   readonly requires: ReadonlySet<string>;
+  /** What it requires, also for optional features. */
+  readonly mayUse: ReadonlySet<string>;
 }
 
 export class Environment {
@@ -134,17 +138,19 @@ function distributionsIn(root: string): [string, Distribution][] {
       [...fields.matchAll(new RegExp(`^${name}: (.*)$`, "gm"))].map(([, value]) => value!);
     const required = values("Requires-Dist").filter((line) => !FOR_DEVELOPERS.test(line));
     const entryPoints = read("entry_points.txt");
+    const modules = [...read("RECORD").matchAll(/^([^,\r\n]+\.py),[^,]*,(\d*)/gm)];
     const distribution = {
       name: normalName(values("Name")[0] ?? ""),
       version: values("Version")[0] ?? "",
-      requires: new Set(required.map(normalName)),
+      bytes: modules.reduce((sum, [, , size]) => sum + Number(size), 0),
+      requires: new Set(required.filter((line) => !line.includes("extra ==")).map(normalName)),
+      mayUse: new Set(required.map(normalName)),
       metadata: {
         [`${folder}/METADATA`]: fields,
         ...(entryPoints !== "" && { [`${folder}/entry_points.txt`]: entryPoints }),
       },
     };
-    const paths = read("RECORD").match(/^[^,\r\n]+\.py(?=,)/gm) ?? [];
-    return paths.map((path): [string, Distribution] => [`${root}/${path}`, distribution]);
+    return modules.map(([, path]): [string, Distribution] => [`${root}/${path!}`, distribution]);
   });
 }
 

@@ -5,6 +5,7 @@ const STATEMENT = String.raw`(?:from[ \t]+([.\w]+)[ \t]+import[ \t]*(\([^)]*\)|[
 const IMPORT = new RegExp(String.raw`(?:^|[:;])[ \t]*${STATEMENT}`, "gm");
 /** Without an indent, an import is in no function, `if` or `try`. */
 const CERTAIN_IMPORT = new RegExp(`^${STATEMENT}`, "gm");
+const TRY_BLOCK = /^try:.*\n(?:[ \t].*\n|\r?\n)+/gm;
 /** Matches the import of a module whose name is a text. */
 const IMPORT_BY_NAME = /\b(?:import_module|__import__)\(\s*["']([\w.]+)["']/g;
 /** Matches the start of a computed name, such as `"docutils.readers." + name` or `f"anyio._backends._{name}"`. */
@@ -28,6 +29,12 @@ export function importedBy(source: string, path: string): string[][] {
 export function neededBy(source: string, path: string): string[][] {
   const code = source.replaceAll(CONTINUED_LINE, " ").replaceAll(COMMENT_OR_TEXT, " ");
   return namesIn(code.matchAll(CERTAIN_IMPORT), path);
+}
+
+/** Returns the names of the modules that a file imports at once, also if it can do without them. */
+export function triedBy(source: string, path: string): string[][] {
+  const blocks = source.match(TRY_BLOCK) ?? [];
+  return [...neededBy(source, path), ...importedBy(blocks.join(""), path)];
 }
 
 /** Returns the names of the packages from which a file imports a module with a computed name. */

@@ -6,8 +6,11 @@ import type { Environment, Module } from "./environment.ts";
 import { neededBy } from "./imports.ts";
 import { compiledCode, knownObstacle, type Obstacle } from "./unusable.ts";
 
-/** Names all such packages at once. An import in a function, `if` or `try` is no reason: it may be an optional one. */
-export function refuseUnusable(environment: Environment, entry: Module): void {
+/**
+ * Names all such packages at once. An import in a function, `if` or `try` is no reason: it may be an optional one. Returns
+ * the paths of the modules that the top level is certain to import.
+ */
+export function checkTopLevel(environment: Environment, entry: Module): Set<string> {
   const seen = new Set([entry.path]);
   const found = new Map<string, Obstacle & { readonly way: string }>();
   const visit = (file: Module, way: string): void => {
@@ -32,7 +35,7 @@ export function refuseUnusable(environment: Environment, entry: Module): void {
     }
   };
   visit(entry, "");
-  if (found.size === 0) return;
+  if (found.size === 0) return seen;
   const all = [...found.values()];
   const advice = (one: Obstacle, top: string): string =>
     found.size === 1 ? one.advice : `${top}: ${one.advice}`;

@@ -12,6 +12,7 @@ export const ERROR_TRAILER = "caxton-error-bin";
  */
 const DETAIL_BYTES_MAX = 4096;
 const MESSAGE_LENGTH_MAX = 600;
+const TRACE_LENGTH_MAX = 1500;
 
 const STATUS: Readonly<Record<GrpcStatusName, status>> = {
   INVALID_ARGUMENT: status.INVALID_ARGUMENT,
@@ -47,7 +48,7 @@ function encodeDetail(error: CaxtonError, traceId: string): Uint8Array {
   const definition = ERRORS[error.code];
   const detail = ErrorDetail.create({
     code: error.code,
-    message: shown(error.message),
+    message: traced(error.message),
     hint: definition.hint,
     traceId,
     retryable: definition.retryable,
@@ -55,7 +56,7 @@ function encodeDetail(error: CaxtonError, traceId: string): Uint8Array {
   });
   let bytes = ErrorDetail.encode(detail).finish();
   for (const [index, { at, message, hint }] of error.findings.entries()) {
-    const finding = { at: shown(at), message: shown(message), hint: shown(hint ?? "") };
+    const finding = { at: shown(at), message: traced(message), hint: shown(hint ?? "") };
     const findings = [...detail.findings, finding];
     const findingsOmitted = error.findingsOmitted + error.findings.length - index - 1;
     const longer = ErrorDetail.encode({ ...detail, findings, findingsOmitted }).finish();
@@ -66,6 +67,13 @@ function encodeDetail(error: CaxtonError, traceId: string): Uint8Array {
     bytes = longer;
   }
   return bytes;
+}
+
+/** Keeps more of a traceback, if that takes no more bytes than the longest result of `shown`. */
+function traced(text: string): string {
+  const longer = shortenMiddle(text, TRACE_LENGTH_MAX).toWellFormed();
+  const fits = Buffer.byteLength(longer) <= 3 * MESSAGE_LENGTH_MAX;
+  return fits && text.includes("\n") ? longer : shown(text);
 }
 
 /** Shortens a long text but keeps its end, and replaces lone surrogates, which UTF-8 can't encode. */

@@ -3,7 +3,7 @@
 import sys
 import traceback
 
-from .errors import AskError, TerminalError
+from .errors import AskError, TerminalError, causes_of
 
 FAILED, REFUSED = 1, 2
 _FRAMES_MAX = 12
@@ -35,6 +35,10 @@ def how_failed(error: BaseException) -> tuple[int, bytes]:
         error.add_note("(The actor's memory is full. Keep less, or raise limits.memoryPagesMax in the manifest.)")
     if isinstance(error, ImportError) and (note := _why_missing(error)):
         error.add_note(f"({note})")
+    # SDKs say no more than "Connection error", and a long traceback loses its start.
+    asked = next((cause for cause in causes_of(error) if isinstance(cause, AskError)), error)
+    if asked is not error and not isinstance(error, BaseExceptionGroup):
+        error.add_note(f"(The cause is {asked})")
     return FAILED, _end_of(traced(error), _BYTES_MAX).encode()
 
 
@@ -46,14 +50,11 @@ def _end_of(text: str, bytes_max: int) -> str:
 def _why_missing(error: ImportError) -> str | None:
     """Explains a failed import. Packages often raise an error of their own instead, so its causes count too."""
     library = sys.modules.get("caxton.library")
-    cause: BaseException | None = error
-    for _ in range(_FRAMES_MAX):
-        if library is None or not isinstance(cause, ImportError):
-            break
-        name = ".".join(filter(None, (cause.name, getattr(cause, "name_from", None))))
-        if reason := library.why_missing(name):
-            return reason
-        cause = cause.__cause__ or cause.__context__
+    for cause in causes_of(error):
+        if library is not None and isinstance(cause, ImportError):
+            name = ".".join(filter(None, (cause.name, getattr(cause, "name_from", None))))
+            if reason := library.why_missing(name):
+                return reason
     if not isinstance(error, ModuleNotFoundError) or not error.name:
         return None
     top = error.name.partition(".")[0]

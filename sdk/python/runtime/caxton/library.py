@@ -151,7 +151,7 @@ class _Finder(PathFinder):
 
 
 def why_missing(module: str) -> str | None:
-    """Explains a module that is installed as compiled code. The command line writes the reason into the file."""
+    """Explains a module that is installed but was left out, such as compiled code. The command line writes the reason into the file."""
     reason = _ask("file", module.replace(".", "/") + ".so")
     return None if reason is None else reason.decode() or f"{module} is compiled code, which an agent can't load."
 
