@@ -174,7 +174,7 @@ describe("an app of FastAPI", () => {
   test("streams more chunks than a turn takes, and is cancelled after streamMs", async () => {
     const numbers = Array.from({ length: 1000 }, (_, n) => `${n}\n`);
     expect(await textOf(shop("/numbers"))).toBe(numbers.join(""));
-    expect(await textOf(shop("/endless"))).toBe("tick");
+    await expect(textOf(shop("/endless"))).rejects.toThrow("terminated");
     await until(async () => (await stateOf("ticks")).includes("stopped"));
   });
 

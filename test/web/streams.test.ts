@@ -63,7 +63,7 @@ const SPEC = JSON.stringify({
   upgrade: { drop: ["obey"] },
   limits: { fuelPerMessage: 200_000_000 },
   http: [
-    route("/{key}/brief", { streamMs: 300 }),
+    route("/{key}/brief", { streamMs: 1000 }),
     route("/{key}/single", { requestsMax: 1 }),
     route("/{key}/hook", { idHeader: "x-id" }),
     route("/{key}/private", { public: false }),
@@ -216,8 +216,14 @@ describe("on one node", () => {
     await expect.poll(status).toBe(201);
   });
 
-  test("streamMs ends a stream that does not end by itself", async () => {
-    expect(await (await open(node, "endless/brief")).until()).toBe("");
+  test("streamMs ends a stream that does not end by itself, and an EventSource gets a new one", async () => {
+    await order(node, "endless", event("a"));
+    const text = await (await open(node, "endless/brief")).until();
+    expect(text).toMatch(/^data: a\n.*"code":"STREAM_EXPIRED".*BROKEN$/s);
+    const seen = { "last-event-id": lastId(text) };
+    expect((await open(node, "endless/brief", seen)).response.statusCode).toBe(504);
+    await (await open(node, "endless/brief", { ...seen, accept: "text/event-stream" })).until();
+    expect(await (await fetch(urlOf(node, "endless/opened"))).json()).toBe(2);
   });
 
   test("a repeated request gets the stream of the first", async () => {

@@ -121,9 +121,17 @@ export class RouteAsker {
     this.#hasStreams ||= clusterVersionOf(this.#api) >= WEB_CLUSTER_VERSION;
     if (!this.#hasStreams || !target.isDurable) return answerOf(await this.#ask(exchange), target);
     const seen = parseStreamOffset(message.headers?.["last-event-id"]);
-    if (seen !== undefined) return this.#resume(exchange, seen);
+    const takesOnlyEvents = ONLY_EVENTS.test(message.headers?.["accept"] ?? "");
+    try {
+      if (seen !== undefined) return await this.#resume(exchange, seen);
+    } catch (error) {
+      // An EventSource gives up after an error status, although its agent may have further events.
+      const isEventSource = takesOnlyEvents && message.headers?.["http-method"] === "GET";
+      const isOver = hasCode(error, "STREAM_EXPIRED") || hasCode(error, "RESUME_TOKEN_EXPIRED");
+      if (!isEventSource || !isOver) throw error;
+    }
     const from = newStream(await this.#api.kernel.outputs.position(message.receiver));
-    const reader = this.#read(exchange, from, ONLY_EVENTS.test(message.headers?.["accept"] ?? ""));
+    const reader = this.#read(exchange, from, takesOnlyEvents);
     const asking = this.#ask(exchange, from.stream);
     reader.watch(asking);
     const head = await reader.head();

@@ -44,7 +44,10 @@ export async function sendStream(
   const open = { isStream: true, end };
   openCalls.add(open);
   const unwatch = pipeline.watch(access, call, end);
-  const deadline = setTimeout(() => end(tooLong(streamMs)), streamMs + END_GRACE_MS);
+  const deadline = setTimeout(
+    () => end(new CaxtonError("STREAM_EXPIRED")),
+    streamMs + END_GRACE_MS,
+  );
   const heartbeat = setInterval(() => {
     if (ids?.isBetweenEvents === true) response.write(":\n\n");
   }, HEARTBEAT_MS);
@@ -83,11 +86,4 @@ export async function sendStream(
 function isEventStream({ headers }: ResponseHead): boolean {
   const isEvents = /^text\/event-stream/i.test(String(headers["content-type"]));
   return isEvents && headers["content-encoding"] === undefined;
-}
-
-function tooLong(streamMs: number): CaxtonError {
-  return new CaxtonError(
-    "ASK_TIMEOUT",
-    `The response did not end within ${streamMs} ms (streamMs).`,
-  );
 }

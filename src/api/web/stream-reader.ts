@@ -12,6 +12,7 @@ import {
   type OutputOperations,
   RESUME_HEADER,
   STATUS_HEADER,
+  STREAM_MS_HEADER,
 } from "../../actors/index.ts";
 import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -167,7 +168,8 @@ export class StreamReader {
     const { message } = output;
     if (message.inReplyTo !== this.from.stream) return;
     if (message.performative !== "part") {
-      this.#finish(undefined);
+      const isExpired = message.headers[STREAM_MS_HEADER] !== undefined;
+      this.#finish(isExpired ? new CaxtonError("STREAM_EXPIRED") : undefined);
       return;
     }
     this.#head ??= this.#headIn(message);

@@ -240,6 +240,13 @@ export const REQUEST_ERRORS = define({
     text: "The caller, the agent or its namespace has had all the messages that its rate allows.",
     hint: "Wait for the time that the error names, or ask for a higher rate. docs/quotas.md lists the rates.",
   },
+  STREAM_EXPIRED: {
+    grpc: "DEADLINE_EXCEEDED",
+    http: 504,
+    retryable: true,
+    text: "The response was not complete within the streamMs of its route.",
+    hint: "Send a new request, or raise streamMs in spec.http of the agent's manifest.",
+  },
   SUBSCRIBER_TOO_SLOW: {
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,

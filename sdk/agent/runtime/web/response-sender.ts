@@ -94,7 +94,11 @@ export class ResponseSender {
       throw ending.error;
     }
     if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);
-    else this.#reply("", { headers: { "http-resume": this.#handler.message!.replyWith! } });
+    else {
+      const expired = ending !== undefined && { "http-stream-ms": this.#streamMs! };
+      const headers = { "http-resume": this.#handler.message!.replyWith!, ...expired };
+      this.#reply("", { headers });
+    }
   }
 
   async #read(reader: ChunkReader): Promise<void> {

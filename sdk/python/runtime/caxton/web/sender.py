@@ -144,7 +144,8 @@ class Sender:
             handlers.reply(self._handler, self._buffer, self._head)
         else:
             self.flush()
-            handlers.reply(self._handler, b"", {"headers": {_RESUME: self._handler.message.reply_with}})
+            expired = {"http-stream-ms": self._stream_ms} if self._has_expired else {}
+            handlers.reply(self._handler, b"", {"headers": {_RESUME: self._handler.message.reply_with, **expired}})
         self._buffer.clear()
         if self._deadline is not None:
             self._deadline.cancel()
