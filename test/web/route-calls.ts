@@ -15,7 +15,7 @@ export async function onMessage(message, ctx) {
     return new Response(new ReadableStream({ start, pull: () => ctx.sleep(60_000) }));
   }
   if (query.has("page")) return ctx.reply("<title>page</title>", { contentType: "text/html" });
-  if (headers.topic !== undefined) ctx.state.set("published", JSON.stringify(headers));
+  if (headers.topic !== undefined) ctx.state.put("published", JSON.stringify(headers));
   const seen = { actor: message.receiver, sender, headers, user: ctx.user, turns: ++turns };
   ctx.reply(seen, { headers: JSON.parse(query.get("headers") ?? "{}") });
 }`;
