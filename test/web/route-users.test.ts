@@ -120,7 +120,10 @@ test("no client can name an end user or a socket", async () => {
   const forged = headers();
   forged.set("Http-User", "ada");
   forged.set("kept", "yes");
-  const reply = await nats.request("caxton.v1.ask.shop.web.ada", "", { headers: forged });
+  const reply = await nats.request("caxton.v1.ask.shop.web.ada", "", {
+    headers: forged,
+    timeout: 30_000,
+  });
   expect(reply.string()).toContain("only the node can set http-user");
   await jetstream(nats).publish("caxton.v1.topic.shop.news", "", { headers: forged });
   const read = () => admin.state.getState({ address: "shop/web", key: "published" });

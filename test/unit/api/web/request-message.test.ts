@@ -19,7 +19,13 @@ function message(
     path,
     query,
   };
-  const target = { ...place, route: route!, parameters: new Map(), bodyBytesMax: 100 };
+  const target = {
+    ...place,
+    route: route!,
+    parameters: new Map(),
+    bodyBytesMax: 100,
+    isDurable: true,
+  };
   const empty = { method: "POST", headers: {}, body: Buffer.alloc(0) };
   return messageOf(target, { ...empty, ...request }, gate);
 }

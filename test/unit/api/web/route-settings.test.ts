@@ -34,13 +34,12 @@ test.each([
   [{ users: true, path: "/{id}", key: "chat-{user}/{id}" }, undefined],
   [{ path: "/{user}", key: "{user}" }, undefined],
   [{ key: "{user}" }, "key"],
-  [{ users: true, path: "/{id}", key: "{user}-{id}" }, "key"],
   [{ users: true, path: "/{id}", key: "{id}/{user}/{id}" }, "key"],
   [{ users: true, public: true, key: "{user}" }, "key"],
   [{ users: true, path: "/{user}" }, "path"],
   [{ users: true, signature: { scheme: "github", secret: "a" } }, "users"],
   [{ path: "/{rest}/*" }, "path"],
-])("lets no two users share a key: %j has a fault in %s", (settings, at) => {
+])("%j has a fault in %s", (settings, at) => {
   expect(routeFindings(routes(settings))[0]?.at).toBe(at && `spec.http.0.${at}`);
 });
 
@@ -52,6 +51,11 @@ test.each([
   { origins: [] },
 ])("%j needs a newer cluster", (settings) => {
   expect(firstWebSetting(routes(settings))).toBe(`spec.http.0.${Object.keys(settings)[0]}`);
+});
+
+test("refuses a key that the users al and al-ice could share", () => {
+  const findings = routeFindings(routes({ users: true, path: "/{id}", key: "{user}-{id}" }));
+  expect(findings).toMatchObject([{ at: "spec.http.0.key", hint: "Write it like {user}/{id}." }]);
 });
 
 test("a route of an earlier release gets no new key, which would change its agent's version", () => {
