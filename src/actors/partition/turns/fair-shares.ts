@@ -22,6 +22,12 @@ const SHARED_SLICE_MS = 1;
 const SAVED_MS = 2;
 /** Number of short turns in succession after which an agent no longer counts as one that computes for a long time. */
 const SHORT_TURNS = 1000;
+/**
+ * A short turn of an actor with more memory counts once more for each further LARGE_STEP_BYTES. Copying such an actor to
+ * the other thread takes longer than stopping a long turn again.
+ */
+const LARGE_ACTOR_BYTES = 16 * 1024 * 1024;
+const LARGE_STEP_BYTES = 256 * 1024;
 /** Fuel of about one shared batch. A turn with more is a medium one. */
 const MEDIUM_TURN_FUEL = 5_000_000;
 /** Fuel that takes as long as copying a byte of memory to the other thread and back. */
@@ -133,7 +139,10 @@ export class FairShares {
     // Some agents can't use the other thread. Their namespace would otherwise stay the first in line for it.
     if (account.shortTurnsLeft > 0) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
     if (fuel >= LONG_TURN_FUEL) account.shortTurnsLeft = SHORT_TURNS;
-    else if (account.shortTurnsLeft > 0) account.shortTurnsLeft--;
+    else if (account.shortTurnsLeft > 0) {
+      const more = Math.floor(Math.max(0, memoryBytes - LARGE_ACTOR_BYTES) / LARGE_STEP_BYTES);
+      account.shortTurnsLeft = Math.max(0, account.shortTurnsLeft - 1 - more);
+    }
     const isMedium = fuel >= MEDIUM_TURN_FUEL && fuel >= memoryBytes * COPY_FUEL_PER_BYTE;
     if (isMedium) account.tinyTurnsLeft = SHORT_TURNS;
     else if (account.tinyTurnsLeft > 0) account.tinyTurnsLeft--;

@@ -146,3 +146,14 @@ describe("namespaces that have work", () => {
     expect([account, other].map((each) => shares.isWaiting(each))).toEqual([true, false]);
   });
 });
+
+test.each([
+  [16, 1000],
+  [48, 8],
+])("after a long turn, actors of %d MiB have %d short turns on the other thread", (mib, turns) => {
+  const shares = new FairShares(UNSAVED_BYTES_MAX);
+  const account = shares.charge("one/agent", 10, LONG_TURN_FUEL, 0);
+  let count = 0;
+  for (; shares.computesLong(account); count++) shares.charge("one/agent", 0, 0, mib * 2 ** 20);
+  expect(count).toBe(turns);
+});
