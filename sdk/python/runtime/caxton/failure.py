@@ -39,10 +39,6 @@ def how_failed(error: BaseException) -> tuple[int, bytes]:
     asked = next((cause for cause in causes_of(error) if isinstance(cause, AskError)), error)
     if asked is not error and not isinstance(error, BaseExceptionGroup):
         error.add_note(f"(The cause is {asked})")
-    failed_ask = next((cause for cause in causes_of(error) if isinstance(cause, AskError)), error)
-    if failed_ask is not error:
-        # The SDKs say only "Connection error.", and the start of a long traceback is cut off.
-        error.add_note(f"(It follows from {failed_ask})")
     return FAILED, _end_of(traced(error), _BYTES_MAX).encode()
 
 
