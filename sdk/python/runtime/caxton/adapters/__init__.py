@@ -32,7 +32,7 @@ def _adapter_of(name: str) -> Adapt | None:
         from .api_clients import adapt_clients
 
         return adapt_clients
-    return {"anyio.to_thread": _adapt_anyio, "concurrent.futures.thread": _adapt_thread_pool}.get(name)
+    return _ADAPTERS.get(name)
 
 
 def _adapt_thread_pool(module: ModuleType) -> None:
@@ -56,6 +56,20 @@ def _adapt_anyio(module: ModuleType) -> None:
     vars(module)["run_sync"] = run_sync
 
 
+def _replace_truststore(module: ModuleType) -> None:
+    """Lets httpcore2 be imported, as pydantic-ai does. The real module needs OpenSSL, but the node checks certificates."""
+    import ssl
+
+    vars(module).update(SSLContext=ssl.SSLContext, inject_into_ssl=lambda: None)
+
+
+_ADAPTERS: dict[str, Adapt] = {
+    "anyio.to_thread": _adapt_anyio,
+    "concurrent.futures.thread": _adapt_thread_pool,
+    "truststore": _replace_truststore,
+}
+
+
 class _Finder:
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
@@ -77,7 +91,8 @@ class _Loader:
         return getattr(self._loader, name)
 
     def exec_module(self, module: ModuleType) -> None:
-        self._loader.exec_module(module)
+        if self._adapt is not _replace_truststore:
+            self._loader.exec_module(module)
         self._adapt(module)
 
 
