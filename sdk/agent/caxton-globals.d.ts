@@ -225,8 +225,8 @@ interface RequestInit {
 interface Request extends Body {
   readonly url: string;
   readonly method: string;
-  /** A request that the agent gets always has a signal. It is aborted when the time for its response is over. */
-  readonly signal: AbortSignal | null;
+  /** In a request that the agent gets, it is aborted when the time for a streamed response is over. */
+  readonly signal: AbortSignal;
   readonly redirect: "follow" | "manual" | "error";
   clone(): Request;
 }

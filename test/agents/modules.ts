@@ -24,6 +24,8 @@ export const BUNDLED: readonly string[] = [
   "typescript",
   "probe-typescript",
   "model-sdks",
+  "hono",
+  "hono-streams",
 ];
 
 /** The committed module of test/agents/fixtures/<name>. */

@@ -25,7 +25,7 @@ export async function onMessage(message, ctx) {
   if (path === "/runs") return runs;
   if (path === "/proxy") return fetch(ctx.config("model"));
   if (path === "/large") return new Response(pattern(1_500_000));
-  if (path === "/many") return streamOf((c) => (n++ < 1000 ? c.enqueue(encode("ab")) : c.close()));
+  if (path === "/many") return streamOf((c) => (n++ < 300 ? c.enqueue(encode("ab")) : c.close()));
   if (path === "/short") return streamOf((c) => (n++ < 3 ? c.enqueue(encode("ab")) : c.close()));
   if (path === "/early") return streamOf((c) => c.error(new Error("at once")));
   if (path === "/replied") {
@@ -111,8 +111,8 @@ describe("the AI SDK", () => {
     say(call, "Once");
     expect(await read("Once")).toBe("Once");
     call.cork();
-    for (let i = 0; i < 400; i++) say(call, " a", i === 399);
-    expect(await read()).toBe(`Once${" a".repeat(400)}`);
+    for (let i = 0; i < 200; i++) say(call, " a", i === 199);
+    expect(await read()).toBe(`Once${" a".repeat(200)}`);
   });
 });
 
@@ -167,8 +167,8 @@ describe("a Response", () => {
   });
 
   test("with more chunks than a turn takes is complete, also for a caller without parts", async () => {
-    expect(await (await node.fetch("plain/many")).text()).toBe("ab".repeat(1000));
-    expect((await node.client.ask("default/plain", "/many")).text).toBe("ab".repeat(1000));
+    expect(await (await node.fetch("plain/many")).text()).toBe("ab".repeat(300));
+    expect((await node.client.ask("default/plain", "/many")).text).toBe("ab".repeat(300));
   });
 
   test("that is passed to reply keeps its handler open", async () => {

@@ -35,10 +35,13 @@ interface RequestOptions {
   readonly redirect?: "follow" | "manual" | "error";
 }
 
+/** Returns the signal that a request was given. */
+let signalOf: (request: Request) => AbortSignal | null;
+
 export class Request extends Body {
   readonly url: string;
   readonly method: string;
-  readonly signal: AbortSignal | null;
+  #signal: AbortSignal | null;
   readonly redirect: "follow" | "manual" | "error";
   readonly credentials = "same-origin";
   readonly cache = "default";
@@ -59,12 +62,22 @@ export class Request extends Body {
     super(body, options.headers ?? from?.headers);
     this.url = from?.url ?? hrefOf(input);
     this.method = method;
-    this.signal = options.signal ?? from?.signal ?? null;
+    this.#signal = options.signal ?? (from === undefined ? null : from.#signal);
     this.redirect = options.redirect ?? from?.redirect ?? "follow";
+  }
+
+  /** Creates a signal only for a program that reads it. Such a program has the class (see web-globals.ts of the node). */
+  get signal(): AbortSignal | null {
+    if (typeof AbortController === "function") this.#signal ??= new AbortController().signal;
+    return this.#signal;
   }
 
   clone(): Request {
     return new Request(this);
+  }
+
+  static {
+    signalOf = (request) => request.#signal;
   }
 }
 
@@ -147,7 +160,8 @@ function fetch(input: unknown, options?: RequestOptions): Promise<Response> {
 
 async function call(handler: Handler, input: unknown, options?: RequestOptions): Promise<Response> {
   const request = new Request(input, options);
-  const { signal, method, redirect } = request;
+  const { method, redirect } = request;
+  const signal = signalOf(request);
   signal?.throwIfAborted();
   if (signal !== null) signals.set(request, signal);
   const url = request.url.split("#", 1)[0]!;

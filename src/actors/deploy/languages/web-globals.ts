@@ -50,8 +50,9 @@ export function webGlobalsOf(program: string): string[] {
   if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
   // `ctx.resume(id)` returns a Response.
   if (/\.resume\([^)]/.test(program)) words.add("Response");
-  // The request that an application gets has a signal.
-  if (words.has("fetch") && words.has("signal")) words.add("AbortController");
+  // Each request has a signal.
+  if ((words.has("fetch") || words.has("Request")) && words.has("signal"))
+    words.add("AbortController");
   if (/\bRegExp\.\$\d/.test(program)) words.add("lastMatch");
   return Object.entries(MODULES)
     .filter(([, names]) => names.some((name) => words.has(name)))
