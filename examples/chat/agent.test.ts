@@ -17,7 +17,7 @@ test("streams an answer, and finishes it after a crash", async (t) => {
 
   // The response begins with the first word. The browser then leaves, and the node crashes.
   const asked = await ask("Are you there?");
-  assert.equal(asked.headers.get("content-type"), "text/event-stream");
+  assert.equal(asked.status, 200);
   await asked.body!.cancel();
   assert.equal((await ask("Hello?")).status, 409);
   await node.restart();

@@ -5,7 +5,7 @@ const SECRET = "only for this test";
 
 async function signatureOf(body: string, secret: string): Promise<string> {
   const bytes = (text: string) => new TextEncoder().encode(text);
-  const hmac = { name: "HMAC", hash: "SHA-256" };
+  const hmac = { name: "HMAC", hash: "SHA-256" } as const;
   const key = await crypto.subtle.importKey("raw", bytes(secret), hmac, false, ["sign"]);
   const signed = new Uint8Array(await crypto.subtle.sign("HMAC", key, bytes(body)));
   return `sha256=${[...signed].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;

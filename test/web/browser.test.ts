@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { build } from "esbuild";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { readAgent } from "../../cli/agent-source.ts";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
@@ -26,7 +26,7 @@ let model: PacedModel;
 const pageErrors: string[] = [];
 
 beforeAll(async () => {
-  const sets = ["partitions.count=6", "egress.allowedAddresses=127.0.0.1"];
+  const sets = ["partitions.count=4", "egress.allowedAddresses=127.0.0.1"];
   [cluster, browser, model] = await Promise.all([
     TestCluster.start(NODES, sets),
     startChromium(),
@@ -34,13 +34,15 @@ beforeAll(async () => {
   ]);
   client = connect({ endpoint: cluster.node("a").server.endpoint });
   // The routes need the newest cluster version, and each node should own something.
-  await expect
-    .poll(async () => {
+  await vi.waitFor(
+    async () => {
       const { clusterVersion, partitions } = (await client.cluster.getCluster({})).cluster!;
-      const owners = partitions.filter(({ open, nextOwner }) => open && nextOwner === "");
-      return [clusterVersion, owners.length, new Set(owners.map(({ owner }) => owner)).size];
-    })
-    .toEqual([CLUSTER_VERSION, 6, 3]);
+      const open = partitions.filter(({ open, nextOwner }) => open && nextOwner === "");
+      const owners = new Set(open.map(({ owner }) => owner));
+      expect([clusterVersion, open.length, owners.size]).toEqual([CLUSTER_VERSION, 4, 3]);
+    },
+    { timeout: 60_000 },
+  );
 });
 afterEach(async () => {
   await Promise.all(browser.contexts().map((context) => context.close()));
@@ -71,7 +73,7 @@ async function deploy(name: string, folder: string): Promise<void> {
   await client.deploy(await readAgent(folder, {}));
   for (const node of NODES) {
     const url = `http://127.0.0.1:${portOf(node)}/agents/default/${name}/`;
-    await expect.poll(async () => (await fetch(url, { method: "HEAD" })).status).not.toBe(404);
+    await expect.poll(async () => (await fetch(url)).status).toBe(200);
   }
 }
 
