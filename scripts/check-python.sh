@@ -15,3 +15,10 @@ set -- runtime/caxton/upgrade runtime/caxton/adapters runtime/caxton/web runtime
 $environment/bin/ruff format --check --no-cache "$@"
 $environment/bin/ruff check --no-cache "$@"
 $environment/bin/mypy --cache-dir $environment/cache "$@"
+
+$environment/bin/ruff format --check --no-cache --config pyproject.toml ../../examples
+$environment/bin/ruff check --no-cache --config pyproject.toml ../../examples
+# Each template has a module named agent.
+for template in ../../examples/*/python; do
+  $environment/bin/mypy --cache-dir $environment/cache "$template"
+done

@@ -134,7 +134,14 @@ const breaking = (commit: string): string =>
 const CI: readonly Suite[] = [
   { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
   { name: "access", budgetS: 240, cores: 1, command: vitest("access"), inMemory: true },
-  { name: "web", budgetS: 240, cores: 1, command: vitest("web"), inMemory: true },
+  {
+    name: "web",
+    budgetS: 240,
+    cores: 1,
+    prepare: ["sh", "scripts/chromium.sh"],
+    command: vitest("web"),
+    inMemory: true,
+  },
   // Installs earlier versions, and waits for servers much of the time.
   { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
   // Builds the interpreter, which takes nearly all of the budget, unless the machine has it from an earlier run.

@@ -8,11 +8,11 @@ async function textOf(response: Response): Promise<string> {
   return events.map((event) => (JSON.parse(event) as { text: string }).text).join("");
 }
 
-// This test expects the stand-in. For a real model, pass its key to startNode as `secrets`.
 test("streams an answer, and finishes it after a crash", async (t) => {
   const node = await startNode();
   t.after(() => node.stop());
-  await node.deploy(".", { name: "chat" });
+  // Without its config, the agent uses the stand-in, also when agent.yaml names a real model.
+  await node.deploy(".", { name: "chat", config: {} });
   const ask = (body: string) => node.fetch(`${CHAT}/messages`, { method: "POST", body });
 
   // The response begins with the first word. The browser then leaves, and the node crashes.

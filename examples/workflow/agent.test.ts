@@ -3,7 +3,8 @@ import { assert, startNode, test } from "caxton/test";
 test("waits for approvals through a crash, and undoes a rejected order", async (t) => {
   const node = await startNode();
   t.after(() => node.stop());
-  await node.deploy(".", { name: "workflow" });
+  // Without its config, the agent calls no service.
+  await node.deploy(".", { name: "workflow", config: {} });
 
   async function ask(order: string, content: unknown): Promise<string> {
     const reply = await node.ask(`default/workflow/${order}`, content);

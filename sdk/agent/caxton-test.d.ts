@@ -39,6 +39,8 @@ declare module "caxton/test" {
     readonly namespace?: string;
     /** Path of the manifest. Default: agent.yaml in the deployed folder. */
     readonly manifest?: string;
+    /** Takes the place of `spec.config` in the manifest, so that a test does not call your real servers. */
+    readonly config?: Readonly<Record<string, string>>;
     /** Deletes the actors' memory if the code has changed. */
     readonly resetMemory?: boolean;
   }

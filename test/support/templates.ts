@@ -41,18 +41,19 @@ export function testTemplates(lang: "ts" | "python"): (template: string) => stri
     rmSync(root, { recursive: true });
   });
 
-  test.each(TEMPLATES)("the template %s passes its own test", async (template) => {
-    const { stdout } = await run(LAUNCHER, ["agent", "test", `my-${template}`]).catch(
-      (error: unknown) => error as { stdout: string },
-    );
-    expect(stdout).toMatch(/ pass 1\n.* fail 0\n/);
-  });
   test("the printed steps deliver a webhook", async () => {
     await deploy("webhook");
     expect(await follow("webhook")).toBe('noted\n[{"number":1,"title":"Try webhooks"}]');
   });
   test("the chat asks the model that its manifest explains", chatWithModel);
   test("the printed steps run a workflow, which undoes its calls when one fails", failingWorkflow);
+  // The manifests name servers by now, which the tests of the templates must not call.
+  test.each(TEMPLATES)("the template %s passes its own test", async (template) => {
+    const { stdout } = await run(LAUNCHER, ["agent", "test", `my-${template}`]).catch(
+      (error: unknown) => error as { stdout: string },
+    );
+    expect(stdout).toMatch(/ pass 1\n.* fail 0\n/);
+  });
   return (template) => join(root, `my-${template}`);
 }
 

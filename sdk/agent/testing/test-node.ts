@@ -19,6 +19,7 @@ import type {
   SendOptions,
   TestNode,
 } from "caxton/test";
+import { parseDocument } from "yaml";
 import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
@@ -75,8 +76,14 @@ class LocalNode implements TestNode {
   }
 
   async deploy(path: string, options: DeployOptions = {}): Promise<void> {
-    const { resetMemory = false, ...source } = options;
+    const { resetMemory = false, config, ...source } = options;
     const request = { ...(await readAgent(path, source)), resetMemory };
+    const manifest = parseDocument(request.manifest);
+    // The node explains an invalid manifest.
+    if (config !== undefined && manifest.errors.length === 0) {
+      manifest.setIn(["spec", "config"], config);
+      request.manifest = String(manifest);
+    }
     await this.#now.call((client) => client.deploy(request));
   }
 
