@@ -68,6 +68,13 @@ describe("a request", () => {
     expect((await call(`POST ${BASE}/filesystem`)).status).toBe(405);
   });
 
+  test("does not pass a route by percent-encoding its path", async () => {
+    for (const path of ["/%6De", "/rooms%2Fa"]) {
+      expect((await call(`GET ${BASE}${path}`)).json.code).toBe("INVALID_ARGUMENT");
+    }
+    expect((await call(`GET ${BASE}/%6Dore`)).status).toBe(200);
+  });
+
   test("gets several cookies, each confined to the agent", async () => {
     const cookies = ["a=1; Expires=Fri, 01 Jan 2100 00:00:00 GMT", "b=2; Path=/"];
     const { headers } = await call(`GET ${BASE}/${replyWith({ "set-cookie": cookies })}`);

@@ -1,10 +1,12 @@
 /** Finds the agent and the route (spec.http of its manifest) for a request. */
 import type { IncomingMessage } from "node:http";
+import { unescape } from "node:querystring";
 import { type HttpRoute, matchRoute } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { calledOrigin } from "../http/protected-resource.ts";
 import type { ApiContext } from "../request.ts";
 import { MethodNotAllowed, unescaped } from "../rest/router.ts";
+import { refusal } from "../service/validate.ts";
 import { agentAtHost } from "./agent-hosts.ts";
 
 const PREFIX = "/agents/";
@@ -68,12 +70,22 @@ export function findRoute(
   const method = verb === "HEAD" ? "GET" : verb;
   const others: string[] = [];
   let hasSockets = false;
+  // Frameworks percent-decode a path. A wildcard must not take /%61dmin past the checks of an earlier route for /admin.
+  const decoded = unescape(url.path);
+  let passed: HttpRoute | undefined;
   for (const route of manifest?.http ?? []) {
     const found = matchRoute(route, url.path);
-    if (found === undefined) continue;
+    const hasMethod = route.method === method || route.method === "ANY";
+    if (found === undefined) {
+      if (hasMethod && decoded !== url.path && matchRoute(route, decoded)) passed = route;
+      continue;
+    }
     hasSockets ||= route.websocket === true;
     if ((route.websocket === true) !== isUpgrade) continue;
-    if (route.method === method || route.method === "ANY") {
+    if (hasMethod) {
+      if (passed !== undefined && route.path.endsWith("*")) {
+        throw refusal({ at: "path", message: "is that of another route, but percent-encoded" });
+      }
       const bodyBytesMax = Math.min(
         route.bodyBytesMax ?? Infinity,
         manifest!.limits.messageBytesMax,
