@@ -130,7 +130,7 @@ describe("Hono", () => {
     expect(await read("begun")).toBe("begun");
     await until(async () => (await seen()).cancelled === true);
     expect(await seen()).toMatchObject({ aborted: true });
-    expect(await read()).toBe("begun");
+    await expect(read()).rejects.toThrow("terminated");
   });
 });
 
