@@ -17,7 +17,7 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder, SourceFileLo
 from types import CodeType, ModuleType
 from typing import IO, Any, Self
 
-import _caxton
+import _caxton  # type: ignore[import-not-found]
 
 type AnyPath = str | bytes | os.PathLike[str] | int
 
@@ -151,7 +151,7 @@ class _Finder(PathFinder):
 
 
 def why_missing(module: str) -> str | None:
-    """Explains a module that is installed but was left out, such as compiled code. The command line writes the reason into the file."""
+    """Explains why an installed module, such as compiled code, was left out. The command line writes that into the file."""
     reason = _ask("file", module.replace(".", "/") + ".so")
     return None if reason is None else reason.decode() or f"{module} is compiled code, which an agent can't load."
 
