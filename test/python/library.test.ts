@@ -116,6 +116,7 @@ test.each([
   ["[one.name for one in pkgutil.iter_modules([str(here / 'extra')])]", "['tables']"],
   ["shop.plugin('shop.extra.' + 'tables').NAME", "tables"],
   ["inspect.getsource(shop.array)", "def array():\n    import numpy\n"],
+  ["type(__import__('ssl').create_default_context(cafile=here / 'data/empty')).__name__", "SSLContext"],
   ["shop.kind, importlib.util.find_spec('numpy')", "('slow', None)"],
 ])("reads the files of packages: %s", async (code, expected) => {
   expect(await run(code)).toBe(expected);
@@ -125,6 +126,7 @@ test.each([
   ["shop.array()", /import numpy\nModuleNotFoundError.*\n\(numpy has compiled code.* Use lists/],
   ["shop.broken()", /"shop\/outdated.py", line 1[^]*SyntaxError/],
   ["open(here / 'data/empty', 'w')", /Read-only file system/],
+  ["__import__('ssl').SSLContext().load_cert_chain('mine.pem')", /no TLS of its own/],
   ["open(here)", /IsADirectoryError/],
   ["open('/etc/passwd')", /FileNotFoundError.*\n\(An agent has no files, except/],
 ])("says why it fails: %s", async (code, message) => {

@@ -32,6 +32,10 @@ def _adapter_of(name: str) -> Adapt | None:
         from .api_clients import adapt_clients
 
         return adapt_clients
+    if name == "ssl":
+        from .tls import adapt_ssl
+
+        return adapt_ssl
     return _ADAPTERS.get(name)
 
 
