@@ -67,6 +67,7 @@ function besides(path: string): Record<string, string> {
 /** A text that the setting takes if it takes texts. */
 function textFor(path: string): string {
   if (path === "cluster.peers") return "a,b,localhost";
+  if (path === "api.rest.agentHosts") return "chat.example.org=shop/chat";
   if (path === "audit.include") return "reads";
   if (path === "auth.admins") return "group:ops";
   if (path === "rates.callerOverrides") return "users=5";
@@ -92,10 +93,18 @@ describe("values", () => {
         connectionAgeGraceMs: 30_000,
       },
       drainMs: 2000,
-      rest: { host: "127.0.0.1", port: 8080, corsOrigins: "" },
+      rest: {
+        host: "127.0.0.1",
+        port: 8080,
+        corsOrigins: "",
+        agentDomain: "localhost",
+        agentHosts: "",
+      },
       http: { host: "127.0.0.1", port: 9090 },
       tls: { proxy: false },
       allowedHosts: "",
+      socketsMax: 50_000,
+      socketPingMs: 20_000,
     });
     expect(config.storage.directory).toBe(resolve(".caxton"));
     expect(config.partitions.count).toBe(16);
