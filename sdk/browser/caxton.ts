@@ -38,11 +38,11 @@ const LATE_MS = 3000;
 /** New tokens that may be refused in a row. */
 const TOKENS_MAX = 3;
 const LOST = 1006;
-const RECONNECTING = 4000;
+const RECONNECTING = 4499;
 const UNAUTHENTICATED = 4401;
 const EXPIRED = 4410;
 /** Close codes after which the client connects again. */
-const PASSING = new Set([1001, 1005, LOST, 1011, 1012, 1013, 1014, EXPIRED]);
+const PASSING = new Set([1001, 1005, LOST, 1011, 1012, 1013, 1014, EXPIRED, RECONNECTING]);
 
 interface Outgoing {
   readonly content: string | Uint8Array;
@@ -197,7 +197,7 @@ export class Room {
       return;
     }
     // Stays with a node that has only refused the token or the socket.
-    if (why.code < RECONNECTING) this.#attempts++;
+    if (why.code !== UNAUTHENTICATED && why.code !== EXPIRED) this.#attempts++;
     // The random part spreads the clients of a lost node.
     const waitMs = Math.min(RETRY_MS_MIN * 2 ** this.#failures++, RETRY_MS_MAX);
     this.#after(waitMs * (0.5 + Math.random() / 2), () => void this.#connect());

@@ -343,7 +343,7 @@ export const configSchema = z.strictObject({
         0,
         1_000_000,
         50_000,
-        "WebSockets that the node holds, with those that may still resume. A listener also takes only a quarter of the process's open files.",
+        "WebSockets that the node holds, with those that may still resume. They also take at most five eighths of the process's open files.",
         RELOADABLE,
       ),
       socketPingMs: count(

@@ -48,6 +48,7 @@ const LEAVES: Readonly<Record<string, (leaf: never) => unknown[]>> = {
   Headers: pairs,
   DOMException: ({ message, name }: Error) => [message, name],
   Message: (message: { bytes: Uint8Array }) => [message.bytes],
+  Socket: ({ id, user }: { id: string; user?: string }) => [id, user],
 };
 const KINDS: Readonly<Record<string, number>> = {
   Object: OBJECT,

@@ -73,7 +73,8 @@ class ActorSocket implements Socket {
   /** The data as this object has last seen it. Used when the socket is closed. */
   private lastData: unknown;
 
-  constructor(id: string, { user, data }: Entry) {
+  /** An upgrade calls it too, for a socket in a variable. */
+  constructor(id: string, user: string | undefined, data?: unknown) {
     this.id = id;
     this.user = user;
     this.lastData = data;
@@ -101,7 +102,7 @@ class ActorSocket implements Socket {
 
   close(code = 1000, reason = ""): void {
     if (!isAgentCloseCode(code))
-      throw new RangeError(`${code} is no close code of WebSockets. Use 1000, or 4000 to 4999.`);
+      throw new RangeError(`${code} is no close code of WebSockets. Use 1000, or 4000 to 4399.`);
     if (host.encode(reason).length > CLOSE_REASON_BYTES_MAX)
       throw new RangeError(`The reason of a close has at most ${CLOSE_REASON_BYTES_MAX} bytes.`);
     const entry = entryOf(this.id);
@@ -118,7 +119,9 @@ const sockets = {
   },
   get(id: string): Socket | undefined {
     const entry = entryOf(id);
-    return entry === undefined || entry.closing === true ? undefined : new ActorSocket(id, entry);
+    return entry === undefined || entry.closing === true
+      ? undefined
+      : new ActorSocket(id, entry.user, entry.data);
   },
   broadcast(content: Content, options?: { readonly except?: Socket | string | undefined }): void {
     const { except } = options ?? {};
@@ -141,12 +144,18 @@ function requestOf(headers: Headers): OpeningSocket["request"] {
 }
 
 function open(room: Room, id: string, headers: Headers, ctx: Context): unknown {
-  const entry = { holder: headers[SOCKET_HOLDER_HEADER]!, user: headers["http-user"], number: 0 };
+  const entry: Entry = {
+    holder: headers[SOCKET_HOLDER_HEADER]!,
+    user: headers["http-user"],
+    number: 0,
+  };
   store(id, entry);
   // Tells the node from which point on broadcasts are for this socket too.
   sendTo(id, "", { [SOCKET_EVENT_HEADER]: "open" });
   const accept = (): void => ctx.reply("", { headers: { [STATUS_HEADER]: SOCKET_OPENED } });
-  const socket = Object.assign(new ActorSocket(id, entry), { request: requestOf(headers) });
+  const socket = Object.assign(new ActorSocket(id, entry.user, entry.data), {
+    request: requestOf(headers),
+  });
   const result = room.onOpen?.(socket, ctx);
   if (result instanceof Promise) return result.then(accept);
   accept();
@@ -168,7 +177,7 @@ function receive(room: Room, id: string, number: number, message: Message, ctx: 
   }
   if (entry.closing === true || number <= entry.number) return undefined;
   store(id, { ...entry, number });
-  return room.onSocketMessage?.(new ActorSocket(id, entry), message, ctx);
+  return room.onSocketMessage?.(new ActorSocket(id, entry.user, entry.data), message, ctx);
 }
 
 function close(room: Room, id: string, headers: Headers, ctx: Context): unknown {
@@ -184,7 +193,7 @@ function close(room: Room, id: string, headers: Headers, ctx: Context): unknown 
   // A failure would undo the turn, and so bring the socket back.
   const report = (error: unknown): void => log.error("onClose failed:", error);
   try {
-    const result = room.onClose?.(new ActorSocket(id, entry), how, ctx);
+    const result = room.onClose?.(new ActorSocket(id, entry.user, entry.data), how, ctx);
     return result instanceof Promise ? result.catch(report) : undefined;
   } catch (error) {
     report(error);

@@ -10,6 +10,7 @@ import {
   STATUS_HEADER,
 } from "../../../actors/index.ts";
 import { asCaxtonError, CaxtonError, ERRORS, hasCode } from "../../../base/errors.ts";
+import { countAsWebSocket } from "../../http/connection-limit.ts";
 import { AGENT_ROUTE, type ApiContext, nodeIsStopping, RequestRecord } from "../../request.ts";
 import { PROBLEM_TYPE, problemOf } from "../../rest/problem.ts";
 import { admitToRoute, isOpen, type RouteCall, routeCallOf } from "../admit-to-route.ts";
@@ -56,6 +57,7 @@ export class Upgrades {
         record,
         isOurs ? wire.helloIn(protocols) : undefined,
       );
+      countAsWebSocket(request.socket);
       const bytesMax = admitted.target.bodyBytesMax + (isOurs ? wire.HEAD_BYTES_MAX : 0);
       handshake = checkHandshake(request, stream, head, bytesMax);
       if (handshake === undefined)

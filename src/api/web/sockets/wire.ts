@@ -28,7 +28,7 @@ export const CLOSE_TOO_LARGE = 1009;
 export const CLOSE_RESTART = 1012;
 const CLOSE_TRY_AGAIN = 1013;
 /** Sent by a client that gives up a connection, but not its socket. */
-export const CLOSE_RECONNECTING = 4000;
+export const CLOSE_RECONNECTING = 4499;
 /** The code of a refusal is this plus its HTTP status. */
 const CLOSE_REFUSED = 4000;
 /** Errors that pass although a repeated request would get them too. */
