@@ -45,6 +45,18 @@ declare module "caxton/test" {
     readonly resetMemory?: boolean;
   }
 
+  /** A WebSocket to a room. It is the browser client, so it resumes after `restart`. */
+  export interface TestSocket {
+    /** The id by which the actor knows the socket. */
+    readonly id: string;
+    /** Sends like `TestNode.send`, and resolves when the message is durable. */
+    send(content: unknown): Promise<void>;
+    /** Resolves with the next message of the actor. Rejects if the socket is closed, or after 30 seconds. */
+    next(): Promise<Content>;
+    close(): void;
+    readonly closed: Promise<{ readonly code: number; readonly reason: string }>;
+  }
+
   /** Error of a call that failed or that the node refused. */
   export interface NodeError extends Error {
     /** Error code from docs/errors.md, such as AGENT_FAILED. */
@@ -74,6 +86,14 @@ declare module "caxton/test" {
     fetch(path: string, init?: RequestInit): Promise<Response>;
     /** Returns a committed value of an actor's key-value state. Returns undefined if the key does not exist. */
     state(address: string, key: string): Promise<Content | undefined>;
+    /**
+     * Opens a WebSocket at a path such as `/agents/default/room/rooms/a`. With `user`, it has a token of this end user for the
+     * actor at `address`.
+     */
+    connect(
+      path: string,
+      as?: { readonly user: string; readonly address: string },
+    ): Promise<TestSocket>;
     /** Restarts the node as after `kill -9`: calls in flight fail, and only durable data remains. */
     restart(): Promise<void>;
     /** Stops the node and deletes its data. */

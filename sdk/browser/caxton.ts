@@ -132,7 +132,7 @@ export class Room {
       if (this.#isClosed) return;
       const resume = this.#socket && { secret: this.#socket.secret, after: this.#position };
       const hello = base64Url(JSON.stringify({ token: this.#token, resume }));
-      const url = this.#urls[this.#attempts % this.#urls.length]!;
+      const url = this.#urls.at(this.#attempts % this.#urls.length)!;
       connection = this.#connection = new Class(url, ["caxton.v1", `caxton.hello.${hello}`]);
     } catch (error) {
       this.#lost({ code: LOST, reason: String(error) });

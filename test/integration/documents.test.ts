@@ -37,6 +37,7 @@ const WITH_CURL = [
   "docs/mcp.md",
   "docs/waiting.md",
   "docs/web.md",
+  "docs/rooms.md",
 ];
 
 test.for([

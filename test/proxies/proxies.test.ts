@@ -13,6 +13,7 @@ import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
+import { deployRoom, Guest, socketRoute } from "../web/room-agent.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const NODES = ["a", "b", "c"];
@@ -131,6 +132,19 @@ async function addOverRest(port: number, receiver: string, key: string): Promise
     })
     .toBe(200);
 }
+
+test("WebSockets pass both proxies", async () => {
+  const caxton = connect({ endpoint: cluster.node("a").server.endpoint });
+  await deployRoom(caxton, "room", { http: [socketRoute("rooms")] });
+  caxton.close();
+  for (const { name, restPort } of proxies) {
+    const url = `wss://127.0.0.1:${restPort}/agents/default/room/rooms/${name}`;
+    const guest = await Guest.join(url, [], { ca: certificate.cert });
+    guest.socket.send("say hello");
+    await expect.poll(() => guest.got.at(-1)).toBe("say hello");
+    guest.socket.close();
+  }
+});
 
 test("clients of gRPC and REST continue behind both proxies when a node is killed", async () => {
   const rounds = 20;

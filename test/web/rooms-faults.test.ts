@@ -115,7 +115,7 @@ test("three nodes lose and repeat no message while the room's node is killed and
   await deployRoom(admin, "room", {
     http: [socketRoute("rooms", { sockets: { resumeMs: 10_000 } })],
   });
-  const { partitions } = await admin.cluster.getCluster({});
+  const { partitions } = (await admin.cluster.getCluster({})).cluster!;
   const { owner } = partitions[partitionOfReceiver(ACTOR, PARTITIONS)]!;
   const [second, third] = [...cluster.nodes.keys()].filter((id) => id !== owner) as [
     string,

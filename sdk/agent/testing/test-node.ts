@@ -18,6 +18,7 @@ import type {
   Reply,
   SendOptions,
   TestNode,
+  TestSocket,
 } from "caxton/test";
 import { parseDocument } from "yaml";
 import { readAgent } from "../../../cli/agent-source.ts";
@@ -26,6 +27,7 @@ import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
 import { type RunningServer, startServer } from "../../../src/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
+import { openSocket } from "./test-socket.ts";
 
 /** Settings for a small node, so that several nodes can run beside the tests. */
 const SETTINGS = [
@@ -69,6 +71,7 @@ class LocalNode implements TestNode {
   #now: Incarnation;
   readonly #sets: readonly string[];
   readonly #endings: Promise<void>[] = [];
+  readonly #stopped = new AbortController();
 
   constructor(first: Incarnation, sets: readonly string[]) {
     this.#sets = sets;
@@ -107,6 +110,14 @@ class LocalNode implements TestNode {
     return this.#now.fetch(path, init);
   }
 
+  async connect(path: string, as?: { user: string; address: string }): Promise<TestSocket> {
+    checkPath(path);
+    const token = as && (await this.#now.call((client) => client.tokens.createUserToken(as)));
+    const errorOf = (code: string, text: string): Error => new NodeError(code, text);
+    const host = { node: () => this.#now, stopped: this.#stopped.signal, errorOf };
+    return openSocket(host, path, token?.secret);
+  }
+
   async state(address: string, key: string): Promise<Content | undefined> {
     try {
       const { entry } = await this.#now.call((client) => client.state.getState({ address, key }));
@@ -126,6 +137,7 @@ class LocalNode implements TestNode {
   }
 
   async stop(): Promise<void> {
+    this.#stopped.abort();
     await Promise.all([...this.#endings, this.#now.end()]);
   }
 }
@@ -138,6 +150,7 @@ class Incarnation {
   readonly #crashed = Promise.withResolvers<never>();
   /** Ends HTTP requests, and the reading of their responses. */
   readonly #requests = new AbortController();
+  readonly ended = this.#requests.signal;
   readonly origin: string;
 
   private constructor(server: RunningServer, directory: string) {
@@ -168,10 +181,7 @@ class Incarnation {
   }
 
   async fetch(path: string, init: RequestInit): Promise<Response> {
-    if (!path.startsWith("/")) {
-      const text = `The path "${path}" must begin with a slash, as in /agents/default/notes/list.`;
-      throw new NodeError("INVALID_ARGUMENT", text);
-    }
+    checkPath(path);
     const signal = AbortSignal.any([this.#requests.signal, ...(init.signal ? [init.signal] : [])]);
     return fetch(this.origin + path, { ...init, signal });
   }
@@ -197,6 +207,12 @@ class Incarnation {
     await this.#server.stop();
     await rm(this.#directory, { recursive: true });
   }
+}
+
+function checkPath(path: string): void {
+  if (path.startsWith("/")) return;
+  const text = `The path "${path}" must begin with a slash, as in /agents/default/notes/list.`;
+  throw new NodeError("INVALID_ARGUMENT", text);
 }
 
 function newDirectory(): Promise<string> {

@@ -1,4 +1,5 @@
 /** A WebSocket for the tests of authors: the browser client, with promises in place of its callbacks. */
+import { setMaxListeners } from "node:events";
 import type { Content, TestSocket } from "caxton/test";
 import { withTimeout } from "../../../src/base/with-timeout.ts";
 import { type Close, connect } from "../../browser/caxton.ts";
@@ -74,6 +75,7 @@ function followingRestarts(host: SocketHost): typeof WebSocket {
       ended.throwIfAborted();
       const { pathname, search } = new URL(url);
       super(origin + pathname + search, protocols);
+      setMaxListeners(0, ended, host.stopped);
       // A node that has crashed still runs for a moment. Its frames would speak of data that is lost.
       ended.addEventListener("abort", () => this.close(RECONNECTING));
     }
