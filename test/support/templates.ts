@@ -100,6 +100,10 @@ async function chatWithModel(): Promise<void> {
   }
   model.close();
   expect(events).toEqual([{ text: "Hel" }, { restart: true }, { text: "Hello" }]);
+  // A new version has the new page, and the old messages.
+  writeFileSync("my-chat/page.html", "<title>Edited</title>");
+  await deploy("chat");
+  expect(await (await fetch(`${agent}/`)).text()).toBe("<title>Edited</title>");
   expect(await (await fetch(`${agent}/chats/a/messages`)).json()).toMatchObject({
     messages: [{ content: "Grüß dich" }, { content: "Hello" }],
   });

@@ -3,8 +3,9 @@ import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from caxton import Context, Message, Response, is_interrupted
 from model import words_of
+
+from caxton import Context, Message, Response, is_interrupted
 
 PAGE = Path(__file__).with_name("page.html").read_text(encoding="utf-8")
 MESSAGES_MAX = 40
