@@ -116,7 +116,10 @@ test.each([
   ["[one.name for one in pkgutil.iter_modules([str(here / 'extra')])]", "['tables']"],
   ["shop.plugin('shop.extra.' + 'tables').NAME", "tables"],
   ["inspect.getsource(shop.array)", "def array():\n    import numpy\n"],
-  ["type(__import__('ssl').create_default_context(cafile=here / 'data/empty')).__name__", "SSLContext"],
+  [
+    "type(__import__('ssl').create_default_context(cafile=here / 'data/empty')).__name__",
+    "SSLContext",
+  ],
   ["shop.kind, importlib.util.find_spec('numpy')", "('slow', None)"],
 ])("reads the files of packages: %s", async (code, expected) => {
   expect(await run(code)).toBe(expected);

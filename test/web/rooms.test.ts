@@ -343,9 +343,9 @@ describe("a client", () => {
       "response",
     )) as [IncomingMessage];
     const code = Buffer.concat(await script.toArray()).toString("base64");
-    const served = (await import(
-      `data:text/javascript;base64,${code}`
-    )) as { connect: typeof connectRoom };
+    const served = (await import(`data:text/javascript;base64,${code}`)) as {
+      connect: typeof connectRoom;
+    };
     const room = served.connect(urlOf("room/rooms/served"));
     expect(await room.send("say hello")).toBe(true);
     room.close();
