@@ -10,6 +10,8 @@ const UNREAD_FOLDER = /^(?:\..*|__pycache__|tests?)$/;
 const UNREAD_FILE = /^\.|^py\.typed$|\.(?:py[cdiox]|px[di]|so|dylib|dll|exe|a|[ch]|[ch]pp)$/;
 /** Matches a text that can be a relative path. Hidden files, such as .env, have secrets and are never sent. */
 const PATH_IN_QUOTES = /["'](?:\.\/)?(\w[\w .-]*(?:\/\w[\w .-]*)*)\/?["']/g;
+/** Matches the calls by which Starlette and FastAPI read all files of a folder. */
+const SERVED_FOLDER = /\b(?:StaticFiles|Jinja2Templates)\(.*/g;
 
 /** Returns the path of the outermost package around a module; undefined for a module of its own. */
 export function packageOf({ root, path }: Module): string | undefined {
@@ -32,7 +34,8 @@ export function filesOfPackage(root: string, folder: string): string[] {
 
 /**
  * Returns the paths of the files that the author's code names in quotes, with an extension: beside the module, at the
- * top, or in a folder that it names too. Other files of the author stay on this machine.
+ * top, or in a folder that it names too. Adds the folders of static files and templates of a web application. Other files of
+ * the author stay on this machine.
  */
 export function filesNamedIn(text: string, { root, path }: Module): string[] {
   const names = [...new Set([...text.matchAll(PATH_IN_QUOTES)].map(([, name]) => name!))];
@@ -43,9 +46,15 @@ export function filesNamedIn(text: string, { root, path }: Module): string[] {
     ...inner.filter((one) => statOf(join(root, one))?.isDirectory() === true),
   ];
   const files = names.filter((name) => /\.\w+$/.test(name) && !/\.(py|so)$/.test(name));
-  return folders
+  const named = folders
     .flatMap((folder) => files.map((name) => posix.join(folder, name)))
     .filter((one) => isFile(join(root, one)));
+  const served = [...text.matchAll(SERVED_FOLDER)]
+    .flatMap(([call]) => [...call.matchAll(PATH_IN_QUOTES)].slice(0, 1))
+    .flatMap(([, name]) => starts.map((start) => posix.join(start, name!)))
+    .filter((folder) => folders.includes(folder))
+    .flatMap((folder) => filesOfPackage(root, folder));
+  return [...named, ...served.filter((one) => !one.endsWith(".py"))];
 }
 
 function isFile(path: string): boolean {

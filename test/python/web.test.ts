@@ -147,6 +147,13 @@ describe("an app of FastAPI", () => {
     });
   });
 
+  test("serves a folder of static files", async () => {
+    const menu = await shop("/static/menu.txt");
+    expect(menu.headers.get("content-type")).toBe("text/plain; charset=utf-8");
+    expect(await menu.text()).toBe("tea and rice\n");
+    expect((await shop("/static/wine.txt")).status).toBe(404);
+  });
+
   test("answers before its background task ends", async () => {
     const path = (await jsonOf(shop("/mails", { method: "POST" }))) as string;
     await settle(path, "delivered");

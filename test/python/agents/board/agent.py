@@ -3,6 +3,7 @@
 from caxton import Close, Response, Socket
 
 notes = []
+writers = set()
 
 
 def on_open(socket: Socket, ctx):
@@ -21,12 +22,21 @@ async def on_socket_message(socket, message, ctx):
         socket.close(4001, "as you wish")
     else:
         notes.append(message.text)
+        writers.add(socket)
         ctx.sockets.broadcast(f"first {len(notes)} {socket.data['name']}: {message.text}")
 
 
 def on_close(socket, close: Close, ctx):
     ctx.sockets.broadcast(f"{socket.data['name']} has left with {close.code}")
     raise ValueError("must not bring the socket back")
+
+
+async def app(scope, receive, send):
+    """Has no lifespan, and says so as ASGI allows."""
+    assert scope["type"] == "http"
+    names = sorted(socket.data["name"] for socket in writers)
+    await send({"type": "http.response.start", "status": 200})
+    await send({"type": "http.response.body", "body": " ".join(names).encode()})
 
 
 def handle(message, ctx):

@@ -5,3 +5,4 @@ metadata:
 spec:
   http:
     - { method: GET, path: "/{id}", key: "{id}", websocket: true }
+    - { method: GET, path: "/{id}/writers", key: "{id}" }

@@ -10,6 +10,7 @@ from caxton import Context, TerminalError, current_context
 from fastapi import APIRouter, BackgroundTasks, Cookie, Depends, FastAPI, Form, HTTPException, Request, Response, UploadFile
 from fastapi.responses import RedirectResponse, StreamingResponse
 from fastapi.sse import EventSourceResponse
+from fastapi.staticfiles import StaticFiles
 from pydantic import BaseModel
 
 Ctx = Annotated[Context, Depends(current_context)]
@@ -62,6 +63,7 @@ def get_item(id: int, unit: Annotated[str, Depends(currency)], times: int = 1):
 
 
 app.include_router(router)
+app.mount("/static", StaticFiles(directory="static"))
 
 
 @app.get("/facts/{word}")

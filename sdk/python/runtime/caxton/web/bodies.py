@@ -3,6 +3,7 @@
 Owns these bodies until their requests come. An upgrade drops them. The node ends each body, unless the node crashes.
 """
 
+import gc
 import io
 import logging
 import time
@@ -79,6 +80,8 @@ def _add(id: str, part: Message) -> int:
 
 
 def _allocate(id: str, size: int) -> bool:
+    # Frameworks keep their copies of earlier bodies in cycles, and the collector counts objects, not bytes.
+    gc.collect()
     for seconds in _IDLE_SECONDS_MAX:
         for idle in [other for other, body in _bodies.items() if time.time() - body.last_part_at > seconds]:
             del _bodies[idle]

@@ -90,7 +90,7 @@ class Socket:
 
     def close(self, code: int = 1000, reason: str = "") -> None:
         if not any(code in codes for codes in _CLOSE_CODES):
-            raise ValueError(f"{code!r} is no close code of WebSockets. Use 1000, or 4000 to 4999.")
+            raise ValueError(f"{code!r} is no close code of WebSockets. Use 1000, or 4000 to 4399.")
         if len(reason.encode()) > _REASON_BYTES_MAX:
             raise ValueError(f"The reason of a close has at most {_REASON_BYTES_MAX} bytes.")
         entry = _entry_of(self.id)
