@@ -22,10 +22,13 @@ import _caxton  # type: ignore[import-not-found]
 type AnyPath = str | bytes | os.PathLike[str] | int
 
 _boot = sys.modules["_caxton_boot"]
+# The paths of the descriptors from `os.open`. Starlette opens files in this way.
+_descriptors: dict[int, str] = {}
+_FIRST_DESCRIPTOR = 1000
 
 
 def _inner(path: AnyPath) -> str:
-    return "\0" if isinstance(path, int) else os.path.normpath("/" + os.fsdecode(path)).lstrip("/")
+    return _descriptors.get(path, "\0") if isinstance(path, int) else os.path.normpath("/" + os.fsdecode(path)).lstrip("/")
 
 
 def _ask(kind: str, path: AnyPath) -> bytes | None:
@@ -62,7 +65,24 @@ def _open(
         raise _error(errno.ENOENT if _ask("size", file) is None else errno.EROFS, file)
     opened = _File(_read(file))
     opened.name = file
+    if isinstance(file, int):
+        # The file has taken over the descriptor, and has its whole content.
+        _close(file)
     return opened if "b" in mode else io.TextIOWrapper(opened, encoding or "utf-8", errors, newline)
+
+
+def _open_descriptor(path: AnyPath, flags: int, *others: object, **options: object) -> int:
+    exists = _ask("size", path) is not None
+    if not exists or flags & (os.O_WRONLY | os.O_CREAT):
+        raise _error(errno.EROFS if exists else errno.ENOENT, path)
+    descriptor = max(_descriptors, default=_FIRST_DESCRIPTOR) + 1
+    _descriptors[descriptor] = _inner(path)
+    return descriptor
+
+
+def _close(descriptor: int) -> None:
+    if _descriptors.pop(descriptor, None) is None:
+        raise _error(errno.EBADF, descriptor)
 
 
 def _stat(path: AnyPath, **options: object) -> os.stat_result:
@@ -166,8 +186,11 @@ def install() -> None:
     """Must run after `standard.install`, which makes all files missing."""
     functions: dict[str, Callable[..., object]] = {
         "access": _access,
+        "close": _close,
+        "fstat": _stat,
         "listdir": _listdir,
         "lstat": _stat,
+        "open": _open_descriptor,
         "scandir": _Scan,
         "stat": _stat,
     }
