@@ -7,7 +7,7 @@ import { WebServer } from "./web-server.ts";
 
 const PACKAGES = [
   ...["fastapi==0.168.5", "starlette==1.11.2", "python-multipart==0.0.37", "anyio==4.16.0"],
-  ...["annotated-doc==0.0.7", "idna==3.22", "opentelemetry-api==1.46.2"],
+  ...["annotated-doc==0.0.7", "idna==3.22", "opentelemetry-api==1.46.2", "sse-starlette==4.0.1"],
 ];
 
 const server = new WebServer();
@@ -48,11 +48,9 @@ async function readUntil(response: Response, end?: RegExp): Promise<string> {
 }
 
 beforeAll(async () => {
-  server.usePackages(installedPackages(PACKAGES));
   await server.start();
   await server.deploy("pages/agent.py");
-  await server.deploy("shop/main.py");
-}, 300_000);
+}, 120_000);
 
 afterAll(() => server.dispose());
 
@@ -93,6 +91,11 @@ describe("a handler in Python", () => {
 });
 
 describe("an app of FastAPI", () => {
+  beforeAll(async () => {
+    server.usePackages(installedPackages(PACKAGES));
+    await server.deploy("shop/main.py");
+  }, 300_000);
+
   test("checks parameters and bodies, and runs plain functions and middleware", async () => {
     const made = await putItem("1", { name: "tea", price: "2.5" });
     expect([made.status, await made.json()]).toEqual([201, { name: "tea", price: 2.5 }]);
@@ -199,6 +202,8 @@ describe("an app of FastAPI", () => {
 
   test("keeps its variables and app.state in a new version, which has its own routes and middleware", async () => {
     await putItem("7", { name: "rice", price: 1 });
+    // The package must leave no timer behind, which would delay the upgrade.
+    expect(dataOf(await textOf(shop("/menu")))).toEqual([1, 2]);
     const { requests } = (await jsonOf(shop("/counts"))) as { requests: number };
     const report = await server.deploy("shop/main.py", "second");
     expect(report).toMatch(/kept: .*app\.state\.requests/);

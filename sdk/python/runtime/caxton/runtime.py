@@ -24,6 +24,8 @@ _FAILED, _START, _DELIVER, _EXPORT_STATE, _IMPORT_STATE = 0, 3, 4, 5, 6
 
 # First byte of an import whose exported state the host gives in parts.
 _WITH_INSTRUCTIONS = 2
+# As in src/actors/message/large-bodies.ts.
+_BODY_DIGEST_BYTES = 32
 
 _agent = None
 # Takes all messages of an agent that has an app or functions for sockets.
@@ -72,8 +74,9 @@ def _start(_):
 
 def _handle(message: Message, ctx: Context) -> object:
     handle = _dispatch or _agent.handle
-    # The first test spares other messages the decoding of their headers.
-    if b"http-body\0" in message._part(3) and "http-body" in message._web_headers:
+    # A part of a large body has a performative without a code, and its request a digest as content. Few other messages have.
+    data = message._bytes
+    if (data[6] == codes.OTHER or data[20] == _BODY_DIGEST_BYTES) and "http-body" in message._web_headers:
         from .web.bodies import receive
 
         return receive(message, ctx, handle)

@@ -12,6 +12,7 @@ from fastapi.responses import RedirectResponse, StreamingResponse
 from fastapi.sse import EventSourceResponse
 from fastapi.staticfiles import StaticFiles
 from pydantic import BaseModel
+from sse_starlette import EventSourceResponse as StarletteEvents
 
 Ctx = Annotated[Context, Depends(current_context)]
 
@@ -129,6 +130,11 @@ async def answer(ctx: Ctx) -> AsyncIterable[str]:
     yield word.path
     yield (await word.message).text
     yield "end"
+
+
+@app.get("/menu")
+def menu():
+    return StarletteEvents(iter([{"data": 1}, {"data": 2}]))
 
 
 @app.get("/again")

@@ -67,9 +67,15 @@ def _replace_truststore(module: ModuleType) -> None:
     vars(module).update(SSLContext=ssl.SSLContext, inject_into_ssl=lambda: None)
 
 
+def _adapt_sse_starlette(module: ModuleType) -> None:
+    """Its watcher would poll for the end of the process forever, and so keep the actor awake and on its version."""
+    vars(module)["_ensure_watcher_started_on_this_loop"] = lambda: None
+
+
 _ADAPTERS: dict[str, Adapt] = {
     "anyio.to_thread": _adapt_anyio,
     "concurrent.futures.thread": _adapt_thread_pool,
+    "sse_starlette.sse": _adapt_sse_starlette,
     "truststore": _replace_truststore,
 }
 
