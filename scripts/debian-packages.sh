@@ -7,13 +7,24 @@ sources_for() {
   codename=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
   rm -rf "$work/sources" "$work/lists"
   mkdir -p "$work/sources" "$work/lists/partial" "$work/state" "$work/cache/archives/partial"
+  add_sources "$codename" "$1" "$2"
+}
+
+# Adds the security updates of the machine's release to $work/sources.
+add_security_sources() {
+  security=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")-security
+  add_sources "$security" "$security" deb
+}
+
+# Adds the machine's sources of the first release, as sources of the second one. The third argument is deb or deb-src.
+add_sources() {
   for list in /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do
     [ -r "$list" ] || continue
-    sed -n "s/^deb \(.*[[:space:]]\)$codename\([[:space:]].*\)$/$2 \1$1\2/p" "$list" >>"$work/sources/own.list"
+    sed -n "s/^deb \(.*[[:space:]]\)$1\([[:space:]].*\)$/$3 \1$2\2/p" "$list" >>"$work/sources/own.list"
   done
   for list in /etc/apt/sources.list.d/*.sources; do
     [ -r "$list" ] || continue
-    awk -v suite="$codename" -v other="$1" -v type="$2" '
+    awk -v suite="$1" -v other="$2" -v type="$3" '
       BEGIN { RS = ""; FS = "\n" }
       ("\n" $0) ~ "\nSuites:([^\n]* )?" suite "( |\n|$)" {
         for (i = 1; i <= NF; i++) {

@@ -2,6 +2,8 @@
  * Adds the standard library to the interpreter: `node add-library.ts IN LIBRARY OUT`. The library becomes a passive data
  * segment, which exists once in the module and not in the memory of each actor. The function `caxton_library`, which is
  * empty in C, gets the instruction `memory.init` that reads the segment. No linker can do this without shared memory.
+ * The constants of the packages' compiled code move to the start of that segment, so that only actors that import a package
+ * have them.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { ByteReader } from "../../src/actors/wasm/rewrite/byte-reader.ts";
@@ -11,6 +13,10 @@ const HEADER_BYTES = 8;
 const [CUSTOM, IMPORT, EXPORT, CODE, DATA, DATA_COUNT] = [0, 2, 7, 10, 11, 12] as const;
 const FUNCTION = 0;
 const READER = "caxton_library";
+/** See mark.c. */
+const [START_MARK, END_MARK] = ["<caxton_packages_start>", "<caxton_packages_end>"] as const;
+const [ACTIVE, PASSIVE] = [0, 1] as const;
+const [I32_CONST, END] = [0x41, 0x0b] as const;
 
 interface Section {
   readonly id: number;
@@ -62,20 +68,44 @@ function withBody(code: Uint8Array, index: number, body: Uint8Array): Uint8Array
   });
 }
 
+/** Returns the new data section, and the index of its passive segment. */
+function withSegment(data: Uint8Array, library: Uint8Array): { body: Uint8Array; segment: number } {
+  const reader = new ByteReader(data);
+  const segment = reader.u32() + 1;
+  // The linker's first segment has all constants.
+  if (reader.byte() !== ACTIVE || reader.byte() !== I32_CONST) throw new Error("unknown segment");
+  const address = reader.u32();
+  reader.byte();
+  const { offset, end: next } = reader.part(reader.u32());
+  const constants = Buffer.from(data.subarray(offset, next));
+  const [start, end] = [constants.indexOf(START_MARK), constants.indexOf(END_MARK)];
+  if (start < 0 || end < start) throw new Error("the packages' constants are not marked");
+  const body = written((out) => {
+    const active = (from: number, to: number): void => {
+      out.copy(Uint8Array.of(ACTIVE, I32_CONST));
+      out.s32(address + from);
+      out.byte(END);
+      out.u32(to - from);
+      out.copy(constants, from, to);
+    };
+    out.u32(segment + 1);
+    active(0, start);
+    active(end, constants.length);
+    out.copy(data, next);
+    out.byte(PASSIVE);
+    out.u32(end - start + library.length);
+    out.copy(constants, start, end);
+    out.copy(library);
+  });
+  return { body, segment };
+}
+
 function addLibrary(module: Uint8Array, library: Uint8Array): Uint8Array {
   const sections = sectionsOf(module);
   const find = (id: number): Section => sections.find((section) => section.id === id)!;
   const data = find(DATA);
-  const segments = new ByteReader(data.body);
-  const segment = segments.u32();
-  const { body } = data;
-  data.body = written((out) => {
-    out.u32(segment + 1);
-    out.copy(body, segments.offset);
-    out.byte(1); // passive
-    out.u32(library.length);
-    out.copy(library);
-  });
+  const { body, segment } = withSegment(data.body, library);
+  data.body = body;
   const code = find(CODE);
   const read = written((out) => {
     out.byte(0); // no local variables

@@ -21,7 +21,7 @@ def spec_of(name, loader, is_package):
 
 
 class Library:
-    """Imports modules of the standard library. Their code is in the WebAssembly module, not in an actor's memory."""
+    """Imports modules of the standard library and of built-in packages. Their code takes no memory of an actor until then."""
 
     @staticmethod
     def find_spec(name, path=None, target=None):
@@ -43,6 +43,12 @@ class Library:
         code = spec.loader_state or _caxton.library_module(spec.name)[0]
         spec.loader_state = None
         exec(code, module.__dict__)
+
+    @staticmethod
+    def find_distributions(context: object) -> list:
+        import _caxton_packages
+
+        return _caxton_packages.named(context.name)
 
 
 class Program:
@@ -72,6 +78,15 @@ class Program:
         del Program.modules[module.__name__]
 
 
+def without_built_in(modules: dict) -> dict:
+    """Leaves out installed packages with compiled code that the interpreter has itself, perhaps in another version."""
+    compiled = {name.partition(".")[0] for name, (_, _, code) in modules.items() if code is None and "." in name}
+    built_in = {name for name in compiled if name not in sys.stdlib_module_names and _caxton.library_module(name)}
+    if "pydantic_core" in built_in:
+        built_in |= {"pydantic", "annotated_types", "typing_extensions", "typing_inspection"}
+    return {name: module for name, module in modules.items() if name.partition(".")[0] not in built_in}
+
+
 def compile_program(files):
     """Compiles files. A line with path and length precedes each. The first is the entry. Returns marshalled modules."""
     modules = {}
@@ -84,6 +99,7 @@ def compile_program(files):
         is_package = name.endswith(".__init__")
         code = compile(files[end + 1 : at], path, "exec", dont_inherit=True) if kind == "py" else None
         modules[name.removesuffix(".__init__")] = (path, is_package, code and marshal.dumps(code))
+    modules = without_built_in(modules)
     nothing = marshal.dumps(compile("", "", "exec"))
     for name in [*modules]:
         # A folder without __init__.py is a package too.

@@ -1,9 +1,10 @@
 #!/bin/sh
-# Builds the interpreter of agents in Python: CPython as one WebAssembly module, .cache/python/python.wasm. Takes some ten
-# minutes the first time. Later runs build again what has changed in this folder. Needs no root rights and installs nothing
-# outside .cache/. Writes its progress to standard error.
-# The compiler and the source of Python are packages of the distribution. PYTHON_SOURCE can name a folder with the source of
-# Python 3.13 where the distribution has none.
+# Builds the interpreter of agents in Python: CPython as one WebAssembly module, .cache/python/python.wasm. Takes some
+# fifteen minutes the first time. Later runs build again what has changed in this folder. Needs no root rights and installs
+# nothing outside .cache/. Writes its progress to standard error.
+# The compilers and the source of Python are packages of the distribution. Where it has none, PYTHON_SOURCE can name a folder
+# with the source of Python 3.13, and RUST_TOOLCHAIN one with bin/cargo and lib/rustlib/src. The packages that come with
+# the interpreter are from PyPI and crates.io, and packages/ has their checksums.
 set -eu
 cd "$(dirname "$0")/../.."
 . scripts/debian-packages.sh
@@ -11,7 +12,9 @@ cd "$(dirname "$0")/../.."
 recipe=$PWD/scripts/python
 folder=$PWD/.cache/python
 work=$folder/work
+log=$work/log
 version=3.13
+. scripts/python/packages.sh
 
 say() {
   printf 'python: %s\n' "$1" >&2
@@ -22,19 +25,34 @@ fail() {
   exit 1
 }
 
+failed() {
+  tail -n 20 "$log" >&2
+  fail "this failed: $1. The whole output is in $log"
+}
+
 # Runs a step whose output is only interesting if it fails.
 logged() {
-  "$@" >"$work/log" 2>&1 || {
-    tail -n 20 "$work/log" >&2
-    fail "this failed: $1. The whole output is in $work/log"
-  }
+  "$@" >"$log" 2>&1 || failed "$1"
 }
 
 need() {
   for tool in "$@"; do
     command -v "$tool" >/dev/null 2>&1 || missing="${missing:-} $tool"
   done
-  [ -z "${missing:-}" ] || fail "these programs are missing:$missing. On Debian: apt-get install build-essential dpkg-dev xz-utils"
+  [ -z "${missing:-}" ] || fail "these programs are missing:$missing. On Debian: apt-get install build-essential dpkg-dev xz-utils python3"
+}
+
+# Unpacks packages of the distribution to the folder in the first argument, with those of their dependencies that the
+# machine lacks.
+unpack_packages() {
+  to=$1
+  shift
+  apt_here apt-get install --download-only --no-install-recommends --yes "$@" || return
+  (cd "$work/cache/archives" && apt_here apt-get download "$@") || return
+  rm -rf "$to"
+  for package in "$work"/cache/archives/*.deb; do
+    dpkg-deb -x "$package" "$to" || return
+  done
 }
 
 # Unpacks clang, the C library for WebAssembly and the time zones to $work/tools. Names all packages of LLVM, because the machine may have
@@ -45,14 +63,8 @@ fetch_compiler() {
   apt_here apt-get update || fail "the package lists can't be read"
   llvm=$(apt_here apt-cache depends clang 2>&1 | sed -n 's/.*Depends: clang-\([0-9]*\)$/\1/p')
   [ -n "$llvm" ] || fail "the distribution has no package clang"
-  set -- "clang-$llvm" "lld-$llvm" "llvm-$llvm" wasi-libc "libclang-rt-$llvm-dev-wasm32" tzdata
-  apt_here apt-get install --download-only --no-install-recommends --yes "$@" || fail "the compiler can't be downloaded"
-  (cd "$work/cache/archives" && apt_here apt-get download "$@" "libllvm$llvm" "libclang-cpp$llvm" "libclang-common-$llvm-dev") ||
-    fail "the compiler can't be downloaded"
-  rm -rf "$work/tools.new"
-  for package in "$work"/cache/archives/*.deb; do
-    dpkg-deb -x "$package" "$work/tools.new"
-  done
+  unpack_packages "$work/tools.new" "clang-$llvm" "lld-$llvm" "llvm-$llvm" wasi-libc "libclang-rt-$llvm-dev-wasm32" tzdata \
+    "libllvm$llvm" "libclang-cpp$llvm" "libclang-common-$llvm-dev" || fail "the compiler can't be downloaded"
   for tool in clang llvm-ar llvm-ranlib; do
     # The constants take the place of the time of the build, so that each build gives the same module.
     options=
@@ -111,7 +123,7 @@ find_python() {
 }
 
 build_native() {
-  say "building a Python $version for this machine, which compiles the other one (half of the time)"
+  say "building a Python $version for this machine, which compiles the other one"
   mkdir -p "$work/native"
   cd "$work/native"
   logged "$work/source/configure" --disable-test-modules --without-ensurepip CFLAGS="-O1 -g0" OPT=-DNDEBUG
@@ -156,31 +168,38 @@ link() {
   say "adding the standard library"
   out=$work/out
   mkdir -p "$out"
-  logged "$python" "$recipe/library.py" "$work/source/Lib" "$work/tools/usr/share/zoneinfo" "$out"
+  logged "$python" "$recipe/library.py" "$work/source/Lib" "$extensions/site" "$work/tools/usr/share/zoneinfo" "$out"
   emulated="-D_WASI_EMULATED_SIGNAL -D_WASI_EMULATED_GETPID -D_WASI_EMULATED_PROCESS_CLOCKS"
   for file in interpreter library; do
     # shellcheck disable=SC2086 # This is a list.
     logged "$work/tools/clang" -O2 $emulated -I"$work/source/Include" -I"$work/source/Include/internal" -I"$work/wasm" \
       -I"$out" -c "$recipe/$file.c" -o "$out/$file.o"
   done
-  # Without -O, because clang would then run a wasm-opt that it happens to find.
+  for mark in start end; do
+    logged "$work/tools/clang" "-DMARK=caxton_packages_$mark" -c "$recipe/mark.c" -o "$out/$mark.o"
+  done
+  # Without -O, because clang would then run a wasm-opt that it happens to find. All that Python itself needs comes before
+  # the first mark, because the constants between the marks are missing until a package is imported.
   # shellcheck disable=SC2046 # This is a list.
   logged "$work/tools/clang" -mexec-model=reactor "$out/interpreter.o" "$out/library.o" \
     "$work/wasm/libpython$version.a" $(find "$work/wasm/Modules" -name '*.a') "$work/zlib/libz.a" -o "$out/python.wasm" \
-    -lwasi-emulated-signal -lwasi-emulated-getpid -lwasi-emulated-process-clocks -lm -ldl \
+    -lwasi-emulated-signal -lwasi-emulated-getpid -lwasi-emulated-process-clocks -lm -ldl -lc \
+    "$("$work/tools/clang" -print-libgcc-file-name)" "$out/start.o" "$extensions/rust.a" "$extensions/xxhash.a" "$out/end.o" \
     -Wl,-z,stack-size=1048576 -Wl,--stack-first -Wl,--gc-sections -Wl,--strip-all
   logged node "$recipe/add-library.ts" "$out/python.wasm" "$out/library" "$out/with-library.wasm"
   mv "$out/with-library.wasm" "$folder/python.wasm"
 }
 
-# Writes the licences of all that is in the interpreter. Releases read the names and versions from the headings.
+# Prints a heading with name, version and licence, which releases read, and the files with the texts.
+notice() {
+  printf '\n==== %s\n\n' "$1"
+  shift
+  cat "$@"
+}
+
+# Writes the licences of all that is in the interpreter.
 write_notices() {
   docs=$work/tools/usr/share/doc
-  notice() {
-    printf '\n==== %s\n\n' "$1"
-    shift
-    cat "$@"
-  }
   version_in() { gzip -dc "$docs/$1"/changelog*.Debian.gz | sed -n '1s/.*(\(.*\)).*/\1/p'; }
   {
     notice "cpython $(sed -n 's/^#define PY_VERSION  *"\(.*\)"/\1/p' "$work/source/Include/patchlevel.h") Python-2.0" \
@@ -188,7 +207,17 @@ write_notices() {
     notice "zlib $(sed -n 's/^#define ZLIB_VERSION "\(.*\)"/\1/p' "$work/zlib/zlib.h") Zlib" "$work/zlib/LICENSE"
     notice "wasi-libc $(version_in wasi-libc) MIT" "$docs/wasi-libc/copyright"
     notice "tzdata $(version_in tzdata) LicenseRef-public-domain" "$docs/tzdata/copyright"
+    cat "$extensions/notices.txt"
   } >"$folder/notices.txt"
+}
+
+has_python() {
+  [ -n "$(find "$work/wasm/built" -newer "$recipe/build.sh" 2>/dev/null)" ]
+}
+
+build_python() {
+  python=$(find_python) || { build_native && python=$(find_python); }
+  has_python || build_wasm
 }
 
 if [ -f "$folder/python.wasm" ] && [ -z "$(find "$recipe" -newer "$folder/python.wasm")" ]; then
@@ -200,12 +229,19 @@ if command -v flock >/dev/null 2>&1; then
   exec 9>"$folder/lock"
   flock -n 9 || fail "another run is building it"
 fi
-need make cc dpkg-deb dpkg-source apt-get xz
+need make cc dpkg-deb dpkg-source apt-get xz /usr/bin/python3
 [ -d "$work/tools" ] || fetch_compiler
 [ -d "$work/source" ] || fetch_sources
-python=$(find_python) || { build_native && python=$(find_python); }
-[ -n "$(find "$work/wasm/built" -newer "$recipe/build.sh" 2>/dev/null)" ] || build_wasm
+if ! has_packages; then
+  { [ -d "$work/rust" ] && [ -x "$rust/bin/cargo" ]; } || fetch_rust
+  fetch_packages
+fi
 rm -rf "$work/cache" "$work/lists" "$work/packages"
+# Both at once, because each has long steps for one processor. Ctrl-C ends a pipe, but no job in the background.
+{ has_packages || log=$work/rust.log build_rust; } | build_python
+{ has_python && [ -f "$extensions/rust.a" ]; } || fail "the build failed, as the lines above say"
+python=$(find_python)
+has_packages || { build_xxhash && echo "$packages_key" >"$extensions/built"; }
 write_notices
 link
 say "built $folder/python.wasm. Agents in Python can be deployed now."

@@ -40,6 +40,12 @@ HANDLERS(event_path) int32_t host_event_path(int64_t, void *, uint32_t);
 /* The linker's last step puts `memory.init` here (add-library.ts), so the library takes no memory of an actor. */
 void caxton_library(void *to, uint32_t at, uint32_t length);
 
+/* The place of the packages' constants in memory (mark.c). What `caxton_library` reads begins with them. */
+extern char caxton_packages_start[], caxton_packages_end[];
+#define PACKAGES_BYTES ((uintptr_t)caxton_packages_end - (uintptr_t)caxton_packages_start)
+
+static void read_library(void *to, uint32_t at, uint32_t length) { caxton_library(to, PACKAGES_BYTES + at, length); }
+
 /* Functions of one bytes-like argument that return nothing. */
 #define GIVE(name)                                                                                                     \
   static PyObject *give_##name(PyObject *module, PyObject *argument) {                                                 \
@@ -179,13 +185,13 @@ static PyObject *library_module(PyObject *module, PyObject *wanted) {
   const char *name = PyUnicode_AsUTF8AndSize(wanted, &bytes);
   if (!name) return NULL;
   uint32_t low = 0, high;
-  caxton_library(&high, 0, sizeof high);
+  read_library(&high, 0, sizeof high);
   while (low < high) {
     uint32_t middle = (low + high) / 2;
     struct record record;
     char other[256];
-    caxton_library(&record, sizeof high + middle * sizeof record, sizeof record);
-    caxton_library(other, record.name, record.name_bytes);
+    read_library(&record, sizeof high + middle * sizeof record, sizeof record);
+    read_library(other, record.name, record.name_bytes);
     int order = memcmp(name, other, bytes < record.name_bytes ? bytes : record.name_bytes);
     if (order == 0) order = (bytes > record.name_bytes) - (bytes < record.name_bytes);
     if (order < 0) high = middle;
@@ -193,7 +199,7 @@ static PyObject *library_module(PyObject *module, PyObject *wanted) {
     else {
       char *marshalled = PyMem_RawMalloc(record.code_bytes);
       if (!marshalled) return PyErr_NoMemory();
-      caxton_library(marshalled, record.code, record.code_bytes);
+      read_library(marshalled, record.code, record.code_bytes);
       PyObject *code = PyMarshal_ReadObjectFromString(marshalled, record.code_bytes);
       PyMem_RawFree(marshalled);
       return code ? Py_BuildValue("NO", code, record.is_package ? Py_True : Py_False) : NULL;
@@ -259,6 +265,32 @@ static void check(PyStatus status) {
   if (PyStatus_Exception(status)) fail_with(status.err_msg ? status.err_msg : "Python does not start");
 }
 
+/* Debian's division of 128 bits, which Rust calls, protects its stack. The C library of Debian 12 lacks these names. */
+__attribute__((weak)) uintptr_t __stack_chk_guard = 0x5ca1ab00;
+__attribute__((weak)) void __stack_chk_fail(void) { __builtin_trap(); }
+
+/* The compiled code of packages, which packages.sh builds. Its constants come to memory with the first import. */
+#define EXTENSION(name)                                                                                                \
+  PyObject *PyInit_##name(void);                                                                                       \
+  static PyObject *load_##name(void) {                                                                                 \
+    caxton_library(caxton_packages_start, 0, PACKAGES_BYTES);                                                          \
+    return PyInit_##name();                                                                                            \
+  }
+EXTENSION(_pydantic_core)
+EXTENSION(jiter)
+EXTENSION(rpds)
+EXTENSION(ormsgpack)
+EXTENSION(_uuid_utils)
+EXTENSION(_xxhash)
+
+static struct _inittab extensions[] = {{"pydantic_core._pydantic_core", load__pydantic_core},
+                                       {"jiter.jiter", load_jiter},
+                                       {"rpds.rpds", load_rpds},
+                                       {"ormsgpack.ormsgpack", load_ormsgpack},
+                                       {"uuid_utils._uuid_utils", load__uuid_utils},
+                                       {"xxhash._xxhash", load__xxhash},
+                                       {0}};
+
 /* Starts Python. Runs in `_initialize`, after the constructors of the C library. */
 __attribute__((constructor(65535))) static void start(void) {
   PyPreConfig before;
@@ -267,6 +299,7 @@ __attribute__((constructor(65535))) static void start(void) {
   check(Py_PreInitialize(&before));
   PyImport_FrozenModules = boot_modules;
   PyImport_AppendInittab("_caxton", create_module);
+  PyImport_ExtendInittab(extensions);
   PyConfig config;
   PyConfig_InitIsolatedConfig(&config);
   config.use_hash_seed = 1; /* A replay must see sets in the same order. */

@@ -1,6 +1,6 @@
-"""Compiles Python's standard library for the interpreter of agents.
+"""Compiles Python's standard library, and the packages that come with it, for the interpreter of agents.
 
-Usage: python3.13 library.py LIB ZONES OUT. ZONES is a folder such as /usr/share/zoneinfo. Writes two files to OUT: frozen.h
+Usage: python3.13 library.py LIB PACKAGES ZONES OUT. ZONES is like /usr/share/zoneinfo. Writes two files to OUT: frozen.h
 has the modules that Python needs before it can import others, and `library` has all others, in the format that
 interpreter.c reads. Runs on the same version of Python as the interpreter, because the format of compiled code changes with
 each version.
@@ -22,7 +22,10 @@ LEFT_OUT = re.compile(
 # Replacements for modules that others import but hardly use.
 ABSENT = {
     "_bz2": ("bz2-codec.py", False),
+    "_interpqueues": ("interpreters.py", False),
+    "_interpreters": ("interpreters.py", False),
     "asyncio": ("asyncio.py", True),
+    "meteorjson": ("meteorjson.py", False),
     "multiprocessing": ("multiprocessing.py", True),
     "multiprocessing.context": ("multiprocessing.py", False),
     "select": ("socket.py", False),
@@ -43,6 +46,9 @@ def code_of(path, name):
     if name in ADDED:
         with open(os.path.join(HERE, ADDED[name]), "rb") as file:
             source += b"\n" + file.read()
+    if name == "_caxton_packages":
+        with open(os.path.join(HERE, "packages", "requirements.txt")) as file:
+            source += f"VERSIONS = {dict(re.findall(r'(?m)^(\S+)==(\S+)', file.read()))}".encode()
     shown = "/lib/" + name.replace(".", "/") + ".py"
     return marshal.dumps(compile(source, shown, "exec", dont_inherit=True, optimize=2))
 
@@ -110,8 +116,9 @@ def write_library(modules, zones, path):
 
 
 def main():
-    lib, zones, out = sys.argv[1:]
-    modules = dict(modules_in(lib))
+    lib, packages, zones, out = sys.argv[1:]
+    modules = dict([*modules_in(lib), *modules_in(packages)])
+    modules["_caxton_packages"] = (os.path.join(HERE, "packages-metadata.py"), False)
     boot = [(name, modules[name]) for name in FROZEN]
     write_frozen([*boot, ("_caxton_boot", (os.path.join(HERE, "boot.py"), False))], os.path.join(out, "frozen.h"))
     for name, (file, is_package) in ABSENT.items():

@@ -111,11 +111,15 @@ function python(): Program {
     .split(/^==== (?=[a-z])/m)
     .slice(1);
   const components = notices.map((notice) => {
-    const [name, version, license] = notice.split(/\s/, 3) as [string, string, string];
+    const [name, version, ...license] = notice.split("\n", 1)[0]!.split(" ") as [
+      string,
+      string,
+      ...string[],
+    ];
     return {
       name,
       version,
-      license,
+      license: license.join(" "),
       purl: `pkg:generic/${name}@${encodeURIComponent(version)}`,
       texts: [notice],
     };

@@ -54,8 +54,8 @@ const interpreter: LoadedModule = {
 };
 const host = sandboxHost("python");
 
-function instantiate(): WasmInstance {
-  const instance = new WasmInstance(interpreter, host.imports);
+function instantiate(module = interpreter): WasmInstance {
+  const instance = new WasmInstance(module, host.imports);
   host.attach(instance);
   instance.begin(FUEL);
   return instance;
@@ -72,7 +72,7 @@ preparing.adapter.prepare!(compiledRuntime);
 const prepared = preparing.image();
 
 /** Does what a deployment does. Throws if the top level fails. */
-function build(program: Program): LoadedModule {
+function build(program: Program, module: LoadedModule): LoadedModule & { isRandom: boolean } {
   const files = typeof program === "string" ? { "agent.py": program } : program;
   const packed = Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! }).map(
     ([path, text]) => `${path} ${Buffer.byteLength(text)}\n${text}`,
@@ -80,23 +80,30 @@ function build(program: Program): LoadedModule {
   host.attach(compiler);
   compiler.begin(FUEL);
   const compiled = compiler.adapter.compile!(Buffer.from(packed.join("")));
-  const instance = instantiate();
+  const instance = instantiate(module);
   instance.restore(prepared);
   instance.adapter.prepare!(compiled);
   const unstarted = instance.image();
   const isRandom = host.drawsRandom(1, () => instance.adapter.start!(Number(FUEL)));
   const { pages, globals } = isRandom ? unstarted : instance.image();
-  return { ...interpreter, template: deltaOf(fresh, pages, globals) };
+  return { ...module, isRandom, template: deltaOf(fresh, pages, globals) };
 }
 
 let seed = 0;
 
 export class PythonActor {
+  /** Whether the top level of the first version drew random numbers, so that each actor runs it again. */
+  readonly drewRandom: boolean;
+  private readonly module: LoadedModule;
   private solo: Solo;
   private version: LoadedModule;
 
-  constructor(program: Program) {
-    this.version = build(program);
+  constructor(program: Program, pages = PAGES) {
+    const module = pages === PAGES ? interpreter.module : largerModule(interpreter, PAGES, pages);
+    this.module = { ...interpreter, module };
+    const version = build(program, this.module);
+    this.version = version;
+    this.drewRandom = version.isRandom;
     this.solo = start(this.version);
   }
 
@@ -124,7 +131,7 @@ export class PythonActor {
     changes: Partial<VariableChanges> = {},
     kind: "variables" | "hooks" = "variables",
   ): VariablesReport {
-    const version = build(program);
+    const version = build(program, this.module);
     const all = { renames: [], drop: [], isRollback: false, ...changes };
     const { request, carried } = splitInstructions(withInstructions(kind, all, this.export(kind)))!;
     const next = start(version);

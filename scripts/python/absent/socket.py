@@ -1,5 +1,11 @@
 """An agent has no sockets. Packages import this module for its constants, and for classes that they extend."""
 
+from enum import IntEnum
+
+# anyio reads their members when it is imported.
+AddressFamily = IntEnum("AddressFamily", {"AF_UNSPEC": 0, "AF_UNIX": 1, "AF_INET": 2, "AF_INET6": 10})
+SocketKind = IntEnum("SocketKind", {"SOCK_STREAM": 1, "SOCK_DGRAM": 2})
+
 error = OSError
 timeout = TimeoutError
 # http.client has it as a default value.
@@ -13,7 +19,7 @@ def __getattr__(name):
         return 0
     if name.endswith("Error"):
         return OSError
-    # A class, such as AddressFamily, or a function.
+    # A class, such as SSLContext, or a function.
     return type(name, (), {}) if name[0].isupper() else create_connection
 
 

@@ -14,3 +14,15 @@ class Popen:
 
 def run(*arguments, **options):
     raise OSError("an agent has no processes")
+
+
+class CalledProcessError(SubprocessError):
+    pass
+
+
+class TimeoutExpired(SubprocessError):
+    pass
+
+
+class CompletedProcess[Output]:
+    pass
