@@ -164,8 +164,8 @@ export default defineConfig({
       rules: { "no-console": "off" },
     },
     {
-      // Tools that load these files look for a default export.
-      files: ["*.config.{ts,js}"],
+      // Tools that load these files look for a default export, and so does the node in a web application.
+      files: ["*.config.{ts,js}", "examples/**/index.ts"],
       rules: { "import/no-default-export": "off" },
     },
     {

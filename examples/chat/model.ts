@@ -8,9 +8,12 @@ export interface Said {
 const INSTRUCTIONS: Said = { role: "system", content: "Answer briefly, in plain text." };
 
 /** Yields the answer as the model writes it. The packages `openai` and `ai` work here too. */
-export async function* wordsOf(messages: readonly Said[], ctx: Context): AsyncGenerator<string> {
+export function wordsOf(messages: readonly Said[], ctx: Context): AsyncGenerator<string> {
+  return ctx.config("model") === undefined ? standIn(messages, ctx) : fromModel(messages, ctx);
+}
+
+async function* fromModel(messages: readonly Said[], ctx: Context): AsyncGenerator<string> {
   const model = ctx.config("model");
-  if (model === undefined) return yield* standIn(messages, ctx);
   const response = await fetch(`${ctx.config("url")!}/chat/completions`, {
     method: "POST",
     headers: { "content-type": "application/json" },

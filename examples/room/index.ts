@@ -44,13 +44,14 @@ export function onSocketMessage(socket: Socket<Person>, message: Message, ctx: C
   const change = changeOf(message);
   if (change["type"] === "person") {
     socket.setData(personOf(socket, change));
-    return announcePeople(ctx);
+    announcePeople(ctx);
+    return;
   }
   const id = textOf(change["id"], NAME_LENGTH_MAX) ?? "";
   const reason = apply(id, change);
-  if (reason !== undefined) return socket.send({ type: "refused", id, reason });
+  if (reason !== undefined) socket.send({ type: "refused", id, reason });
   // The sender gets its own change too, so all pages see all changes in the same order.
-  ctx.sockets.broadcast({ type: "note", id, note: notes.get(id) ?? null, by: socket.id });
+  else ctx.sockets.broadcast({ type: "note", id, note: notes.get(id) ?? null, by: socket.id });
 }
 
 /** Changes a note. Returns the reason if it can't. */
@@ -95,7 +96,7 @@ function changeOf(message: Message): Change {
 }
 
 function textOf(value: unknown, lengthMax: number): string | undefined {
-  return typeof value === "string" ? [...value].slice(0, lengthMax).join("") : undefined;
+  return typeof value === "string" ? Array.from(value).slice(0, lengthMax).join("") : undefined;
 }
 
 function shareOf(value: unknown): number | undefined {
