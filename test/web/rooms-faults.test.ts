@@ -113,7 +113,7 @@ test("three nodes lose and repeat no message while the room's node is killed and
   onTestFinished(() => cluster.dispose());
   const admin = clientOf(cluster.node("a").server);
   await deployRoom(admin, "room", {
-    http: [socketRoute("rooms", { sockets: { resumeMs: 10_000 } })],
+    http: [socketRoute("rooms", { sockets: { resumeMs: 4000 } })],
   });
   const { partitions } = (await admin.cluster.getCluster({})).cluster!;
   const { owner } = partitions[partitionOfReceiver(ACTOR, PARTITIONS)]!;
@@ -129,6 +129,13 @@ test("three nodes lose and repeat no message while the room's node is killed and
   );
   await Guest.join(urls[0]!);
   const plain = await Guest.join(urls[2]!);
+  // The node that this client leaves lives on, and reports the end of its connection later.
+  const proxy = await TcpProxy.start(cluster.node(third).server.restPort);
+  onTestFinished(() => proxy.close());
+  const mover = await Member.join([urlOf(proxy.url.split(":")[1]!), urls[1]!, urls[0]!, urls[2]!]);
+  proxy.disturb({ isCut: true });
+  await until(() => mover.opens === 2);
+  members.push(mover);
 
   const sent = members.map((): string[] => []);
   const acknowledged: Promise<boolean>[] = [];
@@ -165,5 +172,5 @@ test("three nodes lose and repeat no message while the room's node is killed and
   );
   await until(() => plain.got.length > said.length);
   expect(plain.got.slice(1)).toEqual(said);
-  expect([open.length, events.slice(5)]).toEqual([4, [expect.stringMatching(/^close \S+ 1006$/)]]);
+  expect([open.length, events.slice(6)]).toEqual([5, [expect.stringMatching(/^close \S+ 1006$/)]]);
 });

@@ -203,6 +203,19 @@ describe("a room", () => {
     expect([(await member.end()).code, member.resets]).toEqual([4404, 0]);
   });
 
+  test("mends its list of sockets after a rollback has restored an earlier state", async () => {
+    await deployRoom(client, "restored", SPEC);
+    const left = await Member.join(urlOf("restored/rooms/a"));
+    await deployRoom(client, "restored", SPEC, "export const added = 1;");
+    left.room.close();
+    await afterCloses("a", 1, "restored");
+    const later = await Member.join(urlOf("restored/rooms/a"));
+    await client.releases.rollBackAgent({ namespace: "default", name: "restored", restore: true });
+    await until(() => later.resets === 1 && later.opens === 2);
+    expect(await afterCloses("a", 1, "restored")).toContain(`close ${left.room.id!} 1006`);
+    expect((await askRoom(client, "default/restored/a")).open).toEqual([later.room.id]);
+  });
+
   test("lets an agent send to a client, whose subscription gets the message", async () => {
     const events = client.subscribe({ address: "default/room/sender" });
     await events.opened;

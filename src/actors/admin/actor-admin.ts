@@ -40,8 +40,8 @@ export class ActorAdmin implements ActorOperations {
     );
   }
 
-  sockets(partition: number, process = ""): Promise<ListedSocket[]> {
-    return this.partitions.query({ kind: "sockets", partition, process });
+  sockets(partition: number, process = "", allowsStale = false): Promise<ListedSocket[]> {
+    return this.partitions.query({ kind: "sockets", partition, process, allowsStale });
   }
 
   async get(address: string): Promise<ActorInfo> {

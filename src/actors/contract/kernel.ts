@@ -539,7 +539,7 @@ export interface ActorOperations {
   getState(address: string, key: string): Promise<StateEntry>;
   listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>>;
   /** Returns the WebSockets that the actors of a partition list as open, of one process or of all. Wakes no actor. */
-  sockets(partition: number, process?: string): Promise<ListedSocket[]>;
+  sockets(partition: number, process?: string, allowsStale?: boolean): Promise<ListedSocket[]>;
 }
 
 export interface ListedSocket {

@@ -84,6 +84,11 @@ export class SocketSweep extends PeriodicCheck {
     const { actors, outputs } = this.#api.kernel;
     // Shows the owner that this process lives, also if all its sockets wait for their clients.
     if (held.length > 0) await outputs.position(held[0]!.facts.actor);
+    // Spares servers without sockets the storage's confirmation. A node that has lost the partition must close nothing without it.
+    else if ((await actors.sockets(partition, "", true)).length === 0) {
+      this.#sent.delete(partition);
+      return;
+    }
     // The list has all that were connected before the question.
     const connected = held.filter(({ isConnected }) => isConnected);
     const own = `${outputs.holder}.`;
