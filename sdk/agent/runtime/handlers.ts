@@ -139,22 +139,24 @@ export function begin(
           settle(handler, { kind: "failed", error });
         },
       );
-    } else returned(handler, value);
+    } else if (typeof value === "object" || handler.sending !== undefined) returned(handler, value);
+    else handler.outcome = { kind: "returned", value };
   } catch (error) {
     handler.outcome = { kind: "failed", error };
   }
 }
 
 function returned(handler: Handler, value: unknown): void {
-  const isAwaited = web.serving !== undefined && handler.message?.wantsReply === true;
+  const mayBeResponse = web.serving !== undefined && typeof value === "object";
   try {
-    if (isAwaited && !handler.replied && handler.sending === undefined) respond(handler, value);
+    if (mayBeResponse && handler.message?.wantsReply && !handler.replied && !handler.sending)
+      respond(handler, value);
   } catch (error) {
     settle(handler, { kind: "failed", error });
   }
-  const end = (): void => settle(handler, { kind: "returned", value });
-  if (handler.sending === undefined || handler.replied) end();
-  else void handler.sending.then(end);
+  if (handler.sending === undefined || handler.replied)
+    settle(handler, { kind: "returned", value });
+  else void handler.sending.then(() => settle(handler, { kind: "returned", value: undefined }));
 }
 
 /** Begins to send a Response as the reply. Returns false for any other value. */

@@ -4,11 +4,10 @@
  * Owns these bodies until their requests come. An upgrade drops them. The node ends each body, unless the node crashes. So the
  * start of a body drops those that have been idle for long.
  */
-import { FLAG_CLIENT, INFORM } from "../../../src/actors/message/envelope-codes.ts";
+import { INFORM } from "../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_AT_HEADER,
   BODY_BYTES_HEADER,
-  BODY_DIGEST_BYTES,
   BODY_ID_HEADER,
   BODY_PART,
   NO_BODY,
@@ -18,6 +17,7 @@ import { atEnd, type Handler, reply } from "./handlers.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import { type IncomingMessage, ENVELOPE_BYTES_MAX } from "./message.ts";
+import { nodeHeader } from "./requests.ts";
 
 interface Upload {
   /** Has free space for the request's envelope before the body, so that the body is never copied. */
@@ -44,12 +44,11 @@ let hasGarbage = false;
 
 /** Returns the code for a message: `handle`, unless the message is for the kit. Puts a complete body into its request. */
 export function withBody(message: IncomingMessage, handle: Code): Code {
-  if (hasGarbage) host.collectGarbage();
-  hasGarbage = false;
-  // Decodes nothing of most messages.
-  if ((message.flags & FLAG_CLIENT) === 0) return handle;
-  if (!message.hasOwnPerformative && message.contentBytes !== BODY_DIGEST_BYTES) return handle;
-  const id = message.header(BODY_ID_HEADER);
+  if (hasGarbage) {
+    host.collectGarbage();
+    hasGarbage = false;
+  }
+  const id = message.mayBelongToBody ? nodeHeader(message, BODY_ID_HEADER) : undefined;
   if (id === undefined) return handle;
   if (message.performative === BODY_PART) {
     return (handler) => {
@@ -93,7 +92,7 @@ function addPart(id: string, part: IncomingMessage): number {
   upload.seenMs = host.now();
   if (at === upload.received) {
     upload.buffer.set(part.content, ENVELOPE_BYTES_MAX + at);
-    upload.received += part.contentBytes;
+    upload.received += part.content.length;
   }
   return upload.received;
 }

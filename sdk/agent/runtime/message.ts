@@ -18,6 +18,7 @@ import {
   TAG_REPLY_BY,
   TAG_REPLY_WITH,
 } from "../../../src/actors/message/envelope-codes.ts";
+import { BODY_DIGEST_BYTES } from "../../../src/actors/message/large-bodies.ts";
 import { host } from "./host.ts";
 
 const HEADER_BYTES = 32;
@@ -39,7 +40,7 @@ export class IncomingMessage implements Message {
   readonly flags: number;
   private bytes: Uint8Array;
   private known: Layout | undefined;
-  private headerOffsets: readonly number[] | undefined;
+  declare private headerOffsets: readonly number[] | undefined;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
@@ -69,12 +70,8 @@ export class IncomingMessage implements Message {
     // Does not use the layout, because most handlers read only the content. The content is the last part of the
     // message.
     const { bytes } = this;
-    return bytes.subarray(bytes.length - this.contentBytes);
-  }
-
-  get contentBytes(): number {
-    const { bytes } = this;
-    return bytes[20]! | (bytes[21]! << 8) | (bytes[22]! << 16) | (bytes[23]! << 24);
+    const length = bytes[20]! | (bytes[21]! << 8) | (bytes[22]! << 16) | (bytes[23]! << 24);
+    return bytes.subarray(bytes.length - length);
   }
 
   /** Takes the bytes after the first ENVELOPE_BYTES_MAX of `buffer` as the content, and writes the envelope before them. */
@@ -86,9 +83,9 @@ export class IncomingMessage implements Message {
     this.layout.view.setUint32(AT_CONTENT_BYTES, buffer.length - ENVELOPE_BYTES_MAX, true);
   }
 
-  /** True if the performative is none of FIPA-ACL. */
-  get hasOwnPerformative(): boolean {
-    return this.bytes[6] === OTHER;
+  /** Rules out most messages as parts of a large body and as its request, without decoding anything. */
+  get mayBelongToBody(): boolean {
+    return this.bytes[6] === OTHER || this.bytes[AT_CONTENT_BYTES] === BODY_DIGEST_BYTES;
   }
 
   get id(): string {
