@@ -22,3 +22,9 @@ $environment/bin/ruff check --no-cache --config pyproject.toml ../../examples
 for template in ../../examples/*/python; do
   $environment/bin/mypy --cache-dir $environment/cache "$template"
 done
+
+recipe=../../scripts/python
+set -- $recipe/packages/*.py $recipe/packages-metadata.py $recipe/absent/interpreters.py $recipe/absent/meteorjson.py
+$environment/bin/ruff format --check --no-cache --config pyproject.toml "$@"
+$environment/bin/ruff check --no-cache --config pyproject.toml "$@"
+$environment/bin/mypy --cache-dir $environment/cache "$@"

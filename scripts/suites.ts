@@ -144,10 +144,10 @@ const CI: readonly Suite[] = [
   },
   // Installs earlier versions, and waits for servers much of the time.
   { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
-  // Builds the interpreter, which takes nearly all of the budget, unless the machine has it from an earlier run.
+  // Builds the interpreter, with its packages in Rust, which takes most of the budget, unless the machine has it from an earlier run.
   {
     name: "python",
-    budgetS: 540,
+    budgetS: 1000,
     cores: 1,
     prepare: ["nice", "sh", "scripts/cached-python.sh"],
     command: vitest("python"),
