@@ -12,7 +12,7 @@ export async function onMessage(message, ctx) {
   if (query.has("fail")) throw new Error("a private reason");
   if (query.has("stream")) {
     const start = (body) => body.enqueue(new TextEncoder().encode("first"));
-    return new Response(new ReadableStream({ start, pull: () => ctx.sleep(60_000) }));
+    return new Response(new ReadableStream({ start, pull: (body) => ctx.sleep(20_000).then(() => body.close()) }));
   }
   if (query.has("page")) return ctx.reply("<title>page</title>", { contentType: "text/html" });
   if (headers.topic !== undefined) ctx.state.put("published", JSON.stringify(headers));
