@@ -24,6 +24,7 @@ export const BUNDLED: readonly string[] = [
   "typescript",
   "probe-typescript",
   "model-sdks",
+  "ai-chat",
   "hono",
   "hono-streams",
 ];
