@@ -129,6 +129,7 @@ class Collection {
   #follow(name: readonly string[], from: Module): void {
     this.#imported.add(name[0]!);
     for (const module of this.#environment.find(name)) {
+      if (this.#modules.has(module.path)) continue;
       const [needed, own] = [module, from].map((one) => this.#environment.distributionOf(one));
       if (!needed || !own || needed === own || own.requires.has(needed.name)) this.#add(module);
       else if (needed.bytes >= LARGE_BYTES) {

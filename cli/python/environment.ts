@@ -34,6 +34,7 @@ export interface Distribution {
 export class Environment {
   readonly #folder: string;
   readonly #roots: readonly string[];
+  readonly #found = new Map<string, readonly Module[]>();
   readonly #listings = new Map<string, ReadonlySet<string>>();
   /** Keyed by the whole paths of their files. */
   #distributions: Map<string, Distribution> | undefined;
@@ -47,7 +48,14 @@ export class Environment {
    * Returns a module after the packages around it. Ignores names that are no module, such as functions, and packages
    * that the interpreter has.
    */
-  find(name: readonly string[]): Module[] {
+  find(name: readonly string[]): readonly Module[] {
+    const key = name.join(".");
+    const modules = this.#found.get(key) ?? this.#search(name);
+    this.#found.set(key, modules);
+    return modules;
+  }
+
+  #search(name: readonly string[]): readonly Module[] {
     const top = name[0]!;
     const home = this.#home(top);
     if (home !== undefined && isInstalled(home, this.#folder)) {
@@ -56,15 +64,14 @@ export class Environment {
     }
     // As in Python, a module hides those of later folders, but a folder without __init__.py does not.
     const within = home === undefined ? this.#places(top) : [home];
-    return name.flatMap((_, last) => {
-      const path = name.slice(0, last + 1).join("/");
-      const root =
-        within.find((one) => this.#sourceOf(one, path) !== undefined) ??
-        within.find((one) => this.#isCompiled(one, path));
-      if (root === undefined) return [];
-      const end = this.#sourceOf(root, path) ?? ".so";
-      return [{ root, path: path + end, isInstalled: isInstalled(root, this.#folder) }];
-    });
+    const around = name.length > 1 ? this.find(name.slice(0, -1)) : [];
+    const path = name.join("/");
+    const root =
+      within.find((one) => this.#sourceOf(one, path) !== undefined) ??
+      within.find((one) => this.#isCompiled(one, path));
+    if (root === undefined) return around;
+    const end = this.#sourceOf(root, path) ?? ".so";
+    return [...around, { root, path: path + end, isInstalled: isInstalled(root, this.#folder) }];
   }
 
   /** Returns true if the agent gets the interpreter's package of this name. pydantic 1 needs no compiled code. */
