@@ -1,5 +1,6 @@
 """Makes modules of the standard library use the host: output becomes log lines, and random numbers differ in each actor."""
 
+import asyncio
 import builtins
 import errno
 import io
@@ -117,6 +118,8 @@ def install():
     for name in ("listdir", "lstat", "mkdir", "open", "readlink", "remove", "rename", "scandir", "stat", "unlink"):
         setattr(os, name, _find_no_file)
     time.sleep = threading.Condition.wait = threading.Thread.start = _wait
+    # An agent has one loop, which always runs. LangGraph sets it again.
+    asyncio.set_event_loop = lambda loop: None
     sys.stdout = _output(_INFO)
     sys.stderr = _output(_ERROR)
     logging.basicConfig(level=logging.DEBUG, handlers=[_Handler()])
