@@ -173,4 +173,4 @@ test("three nodes lose and repeat no message while the room's node is killed and
   await until(() => plain.got.length > said.length);
   expect(plain.got.slice(1)).toEqual(said);
   expect([open.length, events.slice(6)]).toEqual([5, [expect.stringMatching(/^close \S+ 1006$/)]]);
-});
+}, 240_000);

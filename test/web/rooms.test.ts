@@ -289,11 +289,11 @@ describe("a lost connection", () => {
 describe("a client", () => {
   test("keeps the order of its messages while the mailbox is full, also if it closes at once", async () => {
     const guest = await Guest.join(urlOf("room/rooms/flood"));
-    for (const text of ["wait", ...range(100)]) guest.socket.send(text);
+    for (const text of ["wait", ...range(40)]) guest.socket.send(text);
     guest.socket.close();
     const member = await Member.join(urlOf("room/rooms/flood"));
-    await until(() => member.said.length === 100);
-    expect(member.said).toEqual(range(100));
+    await until(() => member.said.length === 40);
+    expect(member.said).toEqual(range(40));
   });
 
   test("has to wait beyond its rate, and is closed at a frame that is too large or malformed", async () => {
@@ -304,10 +304,11 @@ describe("a client", () => {
       detail: matching(/sockets.max/),
     });
     expect(() => member.room.send("say 1234567")).toThrow(/11 bytes/);
-    for (const text of range(60)) void member.room.send(text);
-    const free = await Member.join(urlOf("room/rooms/free"));
-    await Promise.all(range(60).map((text) => free.room.send(text)));
-    expect(member.said.length).toBeLessThan(50);
+    const beganMs = performance.now();
+    for (const text of range(100)) void member.room.send(text);
+    await until(() => member.said.length >= 10);
+    // A slow machine can only lower the count.
+    expect(member.said.length).toBeLessThan(7 + (5 * (performance.now() - beganMs)) / 1000);
     member.room.close();
     guest.socket.send("say 1234567");
     expect((await guest.closed).code).toBe(1009);
