@@ -1,0 +1,93 @@
+/** Models of pydantic 2 as the content of messages, and in variables that a deployment carries. */
+import { expect, test } from "vitest";
+import { actorAfter, PythonActor, rename } from "./guest.ts";
+
+/** Returns an actor with enough memory for pydantic that has run these statements. */
+function largeActorAfter(code: string, ...lines: string[]): PythonActor {
+  const actor = new PythonActor(code, 512);
+  actor.run(...lines, "0");
+  return actor;
+}
+
+const program = (fields: string, more = ""): string => `
+from datetime import datetime
+from decimal import Decimal
+from enum import Enum
+import pydantic
+from pydantic import BaseModel, ConfigDict, Field, HttpUrl, PrivateAttr, RootModel, TypeAdapter
+
+class Role(Enum):
+    USER = "user"
+
+class Message(BaseModel):
+    ${fields.replaceAll("; ", "\n    ")}
+
+class Page[T](BaseModel):
+    items: list[T]
+
+class Source(BaseModel, frozen=True):
+    url: HttpUrl
+    at: datetime
+    price: Decimal
+    role: Role = Field(Role.USER, alias="from")
+
+history: list[Message] = []
+pages = []
+${more}
+`;
+
+test("models keep their data, and get new fields and private attributes", () => {
+  const source = `Source(url="https://example.org/", at="2030-01-02T03:04:05+02:00", price="1.50")`;
+  const dataclass = (more: string) =>
+    `@pydantic.dataclasses.dataclass\nclass Line:\n n: int\n${more}`;
+  const settings = (model: string) =>
+    `class Settings(BaseModel):\n model: str = "${model}"\n used: int = 0\nsettings = Settings()\nadapter = TypeAdapter(list[Message])\n`;
+  const actor = largeActorAfter(
+    program("text: str; _reads: int = 0", settings("old") + dataclass("")),
+    `history.append(Message(text="tea")); history[0]._reads = 2; settings.used += 1`,
+    `pages.extend([Page[Message](items=history), {${source}}, RootModel[list[int]]([1]), Line(1)])`,
+    "adapter.dump_json(history)",
+  );
+  const fields =
+    "role: Role = Role.USER; text: str; tags: list[str] = Field(default_factory=list); _reads: int = 0; _seen: set = PrivateAttr(default_factory=set)";
+  const next = program(fields, settings("new") + dataclass(" m: int = Field(default=5)"));
+  expect(actor.upgrade(next)).toMatchObject({ lost: [], notes: [] });
+  expect(actor.run("adapter.dump_json(history), history[0]._reads, history[0]._seen")).toBe(
+    `(b'[{"role":"user","text":"tea","tags":[]}]', 2, set())`,
+  );
+  expect(actor.run("settings, pages[2].root, pages[3]")).toBe(
+    "(Settings(model='new', used=1), [1], Line(n=1, m=5))",
+  );
+  const checks = `type(pages[0]) is Page[Message], pages[0].items[0] is history[0], ${source} in pages[1]`;
+  expect(actor.run(checks)).toBe("(True, True, True)");
+  const content = "encoded({'sources': pages[1], 'line': pages[3]})[1].decode()";
+  expect(JSON.parse(actor.run("from caxton.draft import encoded", content).slice(1, -1))).toEqual({
+    sources: [
+      { url: "https://example.org/", at: "2030-01-02T03:04:05+02:00", price: "1.50", from: "user" },
+    ],
+    line: { n: 1, m: 5 },
+  });
+});
+
+test("a field of a model that is gone or has no default is refused, and can be renamed", () => {
+  const actor = largeActorAfter(program("text: str"), `history.append(Message(text="tea"))`);
+  expect(actor.upgrade(program("words: str")).lost).toMatchObject([
+    { name: "Message.text", reason: "gone" },
+    { detail: expect.stringContaining("lacks the new field words") as string },
+  ]);
+  actor.upgrade(program("words: str"), rename("Message.text", "Message.words"));
+  expect(actor.run("history[0].model_dump(exclude_unset=True)")).toBe("{'words': 'tea'}");
+});
+
+test("is_interrupted looks through causes and groups, also if they form a cycle", () => {
+  const actor = actorAfter(`
+from caxton import AskError, is_interrupted
+
+def wrapped(code):
+    inner, outer = OSError(), ValueError()
+    inner.__context__, inner.__cause__, outer.__cause__ = AskError(code, ""), outer, inner
+    return ExceptionGroup("", [KeyError(), outer])
+`);
+  const codes = '("OUTCOME_UNKNOWN", "EGRESS_DENIED")';
+  expect(actor.run(`[is_interrupted(wrapped(code)) for code in ${codes}]`)).toBe("[True, False]");
+});
