@@ -40,10 +40,11 @@ def _fail(error):
 
 
 def _is_asgi(app: object) -> bool:
-    """Whether the value takes `scope` and two more arguments. Agents have other values with the name app too."""
+    """Whether the value takes (scope, receive, send). Agents have other values with the name app too."""
     function = app if inspect.isroutine(app) else type(app).__call__
     code = getattr(function, "__code__", None)
-    return code is not None and code.co_varnames[: code.co_argcount][-3:-2] == ("scope",)
+    names = () if code is None else code.co_varnames[: code.co_argcount]
+    return [name.lstrip("_") for name in names[-3:]] == ["scope", "receive", "send"]
 
 
 def _start(_):

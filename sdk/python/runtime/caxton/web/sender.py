@@ -66,6 +66,7 @@ class Sender:
         self._request: dict[str, str] = handler.message._web_headers
         # None if the caller can only get a whole reply.
         self._stream_ms = self._request.get("http-stream-ms")
+        self._is_streamed = self._stream_ms is not None and self._request.get("http-method") != "HEAD"
         self._turn_bytes_max = int(self._request.get("http-part-bytes", _TURN_BYTES_MAX))
         # Status, headers and content type, until they are sent.
         self._head: dict[str, Any] | None = None
@@ -82,9 +83,12 @@ class Sender:
             await produce()
         except asyncio.CancelledError:
             if not self._has_expired or self._task.uncancel() > 0:
+                self._stop()
                 raise
         except Exception:
-            if self.status is not None and self._stream_ms is not None and not self.ended.is_set():
+            if self.status is not None and self._is_streamed and not self.ended.is_set():
+                self.flush()
+                self._stop()
                 # A failed turn is undone with its parts, and repeated if it has read the clock. The next one does neither.
                 await _next_turn()
             raise
@@ -124,7 +128,8 @@ class Sender:
     def flush(self) -> None:
         if self._stream_ms is None or self.ended.is_set() or self._handler.task is None:
             return
-        if self._request.get("http-method") == "HEAD":
+        if not self._is_streamed:
+            # The caller of HEAD needs no more than the head.
             self._buffer.clear()
             self._expire()
             return
@@ -146,6 +151,9 @@ class Sender:
             self.flush()
             expired = {"http-stream-ms": self._stream_ms} if self._has_expired else {}
             handlers.reply(self._handler, b"", {"headers": {_RESUME: self._handler.message.reply_with, **expired}})
+        self._stop()
+
+    def _stop(self) -> None:
         self._buffer.clear()
         if self._deadline is not None:
             self._deadline.cancel()
