@@ -28,8 +28,11 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
 echo "chromium: fetching the packages of the distribution" >&2
-# shellcheck source=/dev/null
-sources_for "$(. /etc/os-release && echo "${VERSION_CODENAME:-}")" deb
+# All sources of the machine count, because the current Chromium is among the security updates.
+mkdir -p "$work/sources" "$work/lists/partial" "$work/state" "$work/cache/archives/partial"
+for list in /etc/apt/sources.list /etc/apt/sources.list.d/*; do
+  [ ! -r "$list" ] || cp "$list" "$work/sources"
+done
 apt_here apt-get update
 # This also downloads the libraries that the machine lacks.
 apt_here apt-get install --download-only --reinstall --no-install-recommends --yes \
