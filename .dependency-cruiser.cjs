@@ -174,7 +174,7 @@ module.exports = {
   options: {
     doNotFollow: { path: "node_modules" },
     exclude: {
-      path: "^(bench/agents|sdk/client-ts/dist|sdk/agent/templates|test/agents/fixtures|examples/[^/]+/[^/]+/|examples/cart/)",
+      path: "^(bench/agents|sdk/client-ts/dist|sdk/agent/templates|test/agents/fixtures|examples/[^/]+/[^/]+/|examples/(cart|chat|room|webhook|workflow)/)",
     },
     tsConfig: { fileName: "tsconfig.json" },
     tsPreCompilationDeps: true,
