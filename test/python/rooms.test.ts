@@ -47,7 +47,7 @@ test("a room in Python sends to one socket and to all, and hides them from its s
   const { ada, grace } = await pair("talk");
   await grace.room.send(Uint8Array.of(1, 2, 3));
   await grace.room.send("tea");
-  expect([...(await grace.next())]).toEqual([3, 2, 1]);
+  expect(await grace.next()).toEqual(Uint8Array.of(3, 2, 1));
   expect([await ada.next(), await grace.next()]).toEqual(Array(2).fill("first 1 grace: tea"));
   expect(await factsOf("talk")).toEqual({ keys: [], sockets: 2 });
 });

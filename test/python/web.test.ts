@@ -1,5 +1,6 @@
 /** Agents in Python that answer HTTP requests, with FastAPI and without a framework. */
 import { createHash, randomBytes } from "node:crypto";
+import { text as readText } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../support/until.ts";
 import { installedPackages } from "./installed-packages.ts";
@@ -178,7 +179,7 @@ describe("an app of FastAPI", () => {
     const refusal = await new Promise<AsyncIterable<Buffer>>((resolve) => {
       socket.once("unexpected-response", (_, response) => resolve(response));
     });
-    expect(String(Buffer.concat(await Array.fromAsync(refusal)))).toContain("write on_open");
+    expect(await readText(refusal)).toContain("write on_open");
   });
 
   test("streams more chunks than a turn takes, and is cancelled after streamMs", async () => {
