@@ -6,7 +6,7 @@
  * 2: frame 5 and checkpoint 8
  * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
  * 4: checkpoint 10; roles, grants, namespaces and quotas
- * 5: responses that stream, WebSockets, and the keys of manifests for browsers
+ * 5: responses that stream, WebSockets, and the keys of manifests for browsers; libraries of agents in Python
  */
 import { CaxtonError } from "./errors.ts";
 

@@ -10,6 +10,7 @@ const TEXTS_LENGTH_MAX = 1024 * 1024;
 /** Names for all files of the runtime, and of packages. Their texts are left out. */
 const RUNTIME = "runtime of Caxton";
 const PACKAGES = "code of packages";
+const LIBRARY = "packages and data files";
 /** Matches the comment that the bundler writes before the code of each file. */
 const FILE_COMMENT = /^ {2}\/\/ (.+\.(?:[cm]?[jt]sx?|json)|caxton:\S+)\n/m;
 
@@ -32,7 +33,7 @@ export function differences(before: Compared, after: Compared): Difference[] {
     const texts = { before: old.get(name) ?? "", after: fresh.get(name) ?? "" };
     if (texts.before === texts.after) continue;
     const length = texts.before.length + texts.after.length;
-    const isShown = name !== RUNTIME && name !== PACKAGES && length <= left;
+    const isShown = ![RUNTIME, PACKAGES, LIBRARY].includes(name) && length <= left;
     if (isShown) left -= length;
     found.push({ name, ...(isShown ? texts : { before: "", after: "" }) });
   }
@@ -87,7 +88,10 @@ function packedFiles(program: Buffer): Map<string, string> {
     const [, path, length] = /^(.*) (\d+)\n$/s.exec(program.toString("utf8", at, start)) ?? [];
     if (path === undefined) break;
     at = start + Number(length);
-    append(files, path.startsWith("caxton/") ? RUNTIME : path, program.toString("utf8", start, at));
+    // The reader of the library ends with a hash of its files.
+    const name =
+      path === "caxton/library.py" ? LIBRARY : path.startsWith("caxton/") ? RUNTIME : path;
+    append(files, name, program.toString("utf8", start, at));
   }
   return files;
 }

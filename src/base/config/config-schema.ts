@@ -126,7 +126,7 @@ const limitsSchema = z
       KIB,
       128 * MIB,
       48 * MIB,
-      "Size of a program in TypeScript or Python, with its packages. Every actor has it in memory.",
+      "Size of a program in TypeScript or Python, with its packages. In TypeScript, every actor has it in memory.",
     ),
     buildsMax: count(1, 64, 2, "Deployments that are built at the same time. Others wait."),
     buildCpuMsMax: count(
