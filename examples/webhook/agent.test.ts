@@ -17,7 +17,7 @@ test("follows signed events in any order, also after a crash", async (t) => {
   await node.deploy(".", { name: "webhook" });
 
   async function deliver(number: number, state: string, day: number, secret = SECRET) {
-    const issue = { number, title: `Issue ${number}`, state, updated_at: `2030-01-0${day}` };
+    const issue = { number, title: `Title ${number}`, state, updated_at: `2030-01-0${day}` };
     const body = JSON.stringify({ action: state === "open" ? "opened" : "closed", issue });
     const headers = {
       "x-github-event": "issues",
@@ -34,5 +34,5 @@ test("follows signed events in any order, also after a crash", async (t) => {
   await node.restart();
   assert.equal(await (await deliver(2, "open", 2)).text(), "outdated\n");
   const open: unknown = await (await node.fetch(`${AGENT}/issues/shop`)).json();
-  assert.deepEqual(open, [{ number: 1, title: "Issue 1" }]);
+  assert.deepEqual(open, [{ number: 1, title: "Title 1" }]);
 });

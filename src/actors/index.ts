@@ -18,7 +18,16 @@ export {
   USER,
   streamMsOf,
 } from "./agent/http-routes.ts";
-export * from "./message/large-bodies.ts";
+export {
+  BODY_AT_HEADER,
+  BODY_BYTES_HEADER,
+  BODY_ID_HEADER,
+  BODY_PART,
+  LARGE_BODIES_FEATURE,
+  NO_BODY,
+  PART_BYTES_DEFAULT,
+  PART_BYTES_HEADER,
+} from "./message/large-bodies.ts";
 export { PAGE_BYTES } from "./wasm/instance.ts";
 export { compileNamespace, namespaceText } from "./agent/namespace.ts";
 export type { AgentRefusal } from "./message/agent-refusal.ts";
@@ -61,8 +70,28 @@ export type { Message } from "./message/message.ts";
 export type { AgentCounts, Distribution } from "./contract/counts.ts";
 export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
-export * from "./message/web-headers.ts";
-export * from "./message/socket-headers.ts";
+export {
+  RESUME_HEADER,
+  SOCKET_PREFIX,
+  STATUS_HEADER,
+  STREAM_MS_HEADER,
+  STREAM_PREFIX,
+} from "./message/web-headers.ts";
+export {
+  CLOSE_REASON_BYTES_MAX,
+  SOCKET_CODE_HEADER,
+  SOCKET_EVENT_HEADER,
+  SOCKET_EXCEPT_HEADER,
+  SOCKET_HEADER,
+  SOCKET_HOLDER_HEADER,
+  SOCKET_KEY_PREFIX,
+  SOCKET_NUMBER_HEADER,
+  SOCKET_OPENED,
+  SOCKET_REASON_HEADER,
+  SOCKET_UNKNOWN,
+  isAgentCloseCode,
+  type SocketEvent,
+} from "./message/socket-headers.ts";
 export { SOCKET_LIMITS, type SocketLimits } from "./agent/socket-routes.ts";
 export { holderIn } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";

@@ -11,6 +11,7 @@ const CUSTOMARY = new Set([
   "__init__.py",
   "CHANGELOG.md",
   "Dockerfile",
+  "Cargo.lock",
   "Chart.yaml",
   "NOTES.txt",
   "_helpers.tpl",
@@ -22,7 +23,9 @@ function isTidy(path: string): boolean {
   // protoc wants snake_case, and what is generated from it follows.
   if (path.startsWith("proto/") || path.startsWith("src/gen/")) return /^[a-z0-9_.]+$/.test(name);
   // Modules of Python, files of Go and classes of Java are named as their tools want.
-  if (/^(sdk\/client-|test\/clients\/drivers\/)(python|go|java)\//.test(path)) {
+  if (
+    /^(sdk\/client-|test\/clients\/drivers\/)(python|go|java)\/|^sdk\/python\/runtime\//.test(path)
+  ) {
     return /^[\w./-]+$/.test(path);
   }
   return (

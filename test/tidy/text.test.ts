@@ -4,7 +4,7 @@ import { isText, listFiles, readText } from "./files.ts";
 /** One letter of each word is in brackets, so that this list does not match itself. */
 const BANNED: readonly { readonly pattern: RegExp; readonly why: string }[] = [
   { pattern: /\/(wor[k]|far[m])\//, why: "a path of one machine" },
-  { pattern: /\.\.\/share[d]\b|\.librar[y]\b/, why: "a folder outside the repository" },
+  { pattern: /\.\.\/share[d]\b|\.librar[y]\//, why: "a folder outside the repository" },
   {
     pattern: /https?:\/\/\S*(registr[y]|prox[y]|pyp[i]|debia[n])/,
     why: "a package host",
