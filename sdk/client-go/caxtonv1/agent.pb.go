@@ -402,7 +402,10 @@ type SourceBundle struct {
 	Files map[string]string `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For Python: the author's own files, whose variables an upgrade carries. The others belong to packages. Without it,
 	// the server guesses.
-	OwnFiles      *FileList `protobuf:"bytes,3,opt,name=own_files,json=ownFiles,proto3,oneof" json:"own_files,omitempty"`
+	OwnFiles *FileList `protobuf:"bytes,3,opt,name=own_files,json=ownFiles,proto3,oneof" json:"own_files,omitempty"`
+	// For Python: more files by their paths, which the program can read, such as data and metadata of packages. Modules among
+	// them are compiled when they are imported. Ignored while the cluster version is below 5.
+	DataFiles     *FileContents `protobuf:"bytes,4,opt,name=data_files,json=dataFiles,proto3,oneof" json:"data_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -458,6 +461,57 @@ func (x *SourceBundle) GetOwnFiles() *FileList {
 	return nil
 }
 
+func (x *SourceBundle) GetDataFiles() *FileContents {
+	if x != nil {
+		return x.DataFiles
+	}
+	return nil
+}
+
+type FileContents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         map[string][]byte      `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileContents) Reset() {
+	*x = FileContents{}
+	mi := &file_caxton_v1_agent_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileContents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileContents) ProtoMessage() {}
+
+func (x *FileContents) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_agent_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileContents.ProtoReflect.Descriptor instead.
+func (*FileContents) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FileContents) GetFiles() map[string][]byte {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 type FileList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Paths         []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
@@ -467,7 +521,7 @@ type FileList struct {
 
 func (x *FileList) Reset() {
 	*x = FileList{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[2]
+	mi := &file_caxton_v1_agent_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +533,7 @@ func (x *FileList) String() string {
 func (*FileList) ProtoMessage() {}
 
 func (x *FileList) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[2]
+	mi := &file_caxton_v1_agent_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +546,7 @@ func (x *FileList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileList.ProtoReflect.Descriptor instead.
 func (*FileList) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{2}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FileList) GetPaths() []string {
@@ -521,14 +575,16 @@ type DeployAgentResponse struct {
 	// Set while this version is being rolled out. `agent` then has its version and manifest.
 	Rollout *Rollout `protobuf:"bytes,9,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	// Only in a dry run: how the version differs from the newest one of the agent.
-	Differences   []*Difference `protobuf:"bytes,10,rep,name=differences,proto3" json:"differences,omitempty"`
+	Differences []*Difference `protobuf:"bytes,10,rep,name=differences,proto3" json:"differences,omitempty"`
+	// The URL below which this node serves the routes of the agent. Empty if it has none.
+	Url           string `protobuf:"bytes,11,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeployAgentResponse) Reset() {
 	*x = DeployAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[3]
+	mi := &file_caxton_v1_agent_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +596,7 @@ func (x *DeployAgentResponse) String() string {
 func (*DeployAgentResponse) ProtoMessage() {}
 
 func (x *DeployAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[3]
+	mi := &file_caxton_v1_agent_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +609,7 @@ func (x *DeployAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployAgentResponse.ProtoReflect.Descriptor instead.
 func (*DeployAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{3}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeployAgentResponse) GetAgent() *Agent {
@@ -626,6 +682,13 @@ func (x *DeployAgentResponse) GetDifferences() []*Difference {
 	return nil
 }
 
+func (x *DeployAgentResponse) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 // Both texts are empty for packages, for the runtime, and for files after the first megabyte.
 type Difference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -640,7 +703,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[4]
+	mi := &file_caxton_v1_agent_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +715,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[4]
+	mi := &file_caxton_v1_agent_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +728,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{4}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Difference) GetName() string {
@@ -711,7 +774,7 @@ type UpgradePreview struct {
 
 func (x *UpgradePreview) Reset() {
 	*x = UpgradePreview{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[5]
+	mi := &file_caxton_v1_agent_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +786,7 @@ func (x *UpgradePreview) String() string {
 func (*UpgradePreview) ProtoMessage() {}
 
 func (x *UpgradePreview) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[5]
+	mi := &file_caxton_v1_agent_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +799,7 @@ func (x *UpgradePreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradePreview.ProtoReflect.Descriptor instead.
 func (*UpgradePreview) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{5}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpgradePreview) GetActorsTried() uint32 {
@@ -799,7 +862,7 @@ type UpgradeNote struct {
 
 func (x *UpgradeNote) Reset() {
 	*x = UpgradeNote{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[6]
+	mi := &file_caxton_v1_agent_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +874,7 @@ func (x *UpgradeNote) String() string {
 func (*UpgradeNote) ProtoMessage() {}
 
 func (x *UpgradeNote) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[6]
+	mi := &file_caxton_v1_agent_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +887,7 @@ func (x *UpgradeNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeNote.ProtoReflect.Descriptor instead.
 func (*UpgradeNote) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UpgradeNote) GetName() string {
@@ -855,7 +918,7 @@ type DeployStage struct {
 
 func (x *DeployStage) Reset() {
 	*x = DeployStage{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[7]
+	mi := &file_caxton_v1_agent_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +930,7 @@ func (x *DeployStage) String() string {
 func (*DeployStage) ProtoMessage() {}
 
 func (x *DeployStage) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[7]
+	mi := &file_caxton_v1_agent_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +943,7 @@ func (x *DeployStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployStage.ProtoReflect.Descriptor instead.
 func (*DeployStage) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeployStage) GetStage() DeployStageName {
@@ -946,7 +1009,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[8]
+	mi := &file_caxton_v1_agent_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1021,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[8]
+	mi := &file_caxton_v1_agent_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1034,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Agent) GetNamespace() string {
@@ -1093,7 +1156,7 @@ type OutdatedActors struct {
 
 func (x *OutdatedActors) Reset() {
 	*x = OutdatedActors{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[9]
+	mi := &file_caxton_v1_agent_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1168,7 @@ func (x *OutdatedActors) String() string {
 func (*OutdatedActors) ProtoMessage() {}
 
 func (x *OutdatedActors) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[9]
+	mi := &file_caxton_v1_agent_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1181,7 @@ func (x *OutdatedActors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutdatedActors.ProtoReflect.Descriptor instead.
 func (*OutdatedActors) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OutdatedActors) GetVersion() string {
@@ -1181,7 +1244,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[10]
+	mi := &file_caxton_v1_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1256,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[10]
+	mi := &file_caxton_v1_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1269,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Manifest) GetDescription() string {
@@ -1328,13 +1391,18 @@ type HttpRoute struct {
 	BodyBytesMax    int64  `protobuf:"varint,7,opt,name=body_bytes_max,json=bodyBytesMax,proto3" json:"body_bytes_max,omitempty"`
 	TimeoutMs       int64  `protobuf:"varint,8,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	RequestsMax     uint32 `protobuf:"varint,9,opt,name=requests_max,json=requestsMax,proto3" json:"requests_max,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether the route is for end users, and the issuers whose tokens it takes.
+	Users   bool     `protobuf:"varint,10,opt,name=users,proto3" json:"users,omitempty"`
+	Issuers []string `protobuf:"bytes,11,rep,name=issuers,proto3" json:"issuers,omitempty"`
+	// Origins of the other web pages that may call the route.
+	Origins       []string `protobuf:"bytes,12,rep,name=origins,proto3" json:"origins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HttpRoute) Reset() {
 	*x = HttpRoute{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[11]
+	mi := &file_caxton_v1_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1414,7 @@ func (x *HttpRoute) String() string {
 func (*HttpRoute) ProtoMessage() {}
 
 func (x *HttpRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[11]
+	mi := &file_caxton_v1_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1427,7 @@ func (x *HttpRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HttpRoute.ProtoReflect.Descriptor instead.
 func (*HttpRoute) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HttpRoute) GetMethod() string {
@@ -1425,6 +1493,27 @@ func (x *HttpRoute) GetRequestsMax() uint32 {
 	return 0
 }
 
+func (x *HttpRoute) GetUsers() bool {
+	if x != nil {
+		return x.Users
+	}
+	return false
+}
+
+func (x *HttpRoute) GetIssuers() []string {
+	if x != nil {
+		return x.Issuers
+	}
+	return nil
+}
+
+func (x *HttpRoute) GetOrigins() []string {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
 type EgressRule struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Host    string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
@@ -1442,7 +1531,7 @@ type EgressRule struct {
 
 func (x *EgressRule) Reset() {
 	*x = EgressRule{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[12]
+	mi := &file_caxton_v1_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1543,7 @@ func (x *EgressRule) String() string {
 func (*EgressRule) ProtoMessage() {}
 
 func (x *EgressRule) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[12]
+	mi := &file_caxton_v1_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1556,7 @@ func (x *EgressRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EgressRule.ProtoReflect.Descriptor instead.
 func (*EgressRule) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EgressRule) GetHost() string {
@@ -1535,7 +1624,7 @@ type Tool struct {
 
 func (x *Tool) Reset() {
 	*x = Tool{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	mi := &file_caxton_v1_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1636,7 @@ func (x *Tool) String() string {
 func (*Tool) ProtoMessage() {}
 
 func (x *Tool) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	mi := &file_caxton_v1_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1649,7 @@ func (x *Tool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tool.ProtoReflect.Descriptor instead.
 func (*Tool) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Tool) GetName() string {
@@ -1609,7 +1698,7 @@ type Backoff struct {
 
 func (x *Backoff) Reset() {
 	*x = Backoff{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[14]
+	mi := &file_caxton_v1_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1710,7 @@ func (x *Backoff) String() string {
 func (*Backoff) ProtoMessage() {}
 
 func (x *Backoff) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[14]
+	mi := &file_caxton_v1_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1723,7 @@ func (x *Backoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backoff.ProtoReflect.Descriptor instead.
 func (*Backoff) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Backoff) GetInitialMs() int64 {
@@ -1669,7 +1758,7 @@ type Supervision struct {
 
 func (x *Supervision) Reset() {
 	*x = Supervision{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[15]
+	mi := &file_caxton_v1_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1770,7 @@ func (x *Supervision) String() string {
 func (*Supervision) ProtoMessage() {}
 
 func (x *Supervision) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[15]
+	mi := &file_caxton_v1_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1783,7 @@ func (x *Supervision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Supervision.ProtoReflect.Descriptor instead.
 func (*Supervision) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Supervision) GetRestartsMax() uint32 {
@@ -1731,7 +1820,7 @@ type SupervisionGroup struct {
 
 func (x *SupervisionGroup) Reset() {
 	*x = SupervisionGroup{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[16]
+	mi := &file_caxton_v1_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1832,7 @@ func (x *SupervisionGroup) String() string {
 func (*SupervisionGroup) ProtoMessage() {}
 
 func (x *SupervisionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[16]
+	mi := &file_caxton_v1_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1845,7 @@ func (x *SupervisionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupervisionGroup.ProtoReflect.Descriptor instead.
 func (*SupervisionGroup) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SupervisionGroup) GetName() string {
@@ -1790,7 +1879,7 @@ type ListAgentsRequest struct {
 
 func (x *ListAgentsRequest) Reset() {
 	*x = ListAgentsRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[17]
+	mi := &file_caxton_v1_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1891,7 @@ func (x *ListAgentsRequest) String() string {
 func (*ListAgentsRequest) ProtoMessage() {}
 
 func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[17]
+	mi := &file_caxton_v1_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1904,7 @@ func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListAgentsRequest) GetNamespace() string {
@@ -1834,7 +1923,7 @@ type ListAgentsResponse struct {
 
 func (x *ListAgentsResponse) Reset() {
 	*x = ListAgentsResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[18]
+	mi := &file_caxton_v1_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1935,7 @@ func (x *ListAgentsResponse) String() string {
 func (*ListAgentsResponse) ProtoMessage() {}
 
 func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[18]
+	mi := &file_caxton_v1_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1948,7 @@ func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListAgentsResponse) GetAgents() []*Agent {
@@ -1879,7 +1968,7 @@ type GetAgentRequest struct {
 
 func (x *GetAgentRequest) Reset() {
 	*x = GetAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[19]
+	mi := &file_caxton_v1_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +1980,7 @@ func (x *GetAgentRequest) String() string {
 func (*GetAgentRequest) ProtoMessage() {}
 
 func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[19]
+	mi := &file_caxton_v1_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +1993,7 @@ func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentRequest.ProtoReflect.Descriptor instead.
 func (*GetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetAgentRequest) GetNamespace() string {
@@ -1925,14 +2014,16 @@ type GetAgentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// What its actors use, beside its quota.
-	Use           []*QuotaUse `protobuf:"bytes,2,rep,name=use,proto3" json:"use,omitempty"`
+	Use []*QuotaUse `protobuf:"bytes,2,rep,name=use,proto3" json:"use,omitempty"`
+	// The URL below which this node serves the routes of the agent. Empty if it has none.
+	Url           string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetAgentResponse) Reset() {
 	*x = GetAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[20]
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2035,7 @@ func (x *GetAgentResponse) String() string {
 func (*GetAgentResponse) ProtoMessage() {}
 
 func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[20]
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2048,7 @@ func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentResponse.ProtoReflect.Descriptor instead.
 func (*GetAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{20}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetAgentResponse) GetAgent() *Agent {
@@ -1974,6 +2065,13 @@ func (x *GetAgentResponse) GetUse() []*QuotaUse {
 	return nil
 }
 
+func (x *GetAgentResponse) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 type DeleteAgentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1984,7 +2082,7 @@ type DeleteAgentRequest struct {
 
 func (x *DeleteAgentRequest) Reset() {
 	*x = DeleteAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2094,7 @@ func (x *DeleteAgentRequest) String() string {
 func (*DeleteAgentRequest) ProtoMessage() {}
 
 func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2107,7 @@ func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteAgentRequest) GetNamespace() string {
@@ -2034,7 +2132,7 @@ type DeleteAgentResponse struct {
 
 func (x *DeleteAgentResponse) Reset() {
 	*x = DeleteAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2144,7 @@ func (x *DeleteAgentResponse) String() string {
 func (*DeleteAgentResponse) ProtoMessage() {}
 
 func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2157,7 @@ func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
 }
 
 type SuspendAgentRequest struct {
@@ -2074,7 +2172,7 @@ type SuspendAgentRequest struct {
 
 func (x *SuspendAgentRequest) Reset() {
 	*x = SuspendAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2184,7 @@ func (x *SuspendAgentRequest) String() string {
 func (*SuspendAgentRequest) ProtoMessage() {}
 
 func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2197,7 @@ func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentRequest.ProtoReflect.Descriptor instead.
 func (*SuspendAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SuspendAgentRequest) GetNamespace() string {
@@ -2132,7 +2230,7 @@ type SuspendAgentResponse struct {
 
 func (x *SuspendAgentResponse) Reset() {
 	*x = SuspendAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2242,7 @@ func (x *SuspendAgentResponse) String() string {
 func (*SuspendAgentResponse) ProtoMessage() {}
 
 func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2255,7 @@ func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentResponse.ProtoReflect.Descriptor instead.
 func (*SuspendAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SuspendAgentResponse) GetAgent() *Agent {
@@ -2177,7 +2275,7 @@ type ResumeAgentRequest struct {
 
 func (x *ResumeAgentRequest) Reset() {
 	*x = ResumeAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2287,7 @@ func (x *ResumeAgentRequest) String() string {
 func (*ResumeAgentRequest) ProtoMessage() {}
 
 func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2300,7 @@ func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ResumeAgentRequest) GetNamespace() string {
@@ -2228,7 +2326,7 @@ type ResumeAgentResponse struct {
 
 func (x *ResumeAgentResponse) Reset() {
 	*x = ResumeAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2338,7 @@ func (x *ResumeAgentResponse) String() string {
 func (*ResumeAgentResponse) ProtoMessage() {}
 
 func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2351,7 @@ func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResumeAgentResponse) GetAgent() *Agent {
@@ -2281,7 +2379,7 @@ type StreamAgentLogRequest struct {
 
 func (x *StreamAgentLogRequest) Reset() {
 	*x = StreamAgentLogRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2391,7 @@ func (x *StreamAgentLogRequest) String() string {
 func (*StreamAgentLogRequest) ProtoMessage() {}
 
 func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2404,7 @@ func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogRequest.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StreamAgentLogRequest) GetNamespace() string {
@@ -2369,7 +2467,7 @@ type StreamAgentLogResponse struct {
 
 func (x *StreamAgentLogResponse) Reset() {
 	*x = StreamAgentLogResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2479,7 @@ func (x *StreamAgentLogResponse) String() string {
 func (*StreamAgentLogResponse) ProtoMessage() {}
 
 func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2492,7 @@ func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogResponse.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StreamAgentLogResponse) GetTimeMs() int64 {
@@ -2458,19 +2556,28 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\b_dry_runB\b\n" +
 	"\x06_againB\t\n" +
 	"\a_originB\x14\n" +
-	"\x12_assumed_namespace\"\xe3\x01\n" +
+	"\x12_assumed_namespace\"\xaf\x02\n" +
 	"\fSourceBundle\x12\x1a\n" +
 	"\blanguage\x18\x01 \x01(\tR\blanguage\x128\n" +
 	"\x05files\x18\x02 \x03(\v2\".caxton.v1.SourceBundle.FilesEntryR\x05files\x125\n" +
-	"\town_files\x18\x03 \x01(\v2\x13.caxton.v1.FileListH\x00R\bownFiles\x88\x01\x01\x1a8\n" +
+	"\town_files\x18\x03 \x01(\v2\x13.caxton.v1.FileListH\x00R\bownFiles\x88\x01\x01\x12;\n" +
+	"\n" +
+	"data_files\x18\x04 \x01(\v2\x17.caxton.v1.FileContentsH\x01R\tdataFiles\x88\x01\x01\x1a8\n" +
 	"\n" +
 	"FilesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"_own_files\" \n" +
+	"_own_filesB\r\n" +
+	"\v_data_files\"\x82\x01\n" +
+	"\fFileContents\x128\n" +
+	"\x05files\x18\x01 \x03(\v2\".caxton.v1.FileContents.FilesEntryR\x05files\x1a8\n" +
+	"\n" +
+	"FilesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\" \n" +
 	"\bFileList\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xe3\x03\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xf5\x03\n" +
 	"\x13DeployAgentResponse\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12.\n" +
@@ -2482,7 +2589,8 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\aupgrade\x18\b \x01(\v2\x19.caxton.v1.UpgradePreviewR\aupgrade\x12,\n" +
 	"\arollout\x18\t \x01(\v2\x12.caxton.v1.RolloutR\arollout\x127\n" +
 	"\vdifferences\x18\n" +
-	" \x03(\v2\x15.caxton.v1.DifferenceR\vdifferences\"N\n" +
+	" \x03(\v2\x15.caxton.v1.DifferenceR\vdifferences\x12\x10\n" +
+	"\x03url\x18\v \x01(\tR\x03url\"N\n" +
 	"\n" +
 	"Difference\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -2562,7 +2670,7 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\n" +
 	"FlagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\x91\x02\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xdb\x02\n" +
 	"\tHttpRoute\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x10\n" +
@@ -2573,7 +2681,11 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x0ebody_bytes_max\x18\a \x01(\x03R\fbodyBytesMax\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\b \x01(\x03R\ttimeoutMs\x12!\n" +
-	"\frequests_max\x18\t \x01(\rR\vrequestsMax\"\x9c\x03\n" +
+	"\frequests_max\x18\t \x01(\rR\vrequestsMax\x12\x14\n" +
+	"\x05users\x18\n" +
+	" \x01(\bR\x05users\x12\x18\n" +
+	"\aissuers\x18\v \x03(\tR\aissuers\x12\x18\n" +
+	"\aorigins\x18\f \x03(\tR\aorigins\"\x9c\x03\n" +
 	"\n" +
 	"EgressRule\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x18\n" +
@@ -2615,10 +2727,11 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x06agents\x18\x01 \x03(\v2\x10.caxton.v1.AgentR\x06agents\"C\n" +
 	"\x0fGetAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"a\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"s\n" +
 	"\x10GetAgentResponse\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12%\n" +
-	"\x03use\x18\x02 \x03(\v2\x13.caxton.v1.QuotaUseR\x03use\"F\n" +
+	"\x03use\x18\x02 \x03(\v2\x13.caxton.v1.QuotaUseR\x03use\x12\x10\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\"F\n" +
 	"\x12DeleteAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x15\n" +
@@ -2701,7 +2814,7 @@ func file_caxton_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_caxton_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_caxton_v1_agent_proto_goTypes = []any{
 	(DeployStageName)(0),           // 0: caxton.v1.DeployStageName
 	(AgentStatus)(0),               // 1: caxton.v1.AgentStatus
@@ -2709,97 +2822,101 @@ var file_caxton_v1_agent_proto_goTypes = []any{
 	(LogLevel)(0),                  // 3: caxton.v1.LogLevel
 	(*DeployAgentRequest)(nil),     // 4: caxton.v1.DeployAgentRequest
 	(*SourceBundle)(nil),           // 5: caxton.v1.SourceBundle
-	(*FileList)(nil),               // 6: caxton.v1.FileList
-	(*DeployAgentResponse)(nil),    // 7: caxton.v1.DeployAgentResponse
-	(*Difference)(nil),             // 8: caxton.v1.Difference
-	(*UpgradePreview)(nil),         // 9: caxton.v1.UpgradePreview
-	(*UpgradeNote)(nil),            // 10: caxton.v1.UpgradeNote
-	(*DeployStage)(nil),            // 11: caxton.v1.DeployStage
-	(*Agent)(nil),                  // 12: caxton.v1.Agent
-	(*OutdatedActors)(nil),         // 13: caxton.v1.OutdatedActors
-	(*Manifest)(nil),               // 14: caxton.v1.Manifest
-	(*HttpRoute)(nil),              // 15: caxton.v1.HttpRoute
-	(*EgressRule)(nil),             // 16: caxton.v1.EgressRule
-	(*Tool)(nil),                   // 17: caxton.v1.Tool
-	(*Backoff)(nil),                // 18: caxton.v1.Backoff
-	(*Supervision)(nil),            // 19: caxton.v1.Supervision
-	(*SupervisionGroup)(nil),       // 20: caxton.v1.SupervisionGroup
-	(*ListAgentsRequest)(nil),      // 21: caxton.v1.ListAgentsRequest
-	(*ListAgentsResponse)(nil),     // 22: caxton.v1.ListAgentsResponse
-	(*GetAgentRequest)(nil),        // 23: caxton.v1.GetAgentRequest
-	(*GetAgentResponse)(nil),       // 24: caxton.v1.GetAgentResponse
-	(*DeleteAgentRequest)(nil),     // 25: caxton.v1.DeleteAgentRequest
-	(*DeleteAgentResponse)(nil),    // 26: caxton.v1.DeleteAgentResponse
-	(*SuspendAgentRequest)(nil),    // 27: caxton.v1.SuspendAgentRequest
-	(*SuspendAgentResponse)(nil),   // 28: caxton.v1.SuspendAgentResponse
-	(*ResumeAgentRequest)(nil),     // 29: caxton.v1.ResumeAgentRequest
-	(*ResumeAgentResponse)(nil),    // 30: caxton.v1.ResumeAgentResponse
-	(*StreamAgentLogRequest)(nil),  // 31: caxton.v1.StreamAgentLogRequest
-	(*StreamAgentLogResponse)(nil), // 32: caxton.v1.StreamAgentLogResponse
-	nil,                            // 33: caxton.v1.SourceBundle.FilesEntry
-	nil,                            // 34: caxton.v1.DeployStage.FactsEntry
-	nil,                            // 35: caxton.v1.Manifest.LimitsEntry
-	nil,                            // 36: caxton.v1.Manifest.ConfigEntry
-	nil,                            // 37: caxton.v1.Manifest.FlagsEntry
-	nil,                            // 38: caxton.v1.EgressRule.HeadersEntry
-	(*Finding)(nil),                // 39: caxton.v1.Finding
-	(*Rollout)(nil),                // 40: caxton.v1.Rollout
-	(*QuotaUse)(nil),               // 41: caxton.v1.QuotaUse
+	(*FileContents)(nil),           // 6: caxton.v1.FileContents
+	(*FileList)(nil),               // 7: caxton.v1.FileList
+	(*DeployAgentResponse)(nil),    // 8: caxton.v1.DeployAgentResponse
+	(*Difference)(nil),             // 9: caxton.v1.Difference
+	(*UpgradePreview)(nil),         // 10: caxton.v1.UpgradePreview
+	(*UpgradeNote)(nil),            // 11: caxton.v1.UpgradeNote
+	(*DeployStage)(nil),            // 12: caxton.v1.DeployStage
+	(*Agent)(nil),                  // 13: caxton.v1.Agent
+	(*OutdatedActors)(nil),         // 14: caxton.v1.OutdatedActors
+	(*Manifest)(nil),               // 15: caxton.v1.Manifest
+	(*HttpRoute)(nil),              // 16: caxton.v1.HttpRoute
+	(*EgressRule)(nil),             // 17: caxton.v1.EgressRule
+	(*Tool)(nil),                   // 18: caxton.v1.Tool
+	(*Backoff)(nil),                // 19: caxton.v1.Backoff
+	(*Supervision)(nil),            // 20: caxton.v1.Supervision
+	(*SupervisionGroup)(nil),       // 21: caxton.v1.SupervisionGroup
+	(*ListAgentsRequest)(nil),      // 22: caxton.v1.ListAgentsRequest
+	(*ListAgentsResponse)(nil),     // 23: caxton.v1.ListAgentsResponse
+	(*GetAgentRequest)(nil),        // 24: caxton.v1.GetAgentRequest
+	(*GetAgentResponse)(nil),       // 25: caxton.v1.GetAgentResponse
+	(*DeleteAgentRequest)(nil),     // 26: caxton.v1.DeleteAgentRequest
+	(*DeleteAgentResponse)(nil),    // 27: caxton.v1.DeleteAgentResponse
+	(*SuspendAgentRequest)(nil),    // 28: caxton.v1.SuspendAgentRequest
+	(*SuspendAgentResponse)(nil),   // 29: caxton.v1.SuspendAgentResponse
+	(*ResumeAgentRequest)(nil),     // 30: caxton.v1.ResumeAgentRequest
+	(*ResumeAgentResponse)(nil),    // 31: caxton.v1.ResumeAgentResponse
+	(*StreamAgentLogRequest)(nil),  // 32: caxton.v1.StreamAgentLogRequest
+	(*StreamAgentLogResponse)(nil), // 33: caxton.v1.StreamAgentLogResponse
+	nil,                            // 34: caxton.v1.SourceBundle.FilesEntry
+	nil,                            // 35: caxton.v1.FileContents.FilesEntry
+	nil,                            // 36: caxton.v1.DeployStage.FactsEntry
+	nil,                            // 37: caxton.v1.Manifest.LimitsEntry
+	nil,                            // 38: caxton.v1.Manifest.ConfigEntry
+	nil,                            // 39: caxton.v1.Manifest.FlagsEntry
+	nil,                            // 40: caxton.v1.EgressRule.HeadersEntry
+	(*Finding)(nil),                // 41: caxton.v1.Finding
+	(*Rollout)(nil),                // 42: caxton.v1.Rollout
+	(*QuotaUse)(nil),               // 43: caxton.v1.QuotaUse
 }
 var file_caxton_v1_agent_proto_depIdxs = []int32{
 	5,  // 0: caxton.v1.DeployAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
-	33, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
-	6,  // 2: caxton.v1.SourceBundle.own_files:type_name -> caxton.v1.FileList
-	12, // 3: caxton.v1.DeployAgentResponse.agent:type_name -> caxton.v1.Agent
-	11, // 4: caxton.v1.DeployAgentResponse.stages:type_name -> caxton.v1.DeployStage
-	39, // 5: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
-	9,  // 6: caxton.v1.DeployAgentResponse.upgrade:type_name -> caxton.v1.UpgradePreview
-	40, // 7: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
-	8,  // 8: caxton.v1.DeployAgentResponse.differences:type_name -> caxton.v1.Difference
-	10, // 9: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
-	0,  // 10: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
-	39, // 11: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
-	34, // 12: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
-	1,  // 13: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
-	14, // 14: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
-	13, // 15: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
-	2,  // 16: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
-	35, // 17: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
-	18, // 18: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
-	19, // 19: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
-	36, // 20: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
-	37, // 21: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
-	16, // 22: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
-	15, // 23: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
-	17, // 24: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
-	38, // 25: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
-	20, // 26: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
-	12, // 27: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
-	12, // 28: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
-	41, // 29: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
-	12, // 30: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
-	12, // 31: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
-	3,  // 32: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
-	3,  // 33: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
-	4,  // 34: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
-	21, // 35: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
-	23, // 36: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
-	25, // 37: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
-	27, // 38: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
-	29, // 39: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
-	31, // 40: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
-	7,  // 41: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
-	22, // 42: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
-	24, // 43: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
-	26, // 44: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
-	28, // 45: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
-	30, // 46: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
-	32, // 47: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
-	41, // [41:48] is the sub-list for method output_type
-	34, // [34:41] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	34, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
+	7,  // 2: caxton.v1.SourceBundle.own_files:type_name -> caxton.v1.FileList
+	6,  // 3: caxton.v1.SourceBundle.data_files:type_name -> caxton.v1.FileContents
+	35, // 4: caxton.v1.FileContents.files:type_name -> caxton.v1.FileContents.FilesEntry
+	13, // 5: caxton.v1.DeployAgentResponse.agent:type_name -> caxton.v1.Agent
+	12, // 6: caxton.v1.DeployAgentResponse.stages:type_name -> caxton.v1.DeployStage
+	41, // 7: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
+	10, // 8: caxton.v1.DeployAgentResponse.upgrade:type_name -> caxton.v1.UpgradePreview
+	42, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
+	9,  // 10: caxton.v1.DeployAgentResponse.differences:type_name -> caxton.v1.Difference
+	11, // 11: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
+	0,  // 12: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
+	41, // 13: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
+	36, // 14: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
+	1,  // 15: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
+	15, // 16: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
+	14, // 17: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
+	2,  // 18: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
+	37, // 19: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
+	19, // 20: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
+	20, // 21: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
+	38, // 22: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
+	39, // 23: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
+	17, // 24: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
+	16, // 25: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
+	18, // 26: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
+	40, // 27: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
+	21, // 28: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
+	13, // 29: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
+	13, // 30: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
+	43, // 31: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
+	13, // 32: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
+	13, // 33: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
+	3,  // 34: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
+	3,  // 35: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
+	4,  // 36: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
+	22, // 37: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
+	24, // 38: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
+	26, // 39: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
+	28, // 40: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
+	30, // 41: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
+	32, // 42: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
+	8,  // 43: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
+	23, // 44: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
+	25, // 45: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
+	27, // 46: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
+	29, // 47: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
+	31, // 48: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
+	33, // 49: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
+	43, // [43:50] is the sub-list for method output_type
+	36, // [36:43] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_agent_proto_init() }
@@ -2815,15 +2932,15 @@ func file_caxton_v1_agent_proto_init() {
 		(*DeployAgentRequest_Bundle)(nil),
 	}
 	file_caxton_v1_agent_proto_msgTypes[1].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[12].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[27].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[13].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[28].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_agent_proto_rawDesc), len(file_caxton_v1_agent_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -244,6 +244,130 @@ func (x *CreateTokenResponse) GetWarnings() []string {
 	return nil
 }
 
+type CreateUserTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Address of the actor.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Name of the user, which the agent gets: 1 to 256 printable characters.
+	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	// Time until the token expires, at most a day. 0 means an hour.
+	LifetimeMs    int64 `protobuf:"varint,3,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateUserTokenRequest) Reset() {
+	*x = CreateUserTokenRequest{}
+	mi := &file_caxton_v1_token_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateUserTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateUserTokenRequest) ProtoMessage() {}
+
+func (x *CreateUserTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_token_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateUserTokenRequest.ProtoReflect.Descriptor instead.
+func (*CreateUserTokenRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CreateUserTokenRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *CreateUserTokenRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *CreateUserTokenRequest) GetLifetimeMs() int64 {
+	if x != nil {
+		return x.LifetimeMs
+	}
+	return 0
+}
+
+type CreateUserTokenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The token itself. The node does not store it.
+	Secret        string   `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
+	ExpiresAtMs   int64    `protobuf:"varint,2,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateUserTokenResponse) Reset() {
+	*x = CreateUserTokenResponse{}
+	mi := &file_caxton_v1_token_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateUserTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateUserTokenResponse) ProtoMessage() {}
+
+func (x *CreateUserTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_token_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateUserTokenResponse.ProtoReflect.Descriptor instead.
+func (*CreateUserTokenResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CreateUserTokenResponse) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *CreateUserTokenResponse) GetExpiresAtMs() int64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+func (x *CreateUserTokenResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type ListTokensRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -252,7 +376,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_caxton_v1_token_proto_msgTypes[3]
+	mi := &file_caxton_v1_token_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -264,7 +388,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_token_proto_msgTypes[3]
+	mi := &file_caxton_v1_token_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -277,7 +401,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_token_proto_rawDescGZIP(), []int{3}
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{5}
 }
 
 type ListTokensResponse struct {
@@ -289,7 +413,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_caxton_v1_token_proto_msgTypes[4]
+	mi := &file_caxton_v1_token_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -301,7 +425,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_token_proto_msgTypes[4]
+	mi := &file_caxton_v1_token_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -314,7 +438,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_token_proto_rawDescGZIP(), []int{4}
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -337,7 +461,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_caxton_v1_token_proto_msgTypes[5]
+	mi := &file_caxton_v1_token_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +473,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_token_proto_msgTypes[5]
+	mi := &file_caxton_v1_token_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +486,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_token_proto_rawDescGZIP(), []int{5}
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevokeTokenRequest) GetName() string {
@@ -396,7 +520,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_caxton_v1_token_proto_msgTypes[6]
+	mi := &file_caxton_v1_token_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +532,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_token_proto_msgTypes[6]
+	mi := &file_caxton_v1_token_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +545,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_token_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_token_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RevokeTokenResponse) GetRevoked() uint32 {
@@ -452,7 +576,16 @@ const file_caxton_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12&\n" +
 	"\x05token\x18\x02 \x01(\v2\x10.caxton.v1.TokenR\x05token\x12!\n" +
 	"\fvalid_tokens\x18\x03 \x01(\rR\vvalidTokens\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x13\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"g\n" +
+	"\x16CreateUserTokenRequest\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1f\n" +
+	"\vlifetime_ms\x18\x03 \x01(\x03R\n" +
+	"lifetimeMs\"q\n" +
+	"\x17CreateUserTokenResponse\x12\x16\n" +
+	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\"\n" +
+	"\rexpires_at_ms\x18\x02 \x01(\x03R\vexpiresAtMs\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x13\n" +
 	"\x11ListTokensRequest\">\n" +
 	"\x12ListTokensResponse\x12(\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x10.caxton.v1.TokenR\x06tokens\"f\n" +
@@ -462,12 +595,13 @@ const file_caxton_v1_token_proto_rawDesc = "" +
 	"keepNewest\x12\x1b\n" +
 	"\teven_last\x18\x03 \x01(\bR\bevenLast\"/\n" +
 	"\x13RevokeTokenResponse\x12\x18\n" +
-	"\arevoked\x18\x01 \x01(\rR\arevoked2\xc7\x02\n" +
+	"\arevoked\x18\x01 \x01(\rR\arevoked2\xc1\x03\n" +
 	"\fTokenService\x12g\n" +
 	"\vCreateToken\x12\x1d.caxton.v1.CreateTokenRequest\x1a\x1e.caxton.v1.CreateTokenResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/tokens\x12a\n" +
 	"\n" +
 	"ListTokens\x12\x1c.caxton.v1.ListTokensRequest\x1a\x1d.caxton.v1.ListTokensResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/tokens\x12k\n" +
-	"\vRevokeToken\x12\x1d.caxton.v1.RevokeTokenRequest\x1a\x1e.caxton.v1.RevokeTokenResponse\"\x1d\x82\xd3\xe4\x93\x02\x17*\x15/api/v1/tokens/{name}Bx\n" +
+	"\vRevokeToken\x12\x1d.caxton.v1.RevokeTokenRequest\x1a\x1e.caxton.v1.RevokeTokenResponse\"\x1d\x82\xd3\xe4\x93\x02\x17*\x15/api/v1/tokens/{name}\x12x\n" +
+	"\x0fCreateUserToken\x12!.caxton.v1.CreateUserTokenRequest\x1a\".caxton.v1.CreateUserTokenResponse\"\x1e\x82\xd3\xe4\x93\x02\x18:\x01*\"\x13/api/v1/user-tokensBx\n" +
 	"\rcom.caxton.v1B\n" +
 	"TokenProtoP\x01Z\x16caxton/client/caxtonv1\xa2\x02\x03CXX\xaa\x02\tCaxton.V1\xca\x02\tCaxton\\V1\xe2\x02\x15Caxton\\V1\\GPBMetadata\xea\x02\n" +
 	"Caxton::V1b\x06proto3"
@@ -484,27 +618,31 @@ func file_caxton_v1_token_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_token_proto_rawDescData
 }
 
-var file_caxton_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_caxton_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_caxton_v1_token_proto_goTypes = []any{
-	(*Token)(nil),               // 0: caxton.v1.Token
-	(*CreateTokenRequest)(nil),  // 1: caxton.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil), // 2: caxton.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),   // 3: caxton.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),  // 4: caxton.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),  // 5: caxton.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil), // 6: caxton.v1.RevokeTokenResponse
+	(*Token)(nil),                   // 0: caxton.v1.Token
+	(*CreateTokenRequest)(nil),      // 1: caxton.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),     // 2: caxton.v1.CreateTokenResponse
+	(*CreateUserTokenRequest)(nil),  // 3: caxton.v1.CreateUserTokenRequest
+	(*CreateUserTokenResponse)(nil), // 4: caxton.v1.CreateUserTokenResponse
+	(*ListTokensRequest)(nil),       // 5: caxton.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),      // 6: caxton.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),      // 7: caxton.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),     // 8: caxton.v1.RevokeTokenResponse
 }
 var file_caxton_v1_token_proto_depIdxs = []int32{
 	0, // 0: caxton.v1.CreateTokenResponse.token:type_name -> caxton.v1.Token
 	0, // 1: caxton.v1.ListTokensResponse.tokens:type_name -> caxton.v1.Token
 	1, // 2: caxton.v1.TokenService.CreateToken:input_type -> caxton.v1.CreateTokenRequest
-	3, // 3: caxton.v1.TokenService.ListTokens:input_type -> caxton.v1.ListTokensRequest
-	5, // 4: caxton.v1.TokenService.RevokeToken:input_type -> caxton.v1.RevokeTokenRequest
-	2, // 5: caxton.v1.TokenService.CreateToken:output_type -> caxton.v1.CreateTokenResponse
-	4, // 6: caxton.v1.TokenService.ListTokens:output_type -> caxton.v1.ListTokensResponse
-	6, // 7: caxton.v1.TokenService.RevokeToken:output_type -> caxton.v1.RevokeTokenResponse
-	5, // [5:8] is the sub-list for method output_type
-	2, // [2:5] is the sub-list for method input_type
+	5, // 3: caxton.v1.TokenService.ListTokens:input_type -> caxton.v1.ListTokensRequest
+	7, // 4: caxton.v1.TokenService.RevokeToken:input_type -> caxton.v1.RevokeTokenRequest
+	3, // 5: caxton.v1.TokenService.CreateUserToken:input_type -> caxton.v1.CreateUserTokenRequest
+	2, // 6: caxton.v1.TokenService.CreateToken:output_type -> caxton.v1.CreateTokenResponse
+	6, // 7: caxton.v1.TokenService.ListTokens:output_type -> caxton.v1.ListTokensResponse
+	8, // 8: caxton.v1.TokenService.RevokeToken:output_type -> caxton.v1.RevokeTokenResponse
+	4, // 9: caxton.v1.TokenService.CreateUserToken:output_type -> caxton.v1.CreateUserTokenResponse
+	6, // [6:10] is the sub-list for method output_type
+	2, // [2:6] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -521,7 +659,7 @@ func file_caxton_v1_token_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_token_proto_rawDesc), len(file_caxton_v1_token_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -163,6 +163,7 @@ class TokenService:
         self.create_token = Method(connection, "/caxton.v1.TokenService/CreateToken", token_pb2.CreateTokenRequest, token_pb2.CreateTokenResponse)
         self.list_tokens = Method(connection, "/caxton.v1.TokenService/ListTokens", token_pb2.ListTokensRequest, token_pb2.ListTokensResponse)
         self.revoke_token = Method(connection, "/caxton.v1.TokenService/RevokeToken", token_pb2.RevokeTokenRequest, token_pb2.RevokeTokenResponse)
+        self.create_user_token = Method(connection, "/caxton.v1.TokenService/CreateUserToken", token_pb2.CreateUserTokenRequest, token_pb2.CreateUserTokenResponse)
 
 
 class Services:

@@ -84,7 +84,7 @@ class DeployAgentRequest(_message.Message):
     def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[SourceBundle, _Mapping]] = ..., reset_memory: bool = ..., dry_run: bool = ..., again: bool = ..., origin: _Optional[str] = ..., assumed_namespace: _Optional[str] = ...) -> None: ...
 
 class SourceBundle(_message.Message):
-    __slots__ = ("language", "files", "own_files")
+    __slots__ = ("language", "files", "own_files", "data_files")
     class FilesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -95,10 +95,25 @@ class SourceBundle(_message.Message):
     LANGUAGE_FIELD_NUMBER: _ClassVar[int]
     FILES_FIELD_NUMBER: _ClassVar[int]
     OWN_FILES_FIELD_NUMBER: _ClassVar[int]
+    DATA_FILES_FIELD_NUMBER: _ClassVar[int]
     language: str
     files: _containers.ScalarMap[str, str]
     own_files: FileList
-    def __init__(self, language: _Optional[str] = ..., files: _Optional[_Mapping[str, str]] = ..., own_files: _Optional[_Union[FileList, _Mapping]] = ...) -> None: ...
+    data_files: FileContents
+    def __init__(self, language: _Optional[str] = ..., files: _Optional[_Mapping[str, str]] = ..., own_files: _Optional[_Union[FileList, _Mapping]] = ..., data_files: _Optional[_Union[FileContents, _Mapping]] = ...) -> None: ...
+
+class FileContents(_message.Message):
+    __slots__ = ("files",)
+    class FilesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bytes
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
+    FILES_FIELD_NUMBER: _ClassVar[int]
+    files: _containers.ScalarMap[str, bytes]
+    def __init__(self, files: _Optional[_Mapping[str, bytes]] = ...) -> None: ...
 
 class FileList(_message.Message):
     __slots__ = ("paths",)
@@ -107,7 +122,7 @@ class FileList(_message.Message):
     def __init__(self, paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DeployAgentResponse(_message.Message):
-    __slots__ = ("agent", "changed", "stages", "actors_with_open_handlers", "actors_with_timers", "messages_ended", "warnings", "upgrade", "rollout", "differences")
+    __slots__ = ("agent", "changed", "stages", "actors_with_open_handlers", "actors_with_timers", "messages_ended", "warnings", "upgrade", "rollout", "differences", "url")
     AGENT_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     STAGES_FIELD_NUMBER: _ClassVar[int]
@@ -118,6 +133,7 @@ class DeployAgentResponse(_message.Message):
     UPGRADE_FIELD_NUMBER: _ClassVar[int]
     ROLLOUT_FIELD_NUMBER: _ClassVar[int]
     DIFFERENCES_FIELD_NUMBER: _ClassVar[int]
+    URL_FIELD_NUMBER: _ClassVar[int]
     agent: Agent
     changed: bool
     stages: _containers.RepeatedCompositeFieldContainer[DeployStage]
@@ -128,7 +144,8 @@ class DeployAgentResponse(_message.Message):
     upgrade: UpgradePreview
     rollout: _release_pb2.Rollout
     differences: _containers.RepeatedCompositeFieldContainer[Difference]
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: bool = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ...) -> None: ...
+    url: str
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: bool = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., url: _Optional[str] = ...) -> None: ...
 
 class Difference(_message.Message):
     __slots__ = ("name", "before", "after")
@@ -289,7 +306,7 @@ class Manifest(_message.Message):
     def __init__(self, description: _Optional[str] = ..., durability: _Optional[str] = ..., reentrant: bool = ..., limits: _Optional[_Mapping[str, float]] = ..., attempts_max: _Optional[int] = ..., backoff: _Optional[_Union[Backoff, _Mapping]] = ..., supervision: _Optional[_Union[Supervision, _Mapping]] = ..., config: _Optional[_Mapping[str, str]] = ..., flags: _Optional[_Mapping[str, bool]] = ..., subscribe: _Optional[_Iterable[str]] = ..., publish: _Optional[_Iterable[str]] = ..., egress: _Optional[_Iterable[_Union[EgressRule, _Mapping]]] = ..., schedules: _Optional[_Iterable[str]] = ..., http: _Optional[_Iterable[_Union[HttpRoute, _Mapping]]] = ..., tools: _Optional[_Iterable[_Union[Tool, _Mapping]]] = ...) -> None: ...
 
 class HttpRoute(_message.Message):
-    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max")
+    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins")
     METHOD_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -299,6 +316,9 @@ class HttpRoute(_message.Message):
     BODY_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     REQUESTS_MAX_FIELD_NUMBER: _ClassVar[int]
+    USERS_FIELD_NUMBER: _ClassVar[int]
+    ISSUERS_FIELD_NUMBER: _ClassVar[int]
+    ORIGINS_FIELD_NUMBER: _ClassVar[int]
     method: str
     path: str
     key: str
@@ -308,7 +328,10 @@ class HttpRoute(_message.Message):
     body_bytes_max: int
     timeout_ms: int
     requests_max: int
-    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ...) -> None: ...
+    users: bool
+    issuers: _containers.RepeatedScalarFieldContainer[str]
+    origins: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class EgressRule(_message.Message):
     __slots__ = ("host", "methods", "paths", "headers", "idempotent", "calls_per_minute_max", "model_tokens_per_minute_max")
@@ -400,12 +423,14 @@ class GetAgentRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class GetAgentResponse(_message.Message):
-    __slots__ = ("agent", "use")
+    __slots__ = ("agent", "use", "url")
     AGENT_FIELD_NUMBER: _ClassVar[int]
     USE_FIELD_NUMBER: _ClassVar[int]
+    URL_FIELD_NUMBER: _ClassVar[int]
     agent: Agent
     use: _containers.RepeatedCompositeFieldContainer[_quota_pb2.QuotaUse]
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ...) -> None: ...
+    url: str
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ..., url: _Optional[str] = ...) -> None: ...
 
 class DeleteAgentRequest(_message.Message):
     __slots__ = ("namespace", "name")

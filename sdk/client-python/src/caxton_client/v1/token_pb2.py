@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/token.proto\x12\tcaxton.v1\"`\n\x05Token\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x15\n\rcreated_at_ms\x18\x02 \x01(\x03\x12\x15\n\rexpires_at_ms\x18\x03 \x01(\x03\x12\x0c\n\x04role\x18\x04 \x01(\t\x12\r\n\x05scope\x18\x05 \x01(\t\"T\n\x12\x43reateTokenRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\x03\x12\x0c\n\x04role\x18\x03 \x01(\t\x12\r\n\x05scope\x18\x04 \x01(\t\"n\n\x13\x43reateTokenResponse\x12\x0e\n\x06secret\x18\x01 \x01(\t\x12\x1f\n\x05token\x18\x02 \x01(\x0b\x32\x10.caxton.v1.Token\x12\x14\n\x0cvalid_tokens\x18\x03 \x01(\r\x12\x10\n\x08warnings\x18\x04 \x03(\t\"\x13\n\x11ListTokensRequest\"6\n\x12ListTokensResponse\x12 \n\x06tokens\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Token\"J\n\x12RevokeTokenRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bkeep_newest\x18\x02 \x01(\x08\x12\x11\n\teven_last\x18\x03 \x01(\x08\"&\n\x13RevokeTokenResponse\x12\x0f\n\x07revoked\x18\x01 \x01(\r2\xfb\x01\n\x0cTokenService\x12N\n\x0b\x43reateToken\x12\x1d.caxton.v1.CreateTokenRequest\x1a\x1e.caxton.v1.CreateTokenResponse\"\x00\x12K\n\nListTokens\x12\x1c.caxton.v1.ListTokensRequest\x1a\x1d.caxton.v1.ListTokensResponse\"\x00\x12N\n\x0bRevokeToken\x12\x1d.caxton.v1.RevokeTokenRequest\x1a\x1e.caxton.v1.RevokeTokenResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/token.proto\x12\tcaxton.v1\"`\n\x05Token\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x15\n\rcreated_at_ms\x18\x02 \x01(\x03\x12\x15\n\rexpires_at_ms\x18\x03 \x01(\x03\x12\x0c\n\x04role\x18\x04 \x01(\t\x12\r\n\x05scope\x18\x05 \x01(\t\"T\n\x12\x43reateTokenRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0blifetime_ms\x18\x02 \x01(\x03\x12\x0c\n\x04role\x18\x03 \x01(\t\x12\r\n\x05scope\x18\x04 \x01(\t\"n\n\x13\x43reateTokenResponse\x12\x0e\n\x06secret\x18\x01 \x01(\t\x12\x1f\n\x05token\x18\x02 \x01(\x0b\x32\x10.caxton.v1.Token\x12\x14\n\x0cvalid_tokens\x18\x03 \x01(\r\x12\x10\n\x08warnings\x18\x04 \x03(\t\"L\n\x16\x43reateUserTokenRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0c\n\x04user\x18\x02 \x01(\t\x12\x13\n\x0blifetime_ms\x18\x03 \x01(\x03\"R\n\x17\x43reateUserTokenResponse\x12\x0e\n\x06secret\x18\x01 \x01(\t\x12\x15\n\rexpires_at_ms\x18\x02 \x01(\x03\x12\x10\n\x08warnings\x18\x03 \x03(\t\"\x13\n\x11ListTokensRequest\"6\n\x12ListTokensResponse\x12 \n\x06tokens\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Token\"J\n\x12RevokeTokenRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bkeep_newest\x18\x02 \x01(\x08\x12\x11\n\teven_last\x18\x03 \x01(\x08\"&\n\x13RevokeTokenResponse\x12\x0f\n\x07revoked\x18\x01 \x01(\r2\xd7\x02\n\x0cTokenService\x12N\n\x0b\x43reateToken\x12\x1d.caxton.v1.CreateTokenRequest\x1a\x1e.caxton.v1.CreateTokenResponse\"\x00\x12K\n\nListTokens\x12\x1c.caxton.v1.ListTokensRequest\x1a\x1d.caxton.v1.ListTokensResponse\"\x00\x12N\n\x0bRevokeToken\x12\x1d.caxton.v1.RevokeTokenRequest\x1a\x1e.caxton.v1.RevokeTokenResponse\"\x00\x12Z\n\x0f\x43reateUserToken\x12!.caxton.v1.CreateUserTokenRequest\x1a\".caxton.v1.CreateUserTokenResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -27,14 +27,18 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_CREATETOKENREQUEST']._serialized_end=225
   _globals['_CREATETOKENRESPONSE']._serialized_start=227
   _globals['_CREATETOKENRESPONSE']._serialized_end=337
-  _globals['_LISTTOKENSREQUEST']._serialized_start=339
-  _globals['_LISTTOKENSREQUEST']._serialized_end=358
-  _globals['_LISTTOKENSRESPONSE']._serialized_start=360
-  _globals['_LISTTOKENSRESPONSE']._serialized_end=414
-  _globals['_REVOKETOKENREQUEST']._serialized_start=416
-  _globals['_REVOKETOKENREQUEST']._serialized_end=490
-  _globals['_REVOKETOKENRESPONSE']._serialized_start=492
-  _globals['_REVOKETOKENRESPONSE']._serialized_end=530
-  _globals['_TOKENSERVICE']._serialized_start=533
-  _globals['_TOKENSERVICE']._serialized_end=784
+  _globals['_CREATEUSERTOKENREQUEST']._serialized_start=339
+  _globals['_CREATEUSERTOKENREQUEST']._serialized_end=415
+  _globals['_CREATEUSERTOKENRESPONSE']._serialized_start=417
+  _globals['_CREATEUSERTOKENRESPONSE']._serialized_end=499
+  _globals['_LISTTOKENSREQUEST']._serialized_start=501
+  _globals['_LISTTOKENSREQUEST']._serialized_end=520
+  _globals['_LISTTOKENSRESPONSE']._serialized_start=522
+  _globals['_LISTTOKENSRESPONSE']._serialized_end=576
+  _globals['_REVOKETOKENREQUEST']._serialized_start=578
+  _globals['_REVOKETOKENREQUEST']._serialized_end=652
+  _globals['_REVOKETOKENRESPONSE']._serialized_start=654
+  _globals['_REVOKETOKENRESPONSE']._serialized_end=692
+  _globals['_TOKENSERVICE']._serialized_start=695
+  _globals['_TOKENSERVICE']._serialized_end=1038
 # @@protoc_insertion_point(module_scope)

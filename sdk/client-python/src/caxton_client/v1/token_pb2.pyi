@@ -43,6 +43,26 @@ class CreateTokenResponse(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, secret: _Optional[str] = ..., token: _Optional[_Union[Token, _Mapping]] = ..., valid_tokens: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class CreateUserTokenRequest(_message.Message):
+    __slots__ = ("address", "user", "lifetime_ms")
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    LIFETIME_MS_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    user: str
+    lifetime_ms: int
+    def __init__(self, address: _Optional[str] = ..., user: _Optional[str] = ..., lifetime_ms: _Optional[int] = ...) -> None: ...
+
+class CreateUserTokenResponse(_message.Message):
+    __slots__ = ("secret", "expires_at_ms", "warnings")
+    SECRET_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    secret: str
+    expires_at_ms: int
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, secret: _Optional[str] = ..., expires_at_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class ListTokensRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
