@@ -19,7 +19,11 @@ export async function checkUploadSize(
   if (limits !== undefined && bytes > limits.moduleBytesMax) {
     const isScript = source?.$case === "bundle" && source.value.language !== "assemblyscript";
     const text = `The module or bundle has ${bytes} bytes; limits.moduleBytesMax is ${limits.moduleBytesMax}.`;
-    const findings = sizeAdvice({ bytes, isScript, manifest }, limits);
+    const { namedMemoryPages } = await import("../src/base/config/named-memory.ts");
+    const findings = sizeAdvice(
+      { bytes, isScript, namedPages: namedMemoryPages(manifest) },
+      limits,
+    );
     throw new CaxtonError("MODULE_TOO_LARGE", text, { findings });
   }
   if (bytes >= SLOW_BYTES) note(`building ${Math.round(bytes / 1e6)} MB, which can take a minute`);

@@ -2,15 +2,14 @@
  * Names all limits that a large upload needs at once, so that its author does not meet them one after the other. The CLI
  * calls this before an upload, and the node when it refuses one.
  */
-import { parseDocument } from "yaml";
 import type { NodeLimits } from "./config/config-schema.ts";
 import type { Finding } from "./errors.ts";
 
 const MIB = 1024 ** 2;
 export const PAGE_BYTES = 65_536;
 /** Highest values of `limits.moduleBytesMax` and `limits.bundleBytesMax`. */
-export const MODULE_BYTES_MOST = 256 * MIB;
-export const BUNDLE_BYTES_MOST = 128 * MIB;
+const MODULE_BYTES_MOST = 256 * MIB;
+const BUNDLE_BYTES_MOST = 128 * MIB;
 
 /** Upper bound of what the node adds to a program. */
 const RUNTIME_BYTES = 2 * MIB;
@@ -30,7 +29,8 @@ export interface Upload {
   readonly bytes: number;
   /** Whether it is a program in TypeScript or Python. */
   readonly isScript: boolean;
-  readonly manifest: string;
+  /** The manifest's `memoryPagesMax`, if it has one. */
+  readonly namedPages: number | undefined;
 }
 
 /**
@@ -38,7 +38,7 @@ export interface Upload {
  * upload suggests.
  */
 export function sizeAdvice(
-  { bytes, isScript, manifest }: Upload,
+  { bytes, isScript, namedPages }: Upload,
   limits: SizeLimits,
   least: Partial<SizeLimits> = {},
 ): Finding[] {
@@ -57,19 +57,13 @@ export function sizeAdvice(
     (name) => [name, Math.max(needed[name], least[name] ?? 0)] as const,
   ).filter(([name, value]) => value > limits[name]);
   const pages = roundUp((scriptBytes * PER_BYTE.actorBytes) / PAGE_BYTES, PAGES_STEP);
-  const isTooSmall = pages > Math.max(PAGES_STEP, namedMemoryPages(manifest) ?? Infinity);
+  const isTooSmall = pages > Math.max(PAGES_STEP, namedPages ?? Infinity);
   return [
     ...(settings.length > 0 ? [nodeAdvice(Object.fromEntries(settings))] : []),
     ...(isTooSmall
       ? [manifestAdvice("A program of this size may need more memory", { memoryPagesMax: pages })]
       : []),
   ];
-}
-
-/** Returns `spec.limits.memoryPagesMax` if the manifest has it. */
-export function namedMemoryPages(manifest: string): number | undefined {
-  const pages = parseDocument(manifest).getIn(["spec", "limits", "memoryPagesMax"]);
-  return pages === undefined ? undefined : Number(pages);
 }
 
 type Values = Readonly<Record<string, number>>;

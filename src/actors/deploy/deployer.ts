@@ -10,7 +10,7 @@ import {
 import { firstWebSetting } from "../agent/http-routes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
-import { namedMemoryPages } from "../../base/size-advice.ts";
+import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import { formatAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";

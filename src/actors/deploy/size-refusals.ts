@@ -1,5 +1,6 @@
 /** Refusals of deployments that are too large for the node. Each has all limits that the upload needs. */
 import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { sizeAdvice, type Upload } from "../../base/size-advice.ts";
 import type { DeployRequest, DeploySource } from "../contract/kernel.ts";
@@ -17,8 +18,8 @@ export function sourceBytes(source: DeploySource): number {
 
 /** Throws MODULE_TOO_LARGE. The API calls this before a deployment waits for its build. */
 export function checkSourceBytes(request: Uploaded, limits: NodeLimits): void {
-  const upload = uploadOf(request);
-  if (upload.bytes <= limits.moduleBytesMax) return;
+  if (sourceBytes(request.source) <= limits.moduleBytesMax) return;
+  const upload = uploadOf(request, limits);
   const text = `The module or bundle has ${upload.bytes} bytes; limits.moduleBytesMax is ${limits.moduleBytesMax}.`;
   throw new CaxtonError("MODULE_TOO_LARGE", text, { findings: sizeAdvice(upload, limits) });
 }
@@ -36,11 +37,13 @@ export function buildRefusal(
     ...(isNamed("buildMemoryBytesMax") && { buildMemoryBytesMax: 4 * limits.buildMemoryBytesMax }),
   };
   const isOfSize = isNamed("bundleBytesMax") || Object.keys(least).length > 0;
-  const advice = isOfSize ? sizeAdvice(uploadOf(request), limits, least) : [];
+  const advice = isOfSize ? sizeAdvice(uploadOf(request, limits), limits, least) : [];
   return new CaxtonError(code, undefined, { findings: [...findings, ...advice] });
 }
 
-function uploadOf({ source, manifest }: Uploaded): Upload {
+function uploadOf({ source, manifest }: Uploaded, limits: NodeLimits): Upload {
   const isScript = source.kind === "source" && source.language !== "assemblyscript";
-  return { bytes: sourceBytes(source), isScript, manifest };
+  const isReadable = manifest.length <= limits.manifestBytesMax;
+  const namedPages = isReadable ? namedMemoryPages(manifest) : undefined;
+  return { bytes: sourceBytes(source), isScript, namedPages };
 }
