@@ -1,0 +1,80 @@
+/** pydantic-ai and LangGraph in one agent on a real server, because each deployment of them takes long. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { manifest, Wire } from "../support/wire.ts";
+import { installedPackages } from "./installed-packages.ts";
+import { startModelApi } from "./model-api.ts";
+
+const PACKAGES =
+  `anyio==4.16.0 certifi==2026.10.19.post1 charset-normalizer==3.5.3 distro==1.9.0 genai-prices==0.4.0
+  griffelib==2.5.0 h11==0.16.0 httpcore2==2.18.2 httpx==0.29.0 httpx2==2.18.2 idna==3.22 jsonpatch==1.49
+  jsonpointer==3.13 langchain-core==1.9.6 langchain-protocol==0.0.22 langgraph==1.3.6 langgraph-checkpoint==4.4.2
+  langgraph-prebuilt==1.2.0 langgraph-sdk==0.4.17 langsmith==0.18.3 logfire-api==6.2.0 openai==3.76.1
+  opentelemetry-api==1.46.2 packaging==26.4 pydantic-ai-slim==2.82.0 pydantic-graph==2.82.0 PyYAML==6.0.5
+  requests==2.34.2 requests-toolbelt==1.0.0 sniffio==1.3.1 tenacity==9.2.1 tiktoken==0.14.0 truststore==0.10.5
+  urllib3==2.8.1 websockets==17.4 zstandard==0.26.0`.split(/\s+/);
+const ENTRY = `
+import graph, planner
+
+async def handle(message, ctx):
+    return await (graph if "sync" in message.text else planner).handle(message, ctx)
+`;
+
+const folder = mkdtempSync(join(tmpdir(), "caxton-frameworks-"));
+const api = await startModelApi();
+let server: ServerProcess;
+let wire: Wire;
+
+async function start(): Promise<void> {
+  const sets = ["egress.allowedAddresses=127.0.0.1"];
+  server = await startServerProcess({ directory: join(folder, "data"), sets });
+  wire = new Wire(server.endpoint);
+}
+
+async function ask(text: string): Promise<unknown> {
+  const message = { receiver: "default/frameworks/a", content: Buffer.from(text) };
+  return JSON.parse(Buffer.from((await wire.ask(message, 60_000)).reply!.content).toString());
+}
+
+beforeAll(async () => {
+  const home = join(folder, "frameworks");
+  mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
+  symlinkSync(installedPackages(PACKAGES), join(home, ".venv/lib/python3/site-packages"));
+  for (const name of ["graph.py", "planner.py"]) {
+    const code = readFileSync(join(import.meta.dirname, "agents", name), "utf8");
+    writeFileSync(join(home, name), code.replace("$URL", api.url));
+  }
+  writeFileSync(join(home, "agent.py"), ENTRY);
+  const spec = JSON.stringify({ egress: [{ host: api.url, idempotent: true }] });
+  writeFileSync(join(home, "agent.yaml"), manifest("frameworks", spec));
+  await start();
+  const outcome = await runCommand(["agent", "deploy", home], { CAXTON_ENDPOINT: server.endpoint });
+  expect(outcome).toMatchObject({ code: 0 });
+}, 600_000);
+
+afterAll(async () => {
+  api.close();
+  wire.close();
+  await server.dispose();
+  rmSync(folder, { recursive: true });
+});
+
+test("pydantic-ai runs with a tool, also streamed", async () => {
+  expect(await ask("tea")).toEqual(["You said: tea costs 3", 4]);
+  expect(await ask("milk streamed")).toEqual(["You said: milk streamed costs 3", 8]);
+});
+
+test("a graph of LangGraph waits at an interrupt, also over kill -9", async () => {
+  const drafted = ["tea", "first draft of tea"];
+  expect(await ask("async one tea")).toEqual([...drafted, "Send it?"]);
+  expect(await ask("sync two tea")).toEqual([...drafted, "Send it?"]);
+  await server.kill("SIGKILL");
+  wire.close();
+  await start();
+  expect(await ask("async one yes")).toEqual([...drafted, "first verdict: yes"]);
+  expect(await ask("sync two no")).toEqual([...drafted, "first verdict: no"]);
+});
