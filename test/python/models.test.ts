@@ -91,3 +91,16 @@ def wrapped(code):
   const codes = '("OUTCOME_UNKNOWN", "EGRESS_DENIED")';
   expect(actor.run(`[is_interrupted(wrapped(code)) for code in ${codes}]`)).toBe("[True, False]");
 });
+
+test("an object is carried whose class extends a Protocol, as those of LangGraph do", () => {
+  const code = `
+from typing import Protocol
+class Saves(Protocol): ...
+class Saver(Saves):
+    def __init__(self): self.saved = []
+saver = Saver()
+`;
+  const actor = actorAfter(code, "saver.saved.append(Saver())");
+  expect(actor.upgrade(code).lost).toEqual([]);
+  expect(actor.run("type(saver.saved[0]) is Saver")).toBe("True");
+});
