@@ -13,7 +13,7 @@ import (
 )
 
 // deployTimeout is the least default timeout of a deployment, in which the server compiles and runs the program.
-const deployTimeout = 2 * time.Minute
+const deployTimeout = 5 * time.Minute
 
 // repeatableMethods matches the methods that have the same effect when they are called twice.
 var repeatableMethods = regexp.MustCompile(`/(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$`)

@@ -92,7 +92,7 @@ export {
   isAgentCloseCode,
   type SocketEvent,
 } from "./message/socket-headers.ts";
-export { SOCKET_LIMITS, type SocketLimits } from "./agent/socket-routes.ts";
+export { SOCKET_LIMITS } from "./agent/socket-routes.ts";
 export { holderIn } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { EmittedEvent } from "./contract/events.ts";

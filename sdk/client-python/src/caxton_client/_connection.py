@@ -33,7 +33,7 @@ PROBE = "/grpc.health.v1.Health/Check"
 # Longest timeout: 24 days. The server reads the milliseconds of a deadline as a signed 32-bit number.
 TIMEOUT_MAX = 24 * 86_400
 # Default for deployments, in which the server compiles the sources and runs the module once.
-DEPLOY_TIMEOUT = 120.0
+DEPLOY_TIMEOUT = 300.0
 REPEATABLE = re.compile(r"/(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$")
 
 

@@ -29,7 +29,7 @@ public final class CaxtonClient implements AutoCloseable {
           "^(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]|Rollout$|^SetFlag$");
 
   /** Least default timeout of a deployment, in which the server compiles and runs the program. */
-  private static final Duration DEPLOY_TIMEOUT = Duration.ofMinutes(2);
+  private static final Duration DEPLOY_TIMEOUT = Duration.ofMinutes(5);
 
   private final Connection connection;
   private final String name;
