@@ -64,7 +64,11 @@ class Recipes:
         if isinstance(value, Enum):
             return ["member", cls, value._value_ if isinstance(value, Flag) else value._name_]
         # A class that extends a Protocol has its metaclass from `typing`, and so the kind LEAF.
-        if shape.kind == NAMED or isinstance(value, type) or (cls is BuiltinFunctionType and isinstance(value.__self__, ModuleType)):
+        if (
+            shape.kind == NAMED
+            or isinstance(value, type)
+            or (cls is BuiltinFunctionType and isinstance(value.__self__, ModuleType))
+        ):
             return self._named(value)
         if cls is MethodType or cls is BuiltinFunctionType:
             name = value.__name__
