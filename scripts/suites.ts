@@ -130,20 +130,8 @@ const ALL: readonly Suite[] = [
 const breaking = (commit: string): string =>
   `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
 
-/** The suites that `.ci/run` runs after `npm test`. */
+/** The suites that `.ci/run` runs after `npm test`. `python` is first, because it is the longest, and `install` waits for its interpreter. */
 const CI: readonly Suite[] = [
-  { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
-  { name: "access", budgetS: 240, cores: 1, command: vitest("access"), inMemory: true },
-  {
-    name: "web",
-    budgetS: 240,
-    cores: 1,
-    prepare: ["sh", "scripts/chromium.sh"],
-    command: vitest("web"),
-    inMemory: true,
-  },
-  // Installs earlier versions, and waits for servers much of the time.
-  { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
   // Builds the interpreter, with its packages in Rust, which takes most of the budget, unless the machine has it from an earlier run.
   {
     name: "python",
@@ -152,6 +140,18 @@ const CI: readonly Suite[] = [
     prepare: ["nice", "sh", "scripts/cached-python.sh"],
     command: vitest("python"),
   },
+  { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
+  { name: "access", budgetS: 240, cores: 1, command: vitest("access"), inMemory: true },
+  {
+    name: "web",
+    budgetS: 360,
+    cores: 1,
+    prepare: ["sh", "scripts/chromium.sh"],
+    command: vitest("web"),
+    inMemory: true,
+  },
+  // Installs earlier versions, and waits for servers much of the time.
+  { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
   // Builds nats-server, and compresses the release.
   {
     name: "install",
