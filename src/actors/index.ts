@@ -71,6 +71,7 @@ export type { AgentCounts, Distribution } from "./contract/counts.ts";
 export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
 export {
+  LENGTH_HEADER,
   RESUME_HEADER,
   SOCKET_PREFIX,
   STATUS_HEADER,

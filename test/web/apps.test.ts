@@ -15,6 +15,7 @@ export default {
     const { pathname } = new URL(request.url);
     if (pathname === "/nothing") return "text";
     if (pathname === "/own") return new Response("x", { headers: { "http-resume": "stream.x", "http-status": "500" } });
+    if (pathname === "/sized") return new Response(null, { headers: { "content-length": request.headers.get("x-size") } });
     if (pathname === "/blob") return new Response(new Blob(["a,b"], { type: "text/csv" }));
     return Response.json({ user: ctx.user ?? null, key: ctx.key }, { status: 201 });
   },
@@ -41,6 +42,15 @@ beforeAll(async () => {
 });
 
 afterAll(() => node.stop());
+
+test.each([
+  ["HEAD", "400000", "400000"],
+  ["HEAD", "many", null],
+  ["GET", "400000", "0"],
+])("an empty response to %s that names the length %s has %s", async (method, named, sent) => {
+  const { status, headers } = await node.fetch("both/sized", { method, headers: { "x-size": named } });
+  expect([status, headers.get("content-length"), headers.has("http-length")]).toEqual([200, sent, false]);
+});
 
 describe("an app of Hono", () => {
   test("routes requests through its middleware, with the context as env", async () => {

@@ -7,6 +7,8 @@ export const SOCKET_PREFIX = "socket:";
 
 /** Header of a reply, or of the first part of a stream. */
 export const STATUS_HEADER = "http-status";
+/** Header of a reply to HEAD: the length of the body that GET would have. */
+export const LENGTH_HEADER = "http-length";
 /** Header of a request: the time after which its stream has to end. The reply has it too if the stream was not complete by then. */
 export const STREAM_MS_HEADER = "http-stream-ms";
 /** Header of a reply: the id of the stream that is the response. The reply ends this stream if it is its own. */

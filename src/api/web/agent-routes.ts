@@ -3,6 +3,7 @@
  * the reply of the agent becomes the response.
  */
 import type { IncomingMessage } from "node:http";
+import { LENGTH_HEADER } from "../../actors/index.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { resourceAt } from "../auth/scope.ts";
@@ -51,10 +52,7 @@ export class AgentRoutes {
       return api.pipeline.refuse(access, admitted.call, error);
     });
     const answer = await this.#asker.answer(target, routeCallOf(api, admitted, body));
-    if (request.method !== "HEAD" || !("body" in answer) || answer.body.length > 0) return answer;
-    // Frameworks answer HEAD without the body, so its length is unknown.
-    const { "content-length": _, ...headers } = answer.headers;
-    return { ...answer, headers };
+    return request.method === "HEAD" && "body" in answer ? answerToHead(answer) : answer;
   }
 
   #receive(request: IncomingMessage, target: RouteTarget): Promise<Buffer> {
@@ -87,4 +85,12 @@ export class AgentRoutes {
     const header = (each: string) => headerOf(request.headers, each);
     checkSignature(signature, secret, { header, body, nowMs: Date.now() });
   }
+}
+
+/** Frameworks answer HEAD without the body, so its length is unknown unless the agent names it. */
+function answerToHead(answer: AgentAnswer): AgentAnswer {
+  const { "content-length": counted, [LENGTH_HEADER]: named, ...headers } = answer.headers;
+  const length = answer.body.length > 0 ? counted : named;
+  const isKnown = counted !== undefined && /^\d{1,15}$/.test(String(length));
+  return { ...answer, headers: isKnown ? { ...headers, "content-length": length! } : headers };
 }

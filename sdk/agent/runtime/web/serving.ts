@@ -51,10 +51,12 @@ function requestOf(handler: Handler): Request {
 function headOf(response: Response, handler: Handler): Head {
   const headers: Record<string, string> = { "http-status": String(response.status) };
   let contentType = "application/octet-stream";
+  const isHead = handler.message?.header("http-method") === "HEAD";
   valuesOf(response.headers).forEach((values, name) => {
     const value = values.join(name === "set-cookie" ? "\n" : ", ");
     if (name === "content-type") contentType = value;
     else if (name === "location") headers[name] = withBase(value, handler);
+    else if (name === "content-length" && isHead) headers["http-length"] = value;
     // A server behind a proxy must not speak for the kit.
     else if (name.startsWith(OWN)) {
       if (name === "http-resume" && value === resumed.get(handler)) headers[name] = value;

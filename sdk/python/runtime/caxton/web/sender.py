@@ -102,6 +102,8 @@ class Sender:
             name = name.lower()
             if name == "location":
                 fields[name] = _with_base(value, self._request.get("http-base", ""))
+            elif name == "content-length" and self._request.get("http-method") == "HEAD":
+                fields["http-length"] = value
             elif name == _RESUME and value == self._handler.resumed:
                 fields[name] = value
             elif name not in _OF_THE_NODE and not name.startswith(("http-", "caxton-")):
