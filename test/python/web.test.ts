@@ -63,6 +63,11 @@ describe("a handler in Python", () => {
     expect(response.headers.getSetCookie().map((one) => one.split(";")[0])).toEqual(["a=1", "b=2"]);
   });
 
+  test("names the length of its answer to HEAD, and of no other", async () => {
+    const responses = [await pages("/sized", { method: "HEAD" }), await pages("/sized")];
+    expect(responses.map(({ headers }) => headers.get("content-length"))).toEqual(["400000", "0"]);
+  });
+
   test("can't set the headers of the kit in a Response", async () => {
     const response = await pages("/forged");
     expect([response.status, await response.text()]).toEqual([200, "mine"]);

@@ -48,8 +48,15 @@ test.each([
   ["HEAD", "many", null],
   ["GET", "400000", "0"],
 ])("an empty response to %s that names the length %s has %s", async (method, named, sent) => {
-  const { status, headers } = await node.fetch("both/sized", { method, headers: { "x-size": named } });
-  expect([status, headers.get("content-length"), headers.has("http-length")]).toEqual([200, sent, false]);
+  const { status, headers } = await node.fetch("both/sized", {
+    method,
+    headers: { "x-size": named },
+  });
+  expect([status, headers.get("content-length"), headers.has("http-length")]).toEqual([
+    200,
+    sent,
+    false,
+  ]);
 });
 
 describe("an app of Hono", () => {

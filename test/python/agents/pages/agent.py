@@ -20,6 +20,8 @@ async def handle(message, ctx):
         case "/created":
             headers = [("Set-Cookie", "a=1"), ("Set-Cookie", "b=2"), ("Location", "/there"), ("Content-Length", "1")]
             return Response({"made": True}, status=201, headers=headers)
+        case "/sized":
+            return Response(b"", headers={"Content-Length": "400000"})
         case "/forged":
             return Response("mine", headers={"http-resume": "stream.1.other", "http-status": "500"})
         case "/large":
