@@ -159,3 +159,17 @@ value = None`;
     );
   });
 });
+
+test.each([
+  "global value; value = Kind.NEW",
+  "box['a'] = [Kind.NEW]",
+  "box[Kind.NEW] = 1",
+  "box['a'] = {(1, Kind.NEW)}",
+  "box['a'] = Item(Kind.NEW)",
+])("a rollback is refused if the earlier code would meet a later member: %s", (line) => {
+  const version = (members: string) =>
+    `import dataclasses, enum\nclass Kind(enum.Enum): ${members}\n@dataclasses.dataclass\nclass Item: kind: Kind\nvalue, box = Kind.OLD, {}`;
+  const actor = actorAfter(version("OLD = 1; NEW = 2"), line);
+  const { lost } = actor.upgrade(version("OLD = 1"), { isRollback: true });
+  expect(lost).toMatchObject([{ name: "Kind.NEW", reason: "class" }]);
+});

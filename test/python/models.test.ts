@@ -104,3 +104,23 @@ saver = Saver()
   expect(actor.upgrade(code).lost).toEqual([]);
   expect(actor.run("type(saver.saved[0]) is Saver")).toBe("True");
 });
+
+test("a member or model that a version lacks stops the upgrade, unless that version can't see it", () => {
+  const first = program("role: Role");
+  const second = program("role: Role; editor: Role | None = None", "class Bug(BaseModel): n: int");
+  const later = second.replace(`USER = "user"`, `USER = "user"\n    ADMIN = "admin"`);
+  const actor = largeActorAfter(
+    later,
+    `history.extend([Message(role="user", editor="admin"), Message(role="admin")])`,
+  );
+  const lost = { name: "Role.ADMIN", reason: "class", detail: "history[1].role" };
+  expect(actor.upgrade(first, { isRollback: true }).lost).toEqual([lost]);
+  expect(actor.upgrade(second).lost).toMatchObject([{ name: "Role.ADMIN" }]);
+  actor.run("history[1] = Bug(n=1)", "0");
+  expect(actor.upgrade(first, { isRollback: true }).lost).toMatchObject([{ name: "Bug" }]);
+  actor.run("history.pop()");
+  expect(actor.upgrade(first, { isRollback: true }).lost).toEqual([]);
+  expect(actor.run("history[0].model_dump_json()")).toBe(`'{"role":"user"}'`);
+  actor.upgrade(later);
+  expect(actor.run("history[0].editor is Role.ADMIN")).toBe("True");
+});

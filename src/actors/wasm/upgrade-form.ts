@@ -66,5 +66,6 @@ export function describeLoss({ name, reason, detail = "" }: LostData): string {
   if (reason === "gone")
     return `${name} has data, but the new code has no variable or field of this name`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;
-  return `the new code has no class ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
+  const kind = name.includes(".") ? "class or member" : "class";
+  return `the new code has no ${kind} ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
 }

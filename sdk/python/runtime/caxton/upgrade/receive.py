@@ -214,7 +214,7 @@ class Import:
     def _settle(self, merge: Merge, results: dict[str, Any], parked: dict[str, Variable]) -> Survey:
         """Carries out the merge, and reports what is lost."""
         merge.edit()
-        survey = Survey(merge, self._classes, self._drop)
+        survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         for key, value in results.items():
             survey.walk(value, Place(key, key))
         for pair in merge.pairs.values():
@@ -229,7 +229,7 @@ class Import:
         for key in parked:
             survey.walk(self._values[key], Place(key, key))
         for (reason, name), detail in lost.items():
-            if reason == "class" and self._is_rollback:
+            if reason == "parked":
                 self._note(name, f"is not in this version. Its objects keep their data for a later one, such as {detail}")
             else:
                 self._lose(name, reason, detail)

@@ -3,10 +3,13 @@
 import gc
 import sys
 from collections.abc import Iterable, Iterator
+from functools import cache
 from itertools import batched, chain
 from typing import Any
 
-from .classes import Classes, Missing
+from .classes import Classes, Missing, is_stand_in
+from .fields import fields_of
+from .files import is_own, mentioned
 from .merge import Merge, Place, is_package_object
 from .shapes import (
     ABSENT,
@@ -31,15 +34,17 @@ _STEPS_SHOWN = 12
 
 
 class Survey:
-    def __init__(self, merge: Merge, classes: Classes, drop: list[str]) -> None:
+    def __init__(self, merge: Merge, classes: Classes, drop: list[str], is_rollback: bool) -> None:
         self._merge = merge
         self._classes = classes
         self._drop = drop
+        self._is_rollback = is_rollback
+        self._fields = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
-        # The first path of each loss, by reason and name.
+        # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
         self.lost: dict[tuple[str, str], str] = {}
         self.notes: list[tuple[str, str]] = []
 
@@ -56,7 +61,7 @@ class Survey:
                 if key in moved or key in pairs:
                     self._hold(path, key)
                 elif shapes[type(value)].kind > REMADE and key not in taken and key not in self._seen:
-                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER:
+                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and type(value) is not Missing:
                         self._seen.add(key)
                     path.append(value)
                     is_usable = type(value) not in doubtful or self._check(path, place)
@@ -94,6 +99,8 @@ class Survey:
             if reason == "class" and name in self._drop:
                 self._merge.moved[id(value)] = (value, ABSENT)
                 return False
+            if reason == "class" and self._is_rollback and self._can_wait(path):
+                reason = "parked"
             is_foreign = reason == "value" or is_package_object(value)
             client = next((one for one in path[:2] if is_package_object(one)), None) if is_foreign else None
             if is_foreign and place.owner is not None:
@@ -109,6 +116,21 @@ class Survey:
             elif (reason, name or place.name) not in self.lost:
                 self.lost[reason, name or place.name] = _path_text(place, path) + text
         return type(value) is not Missing
+
+    def _can_wait(self, path: list[Any]) -> bool:
+        """Whether an object whose class this version lacks can stay for a later one. Code fails with a `Missing` or a model."""
+        cls = type(path[-1])
+        if cls is not Missing and "__pydantic_fields_set__" not in vars(cls)["_caxton_class"][5]:
+            return True
+        for at, holder in enumerate(path[:-1]):
+            cls = type(holder)
+            if shapes[cls].kind == OBJECT and (is_own(cls) or is_stand_in(cls)):
+                child = path[at + 2] if _is_dict_of(holder, path[at + 1]) else path[at + 1]
+                names = {name for name, value in attributes_of(holder).items() if value is child}
+                # This version does not look at a field that a later one has added.
+                if names and names.isdisjoint(mentioned) and names.isdisjoint(self._fields(cls)):
+                    return True
+        return False
 
     def _note_remade(self, path: str, why: str) -> None:
         self.notes.append((path, f"is an object of a package and starts anew, without its data: {why}"))
@@ -164,6 +186,10 @@ def _is_small(value: Any) -> bool:
     return shape.kind <= OBJECT or shape.base.__len__(value) <= _ITEMS_MAX
 
 
+def _is_dict_of(holder: Any, value: Any) -> bool:
+    return type(value) is dict and shapes[type(holder)].has_dict and object.__getattribute__(holder, "__dict__") is value
+
+
 def _path_text(place: Place, path: list[Any]) -> str:
     steps = [*_steps(path[:_STEPS_SHOWN])]
     return place.path + "".join(steps) + ("…" if len(path) > _STEPS_SHOWN else "")
@@ -172,7 +198,7 @@ def _path_text(place: Place, path: list[Any]) -> str:
 def _steps(path: list[Any]) -> Iterator[str]:
     for at, (parent, child) in enumerate(zip(path, path[1:], strict=False)):
         kind = shapes[type(parent)].kind
-        is_attributes = at > 0 and attributes_of(path[at - 1]) is parent
+        is_attributes = at > 0 and _is_dict_of(path[at - 1], parent)
         names = (f".{name}" for name, value in (parent if is_attributes else attributes_of(parent)).items() if value is child)
         if kind == MAPPING:
             keys = (f"[{key!r:.60}]" for key, value in dict.items(parent) if value is child)
