@@ -1,7 +1,7 @@
 /** Values of all kinds survive an upgrade, and what can't is named. */
 import { beforeAll, describe, expect, test } from "vitest";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
-import { build, Running } from "./versions.ts";
+import { agent, build, changed, Running, shown, upgrade } from "./versions.ts";
 
 /** For each case: the expression that makes `v`, and one that is true for it before and after the upgrade. */
 const CARRIED: Record<string, readonly [string, string]> = {
@@ -32,6 +32,10 @@ const CARRIED: Record<string, readonly [string, string]> = {
   "dates, patterns and URLs": [
     `[new Date(5), new Date(NaN), /a+/gi, new URL("http://a.test/b?c=d"), new URLSearchParams("a=1&a=2"), new Headers({ a: "b" })]`,
     `+v[0] === 5 && isNaN(v[1]) && String(v[2]) === "/a+/gi" && v[3].searchParams.get("c") === "d" && v[4].getAll("a").length === 2 && v[5].get("a") === "b"`,
+  ],
+  "files, blobs and forms": [
+    `((file, form) => (form.append("a", "1"), form.append("a", file), [file, new Blob([Uint8Array.of(0, 255)], { type: "x/y" }), form]))(new File(["é"], "請.txt", { type: "text/plain", lastModified: 5 }), new FormData())`,
+    `Promise.all([v[0].text(), v[1].bytes()]).then((all) => v[0] instanceof File && [all, v[0].name, v[0].type, v[0].lastModified, v[1].type].join() === "é,0,255,請.txt,text/plain,5,x/y" && v[2].get("a") === "1" && v[2].getAll("a")[1] === v[0])`,
   ],
   "views of one buffer": [
     `((b) => [new Float64Array(b, 8, 1).fill(0.5), new DataView(b), new BigInt64Array([-1n]), POOL.subarray(1).fill(7)])(new ArrayBuffer(16))`,
@@ -78,6 +82,10 @@ const LOST: Record<string, readonly [string, string]> = {
   "inner class": [
     `new (class Inner {})()`,
     "v is an object of the class Inner, which is not declared at the top level",
+  ],
+  "file in a form": [
+    `((form) => (form.append("a", new (class Upload extends File {})([], "a")), form))(new FormData())`,
+    "v is an object of the class Upload",
   ],
   "closure in a promise": [`Promise.resolve({ f() {} })`, "v[0].f is a function"],
 };
@@ -137,5 +145,52 @@ describe("an upgrade", () => {
   test.each(Object.keys(LOST))("names a lost %s by its path", (name) => {
     const detail = expect.stringContaining(LOST[name]![1]) as string;
     expect(upgraded(name).report!.lost).toEqual([{ name: "v", reason: "value", detail }]);
+  });
+});
+
+test("an upgrade keeps a changed form of the top level, and takes the new code's blob", async () => {
+  const version = (text: string): string =>
+    agent(
+      `const form = new FormData(), blob = new Blob(["${text}"]);`,
+      `form.append("f", new File(["abc"], "a"));`,
+      `[await form.get("f").text(), await blob.text()]`,
+    );
+  const actor = await upgrade(await changed(version("old")), version("new"));
+  expect(actor.report).toMatchObject({ kept: ["form"], lost: [], notes: [] });
+  expect(shown(actor)).toEqual(["abc", "new"]);
+});
+
+describe("a migration", () => {
+  let actor: Running;
+  beforeAll(async () => {
+    const change = `file = new File(["abc"], "a.txt"); held = { stream: new ReadableStream() };`;
+    actor = await changed(agent("let file, held;", change, "0"));
+  });
+
+  function migrated(body: string): Promise<Running> {
+    const run = `run(v) { ${body}; delete v.file; delete v.held; }`;
+    const topLevel = `let stored; export const migrations = [{ name: "m", ${run} }];`;
+    return upgrade(actor, agent(topLevel, "", "stored"));
+  }
+
+  test("reads a file, and deletes what was not carried", async () => {
+    const next = await migrated(
+      "if (v.file instanceof File) v.stored = [v.file.name, v.file.size]",
+    );
+    expect([shown(next), next.report!.lost]).toEqual([["a.txt", 3], []]);
+  });
+
+  test.each([
+    ["v.stored = v.file.name", /reads file, but that is an object of the class File.*instanceof/],
+    ["v.stored = { ...v.held.stream }", /reads held.stream, .* ReadableStream/],
+    ["try { v.stored = JSON.stringify(v.held) } catch {}", /reads held.stream/],
+  ])("fails if it reads what was not carried: %s", async (body, reason) => {
+    await expect(migrated(body)).rejects.toThrow(reason);
+  });
+
+  test("that only moves what was not carried still has it named", async () => {
+    expect((await migrated("v.stored = [v.held.stream]")).report!.lost).toMatchObject([
+      { detail: "stored[0] is an object of the class ReadableStream" },
+    ]);
   });
 });

@@ -114,7 +114,7 @@ export function noteUnreadable(
           [...writer.written.keys()].some((key) => value.has(key as object)) ||
           [...nodes.values()].some(({ initial }) => value.has(initial.value as object));
       } else
-        hasData ||= /Generator|Iterator|Stream|EventTarget|FormData|WeakRef/.test(
+        hasData ||= /Generator|Iterator|Stream|EventTarget|WeakRef/.test(
           contents.lineageOfObject(value).root,
         );
     } catch {

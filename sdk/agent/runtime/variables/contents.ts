@@ -36,8 +36,8 @@ const NOTHING: readonly unknown[] = [];
 const pairs = (list: Iterable<unknown>): unknown[] => [JSON.stringify([...list])];
 const boxed = (box: object): unknown[] => [box.valueOf()];
 
-/** The arguments for the constructor of each leaf, except views of buffers. */
-const LEAVES: Readonly<Record<string, (leaf: never) => unknown[]>> = {
+/** The arguments for the constructor of each leaf, except views of buffers. Files that only some programs have add theirs. */
+export const LEAVES: Record<string, (leaf: never) => unknown[]> = {
   Date: boxed,
   Number: boxed,
   String: boxed,
@@ -50,6 +50,11 @@ const LEAVES: Readonly<Record<string, (leaf: never) => unknown[]>> = {
   Message: (message: { bytes: Uint8Array }) => [message.bytes],
   Socket: ({ id, user }: { id: string; user?: string }) => [id, user],
 };
+/**
+ * Makes the leaves whose items are not the arguments of their constructor. The key is "CLASS()", which is also their first item:
+ * a program without the maker, such as one of an earlier release, finds no class of that name.
+ */
+export const LEAF_MAKERS: Record<string, (items: never) => object> = {};
 const KINDS: Readonly<Record<string, number>> = {
   Object: OBJECT,
   Array: ARRAY,
@@ -126,7 +131,8 @@ function itemsOf(value: object, kind: number): readonly unknown[] {
   }
   if (kind !== LEAF) return NOTHING;
   const { root } = lineageOfObject(value);
-  if (!ArrayBuffer.isView(value)) return [root, ...LEAVES[root]!(value as never)];
+  const name = `${root}()` in LEAF_MAKERS ? `${root}()` : root;
+  if (!ArrayBuffer.isView(value)) return [name, ...LEAVES[root]!(value as never)];
   return [
     root,
     value.buffer,
@@ -178,7 +184,7 @@ export function leafOf([name, ...args]: readonly unknown[]): object | undefined 
   const Class = classNamed(name as string) as (new (...args: unknown[]) => object) | undefined;
   const given =
     LEAVES[name as string] === pairs ? [JSON.parse(args[0] as string) as unknown] : args;
-  return Class && new Class(...given);
+  return Class ? new Class(...given) : LEAF_MAKERS[name as string]?.(args as never);
 }
 
 export function emptyOf(kind: number): object {

@@ -3,6 +3,7 @@ import type { Migration } from "caxton";
 import { type Fields, isObject } from "./contents.ts";
 import type { Target } from "./matching.ts";
 import type { Rename, Report } from "./report.ts";
+import { withoutReading } from "./unread.ts";
 import { walk } from "./walk.ts";
 
 /** Throws unless the list begins with the migrations that the actor has run. */
@@ -50,12 +51,14 @@ export function migrate(
 /**
  * Runs one migration. It may also use the variables of the new code directly, or call functions that do. So these have what the
  * actor has changed while it runs, and what it assigns to them counts. `keys` has their keys in `variables`.
+ * `placeholders` includes all that stand for values which were not carried.
  */
 export function runOn(
   variables: Fields,
   migration: Migration,
   keys: ReadonlyMap<Target, string>,
   isChanged: (key: string) => boolean,
+  placeholders: readonly unknown[],
 ): void {
   const bound = [...keys].map(([target, key]) => {
     const { get, set } = target.load();
@@ -64,7 +67,7 @@ export function runOn(
     if (!Object.is(shown, first)) set(shown);
     return { key, get, set, first, given, shown };
   });
-  const result = migration.run(variables);
+  const result = withoutReading(placeholders, variables, () => migration.run(variables));
   if (result instanceof Promise) throw new TypeError("it must not be async");
   for (const { key, get, set, first, given, shown } of bound) {
     const now = get();

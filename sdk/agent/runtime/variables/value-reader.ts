@@ -5,6 +5,7 @@ import { addItems, emptyOf, type Fields, leafOf, setField } from "./contents.ts"
 import * as frames from "./frames.ts";
 import { CONSTANTS, FrameReader, LATER, NUMBER_SHIFT, SHARED, TAG_MASK } from "./frames.ts";
 import { Uncarried } from "./uncarried.ts";
+import { UNUSED_CLASS } from "./unread.ts";
 
 export interface ReaderPorts {
   /** Returns what stands for an initial object of the old version. */
@@ -83,9 +84,7 @@ export class ValueReader extends FrameReader {
     if (typeof of === "string" && !this.classes.has(of)) this.classes.set(of, classNamed(of));
     const prototype = of === null ? null : this.classes.get(of as string)?.prototype;
     if (prototype !== undefined && empty !== undefined) return withClass(empty, prototype);
-    return this.placeholder(
-      `an object of the class ${String(of)}, which the new code does not use`,
-    );
+    return this.placeholder(`an object of the class ${String(of)}, ${UNUSED_CLASS}`);
   }
 
   private count(): number {
@@ -209,7 +208,8 @@ export class ValueReader extends FrameReader {
 
   leaf(items: readonly unknown[], of: unknown): object {
     const [, buffer, offset, length] = items;
-    if (buffer instanceof Uncarried) return buffer;
+    const lost = items.find((item) => item instanceof Uncarried);
+    if (lost !== undefined) return lost;
     try {
       return this.shell(leafOf(items), contents.LEAF, of);
     } catch (error) {

@@ -202,6 +202,7 @@ class Import {
         migration,
         new Map(loaded.map((one) => [one, keys.get(one) ?? one.key])),
         isChanged,
+        [...reader.uncarried, ...olds.byValue.keys()],
       );
     };
     migrate(migrations, ran, report, run, (rename) => {

@@ -1,5 +1,6 @@
 /** Defines Blob, File and FormData. */
 import { host } from "../host.ts";
+import { LEAF_MAKERS, LEAVES } from "../variables/contents.ts";
 import { define } from "./define.ts";
 
 type Part = string | Blob | ArrayBuffer | ArrayBufferView;
@@ -185,5 +186,18 @@ export function newStream(source: StreamSource): ReadableStream<Uint8Array> {
   }
   return new Stream(source, { highWaterMark: 0 });
 }
+
+// An upgrade carries objects of the three classes as these items.
+LEAVES.Blob = (blob: Blob) => [contentOf(blob), blob.type];
+LEAVES.File = (file: File) => [contentOf(file), file.type, file.name, file.lastModified];
+LEAVES.FormData = (form: FormData) => [...form].flat();
+LEAF_MAKERS["Blob()"] = ([bytes, type]: [Uint8Array, string]) => new Blob([bytes], { type });
+LEAF_MAKERS["File()"] = ([bytes, type, name, lastModified]: [Uint8Array, string, string, number]) =>
+  new File([bytes], name, { type, lastModified });
+LEAF_MAKERS["FormData()"] = (items: readonly unknown[]) => {
+  const form = new FormData();
+  for (let at = 0; at < items.length; at += 2) form.append(items[at] as string, items[at + 1]);
+  return form;
+};
 
 define({ Blob, File, FormData });
