@@ -75,6 +75,7 @@ export {
   RESUME_HEADER,
   SOCKET_PREFIX,
   STATUS_HEADER,
+  STOP_HEADER,
   STREAM_MS_HEADER,
   STREAM_PREFIX,
 } from "./message/web-headers.ts";

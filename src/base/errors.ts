@@ -61,11 +61,18 @@ export class CaxtonError extends Error {
   readonly findingsOmitted: number;
   /** Time to wait before a retry. Set only for retryable codes. */
   readonly retryAfterMs: number | undefined;
+  /** Replaces the hint of the code in answers over HTTP. For callers of routes, to whom advice about the API is no help. */
+  readonly hint: string | undefined;
 
   constructor(
     code: ErrorCode,
     message?: string,
-    options: { findings?: readonly Finding[]; retryAfterMs?: number; cause?: unknown } = {},
+    options: {
+      findings?: readonly Finding[];
+      retryAfterMs?: number;
+      hint?: string;
+      cause?: unknown;
+    } = {},
   ) {
     super(
       message ?? ERRORS[code].text,
@@ -77,6 +84,7 @@ export class CaxtonError extends Error {
     this.findings = findings.slice(0, FINDINGS_MAX).map(bounded);
     this.findingsOmitted = findings.length - this.findings.length;
     this.retryAfterMs = options.retryAfterMs;
+    this.hint = options.hint;
   }
 }
 

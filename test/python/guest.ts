@@ -23,7 +23,8 @@ import { Solo } from "../agents/solo.ts";
 export type Program = string | Readonly<Record<string, string>>;
 
 const OWN_FILES = ["agent.py", "state.py", "other.py"];
-const PAGES = 256;
+/** The memory of an agent whose manifest sets none. */
+const PAGES = 288;
 const FUEL = 10n ** 12n;
 
 /** Runs each message as code in agent.py, and answers with the value of its last line. */

@@ -194,6 +194,11 @@ describe("an app of FastAPI", () => {
     await until(async () => (await stateOf("ticks")).includes("stopped"));
   });
 
+  test("is cancelled when its caller leaves a route with endsWithCaller", async () => {
+    await (await shop("/feed?name=feed")).body!.cancel();
+    await expect.poll(() => stateOf("feed")).toContain("stopped");
+  });
+
   test("continues server-sent events after a kill, for a reader that returns and for a new one", async () => {
     expect((await shop("/again")).status).toBe(204);
     const start = await readUntil(await shop("/answer"), /\n\n/);

@@ -1,7 +1,7 @@
 /** Responses that stream, on one node and on three: what their readers get when they come late, lag, or lose a node. */
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { get } from "node:http";
+import { get, type IncomingMessage } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { partitionOfReceiver } from "../../src/actors/index.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -42,6 +42,7 @@ export default {
       else controller.enqueue(new TextEncoder().encode(text));
     };
     const headers = { "content-type": searchParams.get("type") ?? "text/event-stream", "set-cookie": "first=1" };
+    if (searchParams.has("chat")) headers["x-vercel-ai-ui-message-stream"] = "v1";
     return new Response(new ReadableStream({ pull }, { highWaterMark: 0 }), { status: 201, headers });
   },
 };`;
@@ -64,6 +65,7 @@ const SPEC = JSON.stringify({
   limits: { fuelPerMessage: 200_000_000 },
   http: [
     route("/{key}/brief", { streamMs: 1000 }),
+    route("/{key}/feed", { endsWithCaller: true, requestsMax: 1 }),
     route("/{key}/single", { requestsMax: 1 }),
     route("/{key}/hook", { idHeader: "x-id" }),
     route("/{key}/private", { public: false }),
@@ -88,7 +90,9 @@ async function order(node: ServerProcess, key: string, ...texts: string[]): Prom
 
 /** Uses no `fetch`, which drops what it has not read when a connection breaks. */
 async function open(node: ServerProcess, path: string, headers: Record<string, string> = {}) {
-  const [response] = await once(get(urlOf(node, path), { headers }), "response");
+  const [response] = (await once(get(urlOf(node, path), { headers }), "response")) as [
+    IncomingMessage,
+  ];
   let text = "";
   response.setEncoding("utf8").on("data", (part: string) => (text += part));
   response.on("error", () => (text += "BROKEN"));
@@ -162,7 +166,7 @@ describe("on one node", () => {
     const { response, until } = await open(node, "mine/open");
     await order(node, "mine", event("private"), "end");
     await until();
-    const id = response.headers["caxton-stream"];
+    const id = response.headers["caxton-stream"] as string;
     const partitionOf = (key: string) => partitionOfReceiver(`default/feed/${key}`, 4);
     const neighbour = Array.from({ length: 999 }, (_, i) => `n${i}`).find(
       (key) => partitionOf(key) === partitionOf("mine"),
@@ -198,7 +202,9 @@ describe("on one node", () => {
   );
 
   test("a reader that lags gets every byte, and others need not wait for it", async () => {
-    const [lagging] = await once(get(urlOf(node, "lag/open?type=text/plain")), "response");
+    const [lagging] = (await once(get(urlOf(node, "lag/open?type=text/plain")), "response")) as [
+      AsyncIterable<Buffer>,
+    ];
     await order(node, "lag", "much", "much", "end");
     const other = await fetch(urlOf(node, "lag/resume"));
     expect((await other.bytes()).length).toBe(4_000_000);
@@ -224,6 +230,33 @@ describe("on one node", () => {
     expect((await open(node, "endless/brief", seen)).response.statusCode).toBe(504);
     await (await open(node, "endless/brief", { ...seen, accept: "text/event-stream" })).until();
     expect(await (await fetch(urlOf(node, "endless/opened"))).json()).toBe(2);
+  });
+
+  test("endsWithCaller ends the handler of a stream whose reader has left", async () => {
+    const first = await open(node, "visit/feed");
+    expect(Object.keys(first.response.headers).filter((name) => name.startsWith("http-"))).toEqual(
+      [],
+    );
+    first.cancel();
+    const status = async () => (await fetch(urlOf(node, "visit/feed"), { method: "HEAD" })).status;
+    await expect.poll(status).toBe(201);
+
+    await order(node, "whole", event("a"), "end");
+    const body = async () => withoutIds(await (await open(node, "whole/feed")).until());
+    await expect.poll(body).toBe(event("a"));
+  });
+
+  test("the limits of streams can be read back", async () => {
+    const answer = await fetch(`http://127.0.0.1:${node.restPort}/api/v1/agents/default/feed`);
+    expect(await answer.text()).toMatch(
+      /"streamMs":1000,.*"streamMs":600000,"endsWithCaller":true/,
+    );
+  });
+
+  test("refusals of routes give advice about routes, and a chat of the AI SDK gets an error that it can read", async () => {
+    expect(await (await open(node, "no/such/path")).until()).toContain("spec.http");
+    const chat = await open(node, "chat/brief?chat");
+    expect(await chat.until()).toContain('data: {"type":"error","errorText":"STREAM_EXPIRED: ');
   });
 
   test("a repeated request gets the stream of the first", async () => {

@@ -1395,7 +1395,11 @@ type HttpRoute struct {
 	Users   bool     `protobuf:"varint,10,opt,name=users,proto3" json:"users,omitempty"`
 	Issuers []string `protobuf:"bytes,11,rep,name=issuers,proto3" json:"issuers,omitempty"`
 	// Origins of the other web pages that may call the route.
-	Origins       []string `protobuf:"bytes,12,rep,name=origins,proto3" json:"origins,omitempty"`
+	Origins        []string `protobuf:"bytes,12,rep,name=origins,proto3" json:"origins,omitempty"`
+	StreamMs       int64    `protobuf:"varint,13,opt,name=stream_ms,json=streamMs,proto3" json:"stream_ms,omitempty"`
+	EndsWithCaller bool     `protobuf:"varint,14,opt,name=ends_with_caller,json=endsWithCaller,proto3" json:"ends_with_caller,omitempty"`
+	// Set if the route takes WebSockets.
+	Sockets       *SocketLimits `protobuf:"bytes,15,opt,name=sockets,proto3" json:"sockets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1514,6 +1518,95 @@ func (x *HttpRoute) GetOrigins() []string {
 	return nil
 }
 
+func (x *HttpRoute) GetStreamMs() int64 {
+	if x != nil {
+		return x.StreamMs
+	}
+	return 0
+}
+
+func (x *HttpRoute) GetEndsWithCaller() bool {
+	if x != nil {
+		return x.EndsWithCaller
+	}
+	return false
+}
+
+func (x *HttpRoute) GetSockets() *SocketLimits {
+	if x != nil {
+		return x.Sockets
+	}
+	return nil
+}
+
+type SocketLimits struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Max               uint32                 `protobuf:"varint,1,opt,name=max,proto3" json:"max,omitempty"`
+	MessagesPerSecond uint32                 `protobuf:"varint,2,opt,name=messages_per_second,json=messagesPerSecond,proto3" json:"messages_per_second,omitempty"`
+	UnreadBytesMax    int64                  `protobuf:"varint,3,opt,name=unread_bytes_max,json=unreadBytesMax,proto3" json:"unread_bytes_max,omitempty"`
+	ResumeMs          int64                  `protobuf:"varint,4,opt,name=resume_ms,json=resumeMs,proto3" json:"resume_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *SocketLimits) Reset() {
+	*x = SocketLimits{}
+	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SocketLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SocketLimits) ProtoMessage() {}
+
+func (x *SocketLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SocketLimits.ProtoReflect.Descriptor instead.
+func (*SocketLimits) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SocketLimits) GetMax() uint32 {
+	if x != nil {
+		return x.Max
+	}
+	return 0
+}
+
+func (x *SocketLimits) GetMessagesPerSecond() uint32 {
+	if x != nil {
+		return x.MessagesPerSecond
+	}
+	return 0
+}
+
+func (x *SocketLimits) GetUnreadBytesMax() int64 {
+	if x != nil {
+		return x.UnreadBytesMax
+	}
+	return 0
+}
+
+func (x *SocketLimits) GetResumeMs() int64 {
+	if x != nil {
+		return x.ResumeMs
+	}
+	return 0
+}
+
 type EgressRule struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Host    string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
@@ -1531,7 +1624,7 @@ type EgressRule struct {
 
 func (x *EgressRule) Reset() {
 	*x = EgressRule{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	mi := &file_caxton_v1_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1636,7 @@ func (x *EgressRule) String() string {
 func (*EgressRule) ProtoMessage() {}
 
 func (x *EgressRule) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[13]
+	mi := &file_caxton_v1_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1649,7 @@ func (x *EgressRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EgressRule.ProtoReflect.Descriptor instead.
 func (*EgressRule) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EgressRule) GetHost() string {
@@ -1624,7 +1717,7 @@ type Tool struct {
 
 func (x *Tool) Reset() {
 	*x = Tool{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[14]
+	mi := &file_caxton_v1_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1729,7 @@ func (x *Tool) String() string {
 func (*Tool) ProtoMessage() {}
 
 func (x *Tool) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[14]
+	mi := &file_caxton_v1_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1742,7 @@ func (x *Tool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tool.ProtoReflect.Descriptor instead.
 func (*Tool) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Tool) GetName() string {
@@ -1698,7 +1791,7 @@ type Backoff struct {
 
 func (x *Backoff) Reset() {
 	*x = Backoff{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[15]
+	mi := &file_caxton_v1_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1803,7 @@ func (x *Backoff) String() string {
 func (*Backoff) ProtoMessage() {}
 
 func (x *Backoff) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[15]
+	mi := &file_caxton_v1_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1816,7 @@ func (x *Backoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backoff.ProtoReflect.Descriptor instead.
 func (*Backoff) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Backoff) GetInitialMs() int64 {
@@ -1758,7 +1851,7 @@ type Supervision struct {
 
 func (x *Supervision) Reset() {
 	*x = Supervision{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[16]
+	mi := &file_caxton_v1_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1863,7 @@ func (x *Supervision) String() string {
 func (*Supervision) ProtoMessage() {}
 
 func (x *Supervision) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[16]
+	mi := &file_caxton_v1_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1876,7 @@ func (x *Supervision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Supervision.ProtoReflect.Descriptor instead.
 func (*Supervision) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Supervision) GetRestartsMax() uint32 {
@@ -1820,7 +1913,7 @@ type SupervisionGroup struct {
 
 func (x *SupervisionGroup) Reset() {
 	*x = SupervisionGroup{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[17]
+	mi := &file_caxton_v1_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1832,7 +1925,7 @@ func (x *SupervisionGroup) String() string {
 func (*SupervisionGroup) ProtoMessage() {}
 
 func (x *SupervisionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[17]
+	mi := &file_caxton_v1_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1845,7 +1938,7 @@ func (x *SupervisionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupervisionGroup.ProtoReflect.Descriptor instead.
 func (*SupervisionGroup) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SupervisionGroup) GetName() string {
@@ -1879,7 +1972,7 @@ type ListAgentsRequest struct {
 
 func (x *ListAgentsRequest) Reset() {
 	*x = ListAgentsRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[18]
+	mi := &file_caxton_v1_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +1984,7 @@ func (x *ListAgentsRequest) String() string {
 func (*ListAgentsRequest) ProtoMessage() {}
 
 func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[18]
+	mi := &file_caxton_v1_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +1997,7 @@ func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListAgentsRequest) GetNamespace() string {
@@ -1923,7 +2016,7 @@ type ListAgentsResponse struct {
 
 func (x *ListAgentsResponse) Reset() {
 	*x = ListAgentsResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[19]
+	mi := &file_caxton_v1_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2028,7 @@ func (x *ListAgentsResponse) String() string {
 func (*ListAgentsResponse) ProtoMessage() {}
 
 func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[19]
+	mi := &file_caxton_v1_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2041,7 @@ func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListAgentsResponse) GetAgents() []*Agent {
@@ -1968,7 +2061,7 @@ type GetAgentRequest struct {
 
 func (x *GetAgentRequest) Reset() {
 	*x = GetAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[20]
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2073,7 @@ func (x *GetAgentRequest) String() string {
 func (*GetAgentRequest) ProtoMessage() {}
 
 func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[20]
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2086,7 @@ func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentRequest.ProtoReflect.Descriptor instead.
 func (*GetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{20}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetAgentRequest) GetNamespace() string {
@@ -2023,7 +2116,7 @@ type GetAgentResponse struct {
 
 func (x *GetAgentResponse) Reset() {
 	*x = GetAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2128,7 @@ func (x *GetAgentResponse) String() string {
 func (*GetAgentResponse) ProtoMessage() {}
 
 func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2141,7 @@ func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentResponse.ProtoReflect.Descriptor instead.
 func (*GetAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetAgentResponse) GetAgent() *Agent {
@@ -2082,7 +2175,7 @@ type DeleteAgentRequest struct {
 
 func (x *DeleteAgentRequest) Reset() {
 	*x = DeleteAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2094,7 +2187,7 @@ func (x *DeleteAgentRequest) String() string {
 func (*DeleteAgentRequest) ProtoMessage() {}
 
 func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2107,7 +2200,7 @@ func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteAgentRequest) GetNamespace() string {
@@ -2132,7 +2225,7 @@ type DeleteAgentResponse struct {
 
 func (x *DeleteAgentResponse) Reset() {
 	*x = DeleteAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2237,7 @@ func (x *DeleteAgentResponse) String() string {
 func (*DeleteAgentResponse) ProtoMessage() {}
 
 func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2250,7 @@ func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
 }
 
 type SuspendAgentRequest struct {
@@ -2172,7 +2265,7 @@ type SuspendAgentRequest struct {
 
 func (x *SuspendAgentRequest) Reset() {
 	*x = SuspendAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2277,7 @@ func (x *SuspendAgentRequest) String() string {
 func (*SuspendAgentRequest) ProtoMessage() {}
 
 func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2290,7 @@ func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentRequest.ProtoReflect.Descriptor instead.
 func (*SuspendAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SuspendAgentRequest) GetNamespace() string {
@@ -2230,7 +2323,7 @@ type SuspendAgentResponse struct {
 
 func (x *SuspendAgentResponse) Reset() {
 	*x = SuspendAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2335,7 @@ func (x *SuspendAgentResponse) String() string {
 func (*SuspendAgentResponse) ProtoMessage() {}
 
 func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2348,7 @@ func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentResponse.ProtoReflect.Descriptor instead.
 func (*SuspendAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SuspendAgentResponse) GetAgent() *Agent {
@@ -2275,7 +2368,7 @@ type ResumeAgentRequest struct {
 
 func (x *ResumeAgentRequest) Reset() {
 	*x = ResumeAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2380,7 @@ func (x *ResumeAgentRequest) String() string {
 func (*ResumeAgentRequest) ProtoMessage() {}
 
 func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2393,7 @@ func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResumeAgentRequest) GetNamespace() string {
@@ -2326,7 +2419,7 @@ type ResumeAgentResponse struct {
 
 func (x *ResumeAgentResponse) Reset() {
 	*x = ResumeAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2431,7 @@ func (x *ResumeAgentResponse) String() string {
 func (*ResumeAgentResponse) ProtoMessage() {}
 
 func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2444,7 @@ func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ResumeAgentResponse) GetAgent() *Agent {
@@ -2379,7 +2472,7 @@ type StreamAgentLogRequest struct {
 
 func (x *StreamAgentLogRequest) Reset() {
 	*x = StreamAgentLogRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2484,7 @@ func (x *StreamAgentLogRequest) String() string {
 func (*StreamAgentLogRequest) ProtoMessage() {}
 
 func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2497,7 @@ func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogRequest.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StreamAgentLogRequest) GetNamespace() string {
@@ -2467,7 +2560,7 @@ type StreamAgentLogResponse struct {
 
 func (x *StreamAgentLogResponse) Reset() {
 	*x = StreamAgentLogResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[29]
+	mi := &file_caxton_v1_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2572,7 @@ func (x *StreamAgentLogResponse) String() string {
 func (*StreamAgentLogResponse) ProtoMessage() {}
 
 func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[29]
+	mi := &file_caxton_v1_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2585,7 @@ func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogResponse.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{29}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StreamAgentLogResponse) GetTimeMs() int64 {
@@ -2670,7 +2763,7 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\n" +
 	"FlagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xdb\x02\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xd5\x03\n" +
 	"\tHttpRoute\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x10\n" +
@@ -2685,7 +2778,15 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x05users\x18\n" +
 	" \x01(\bR\x05users\x12\x18\n" +
 	"\aissuers\x18\v \x03(\tR\aissuers\x12\x18\n" +
-	"\aorigins\x18\f \x03(\tR\aorigins\"\x9c\x03\n" +
+	"\aorigins\x18\f \x03(\tR\aorigins\x12\x1b\n" +
+	"\tstream_ms\x18\r \x01(\x03R\bstreamMs\x12(\n" +
+	"\x10ends_with_caller\x18\x0e \x01(\bR\x0eendsWithCaller\x121\n" +
+	"\asockets\x18\x0f \x01(\v2\x17.caxton.v1.SocketLimitsR\asockets\"\x97\x01\n" +
+	"\fSocketLimits\x12\x10\n" +
+	"\x03max\x18\x01 \x01(\rR\x03max\x12.\n" +
+	"\x13messages_per_second\x18\x02 \x01(\rR\x11messagesPerSecond\x12(\n" +
+	"\x10unread_bytes_max\x18\x03 \x01(\x03R\x0eunreadBytesMax\x12\x1b\n" +
+	"\tresume_ms\x18\x04 \x01(\x03R\bresumeMs\"\x9c\x03\n" +
 	"\n" +
 	"EgressRule\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x18\n" +
@@ -2814,7 +2915,7 @@ func file_caxton_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_caxton_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_caxton_v1_agent_proto_goTypes = []any{
 	(DeployStageName)(0),           // 0: caxton.v1.DeployStageName
 	(AgentStatus)(0),               // 1: caxton.v1.AgentStatus
@@ -2833,90 +2934,92 @@ var file_caxton_v1_agent_proto_goTypes = []any{
 	(*OutdatedActors)(nil),         // 14: caxton.v1.OutdatedActors
 	(*Manifest)(nil),               // 15: caxton.v1.Manifest
 	(*HttpRoute)(nil),              // 16: caxton.v1.HttpRoute
-	(*EgressRule)(nil),             // 17: caxton.v1.EgressRule
-	(*Tool)(nil),                   // 18: caxton.v1.Tool
-	(*Backoff)(nil),                // 19: caxton.v1.Backoff
-	(*Supervision)(nil),            // 20: caxton.v1.Supervision
-	(*SupervisionGroup)(nil),       // 21: caxton.v1.SupervisionGroup
-	(*ListAgentsRequest)(nil),      // 22: caxton.v1.ListAgentsRequest
-	(*ListAgentsResponse)(nil),     // 23: caxton.v1.ListAgentsResponse
-	(*GetAgentRequest)(nil),        // 24: caxton.v1.GetAgentRequest
-	(*GetAgentResponse)(nil),       // 25: caxton.v1.GetAgentResponse
-	(*DeleteAgentRequest)(nil),     // 26: caxton.v1.DeleteAgentRequest
-	(*DeleteAgentResponse)(nil),    // 27: caxton.v1.DeleteAgentResponse
-	(*SuspendAgentRequest)(nil),    // 28: caxton.v1.SuspendAgentRequest
-	(*SuspendAgentResponse)(nil),   // 29: caxton.v1.SuspendAgentResponse
-	(*ResumeAgentRequest)(nil),     // 30: caxton.v1.ResumeAgentRequest
-	(*ResumeAgentResponse)(nil),    // 31: caxton.v1.ResumeAgentResponse
-	(*StreamAgentLogRequest)(nil),  // 32: caxton.v1.StreamAgentLogRequest
-	(*StreamAgentLogResponse)(nil), // 33: caxton.v1.StreamAgentLogResponse
-	nil,                            // 34: caxton.v1.SourceBundle.FilesEntry
-	nil,                            // 35: caxton.v1.FileContents.FilesEntry
-	nil,                            // 36: caxton.v1.DeployStage.FactsEntry
-	nil,                            // 37: caxton.v1.Manifest.LimitsEntry
-	nil,                            // 38: caxton.v1.Manifest.ConfigEntry
-	nil,                            // 39: caxton.v1.Manifest.FlagsEntry
-	nil,                            // 40: caxton.v1.EgressRule.HeadersEntry
-	(*Finding)(nil),                // 41: caxton.v1.Finding
-	(*Rollout)(nil),                // 42: caxton.v1.Rollout
-	(*QuotaUse)(nil),               // 43: caxton.v1.QuotaUse
+	(*SocketLimits)(nil),           // 17: caxton.v1.SocketLimits
+	(*EgressRule)(nil),             // 18: caxton.v1.EgressRule
+	(*Tool)(nil),                   // 19: caxton.v1.Tool
+	(*Backoff)(nil),                // 20: caxton.v1.Backoff
+	(*Supervision)(nil),            // 21: caxton.v1.Supervision
+	(*SupervisionGroup)(nil),       // 22: caxton.v1.SupervisionGroup
+	(*ListAgentsRequest)(nil),      // 23: caxton.v1.ListAgentsRequest
+	(*ListAgentsResponse)(nil),     // 24: caxton.v1.ListAgentsResponse
+	(*GetAgentRequest)(nil),        // 25: caxton.v1.GetAgentRequest
+	(*GetAgentResponse)(nil),       // 26: caxton.v1.GetAgentResponse
+	(*DeleteAgentRequest)(nil),     // 27: caxton.v1.DeleteAgentRequest
+	(*DeleteAgentResponse)(nil),    // 28: caxton.v1.DeleteAgentResponse
+	(*SuspendAgentRequest)(nil),    // 29: caxton.v1.SuspendAgentRequest
+	(*SuspendAgentResponse)(nil),   // 30: caxton.v1.SuspendAgentResponse
+	(*ResumeAgentRequest)(nil),     // 31: caxton.v1.ResumeAgentRequest
+	(*ResumeAgentResponse)(nil),    // 32: caxton.v1.ResumeAgentResponse
+	(*StreamAgentLogRequest)(nil),  // 33: caxton.v1.StreamAgentLogRequest
+	(*StreamAgentLogResponse)(nil), // 34: caxton.v1.StreamAgentLogResponse
+	nil,                            // 35: caxton.v1.SourceBundle.FilesEntry
+	nil,                            // 36: caxton.v1.FileContents.FilesEntry
+	nil,                            // 37: caxton.v1.DeployStage.FactsEntry
+	nil,                            // 38: caxton.v1.Manifest.LimitsEntry
+	nil,                            // 39: caxton.v1.Manifest.ConfigEntry
+	nil,                            // 40: caxton.v1.Manifest.FlagsEntry
+	nil,                            // 41: caxton.v1.EgressRule.HeadersEntry
+	(*Finding)(nil),                // 42: caxton.v1.Finding
+	(*Rollout)(nil),                // 43: caxton.v1.Rollout
+	(*QuotaUse)(nil),               // 44: caxton.v1.QuotaUse
 }
 var file_caxton_v1_agent_proto_depIdxs = []int32{
 	5,  // 0: caxton.v1.DeployAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
-	34, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
+	35, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
 	7,  // 2: caxton.v1.SourceBundle.own_files:type_name -> caxton.v1.FileList
 	6,  // 3: caxton.v1.SourceBundle.data_files:type_name -> caxton.v1.FileContents
-	35, // 4: caxton.v1.FileContents.files:type_name -> caxton.v1.FileContents.FilesEntry
+	36, // 4: caxton.v1.FileContents.files:type_name -> caxton.v1.FileContents.FilesEntry
 	13, // 5: caxton.v1.DeployAgentResponse.agent:type_name -> caxton.v1.Agent
 	12, // 6: caxton.v1.DeployAgentResponse.stages:type_name -> caxton.v1.DeployStage
-	41, // 7: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
+	42, // 7: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
 	10, // 8: caxton.v1.DeployAgentResponse.upgrade:type_name -> caxton.v1.UpgradePreview
-	42, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
+	43, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
 	9,  // 10: caxton.v1.DeployAgentResponse.differences:type_name -> caxton.v1.Difference
 	11, // 11: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
 	0,  // 12: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
-	41, // 13: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
-	36, // 14: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
+	42, // 13: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
+	37, // 14: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
 	1,  // 15: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
 	15, // 16: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
 	14, // 17: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
 	2,  // 18: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
-	37, // 19: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
-	19, // 20: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
-	20, // 21: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
-	38, // 22: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
-	39, // 23: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
-	17, // 24: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
+	38, // 19: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
+	20, // 20: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
+	21, // 21: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
+	39, // 22: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
+	40, // 23: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
+	18, // 24: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
 	16, // 25: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
-	18, // 26: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
-	40, // 27: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
-	21, // 28: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
-	13, // 29: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
-	13, // 30: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
-	43, // 31: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
-	13, // 32: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
-	13, // 33: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
-	3,  // 34: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
-	3,  // 35: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
-	4,  // 36: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
-	22, // 37: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
-	24, // 38: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
-	26, // 39: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
-	28, // 40: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
-	30, // 41: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
-	32, // 42: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
-	8,  // 43: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
-	23, // 44: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
-	25, // 45: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
-	27, // 46: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
-	29, // 47: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
-	31, // 48: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
-	33, // 49: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
-	43, // [43:50] is the sub-list for method output_type
-	36, // [36:43] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	19, // 26: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
+	17, // 27: caxton.v1.HttpRoute.sockets:type_name -> caxton.v1.SocketLimits
+	41, // 28: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
+	22, // 29: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
+	13, // 30: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
+	13, // 31: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
+	44, // 32: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
+	13, // 33: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
+	13, // 34: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
+	3,  // 35: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
+	3,  // 36: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
+	4,  // 37: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
+	23, // 38: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
+	25, // 39: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
+	27, // 40: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
+	29, // 41: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
+	31, // 42: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
+	33, // 43: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
+	8,  // 44: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
+	24, // 45: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
+	26, // 46: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
+	28, // 47: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
+	30, // 48: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
+	32, // 49: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
+	34, // 50: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
+	44, // [44:51] is the sub-list for method output_type
+	37, // [37:44] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_agent_proto_init() }
@@ -2932,15 +3035,15 @@ func file_caxton_v1_agent_proto_init() {
 		(*DeployAgentRequest_Bundle)(nil),
 	}
 	file_caxton_v1_agent_proto_msgTypes[1].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[13].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[28].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[14].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_agent_proto_rawDesc), len(file_caxton_v1_agent_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

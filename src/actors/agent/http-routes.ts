@@ -109,6 +109,11 @@ const routeSchema = z.strictObject({
         "Time after which a response that streams is ended. `timeoutMs` is the time until it begins.",
       defaultText: String(STREAM_MS_DEFAULT),
     }),
+  endsWithCaller: z.boolean().optional().meta({
+    description:
+      "Whether a response that streams is ended when its caller leaves. For feeds that never end by themselves.",
+    defaultText: "false",
+  }),
   requestsMax: z.int().min(1).max(100_000).default(100).meta({
     description:
       "Requests of this route that the agent has not answered yet or whose responses still stream, for each node. More get the status 429. If the route is public, also the number of requests in a second.",
@@ -189,6 +194,7 @@ export function firstWebSetting(routes: readonly HttpRoute[]): string | undefine
       users: route.users !== undefined,
       origins: route.origins !== undefined,
       streamMs: route.streamMs !== undefined,
+      endsWithCaller: route.endsWithCaller !== undefined,
       websocket: route.websocket !== undefined,
     };
     const [key] = Object.entries(isUsed).find(([, used]) => used) ?? [];

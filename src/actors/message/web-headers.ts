@@ -11,5 +11,10 @@ export const STATUS_HEADER = "http-status";
 export const LENGTH_HEADER = "http-length";
 /** Header of a request: the time after which its stream has to end. The reply has it too if the stream was not complete by then. */
 export const STREAM_MS_HEADER = "http-stream-ms";
+/**
+ * Header of a request whose stream ends with its caller. The first part has it too, with the path of an event (`ctx.event`) that the node
+ * settles when the caller has left.
+ */
+export const STOP_HEADER = "http-stream-stop";
 /** Header of a reply: the id of the stream that is the response. The reply ends this stream if it is its own. */
 export const RESUME_HEADER = "http-resume";

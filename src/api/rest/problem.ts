@@ -30,7 +30,7 @@ export function problemOf(error: CaxtonError, traceId: string, rule?: HttpRule):
     status: http,
     detail: error.message,
     code: error.code,
-    hint,
+    hint: error.hint ?? hint,
     findings: error.findings.map((finding) => ({ ...finding, at: jsonPathOf(rule, finding.at) })),
     ...(error.findingsOmitted > 0 && { findingsOmitted: error.findingsOmitted }),
     traceId,

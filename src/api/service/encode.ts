@@ -1,5 +1,5 @@
 /** Converts answers of the kernel to messages of the API. */
-import { issuersOf, plainAddress } from "../../actors/index.ts";
+import { issuersOf, SOCKET_LIMITS, streamMsOf, plainAddress } from "../../actors/index.ts";
 import type {
   ActorInfo,
   AgentLogLine,
@@ -111,6 +111,9 @@ function encodeManifest(manifest: AgentManifest): Manifest {
       users: Boolean(route.users),
       issuers: [...issuersOf(route)],
       origins: [...(route.origins ?? [])],
+      streamMs: streamMsOf(route),
+      endsWithCaller: route.endsWithCaller === true,
+      sockets: route.websocket === true ? (route.sockets ?? SOCKET_LIMITS) : undefined,
       signatureScheme: signature?.scheme ?? "",
       idHeader: route.idHeader ?? "",
       bodyBytesMax: route.bodyBytesMax ?? manifest.limits.messageBytesMax,

@@ -1,7 +1,7 @@
 /** Decides whether a request may use a route, and makes its message. Upgrades to WebSockets take the same two steps. */
 import type { IncomingMessage } from "node:http";
 import { type AskInput, type HttpRoute, issuersOf, WEBHOOK_CLIENT } from "../../actors/index.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import type { EndUser } from "../auth/end-users.ts";
 import { actorAt } from "../auth/scope.ts";
 import type { Access } from "../pipeline.ts";
@@ -10,6 +10,9 @@ import { admitRequest, strangerCall } from "../rest/admit-request.ts";
 import type { RouteTarget } from "./find-route.ts";
 import { messageOf, receiverOf, TOKEN_PARAMETER, withoutTokens } from "./request-message.ts";
 import { checkPage } from "./route-origins.ts";
+
+const USER_TOKEN_HINT =
+  "Get a new token from the application's backend or its issuer. A token of 'caxton auth token for-user' must be for the actor that the route's key leads to.";
 
 /** A request whose origin and credentials the node has accepted. */
 export interface AdmittedRequest {
@@ -57,7 +60,11 @@ export async function admitToRoute(
   if (user.actor !== undefined && user.actor !== receiver) {
     const access: Access = { kind: "message", permission: undefined, resource: actorAt(receiver) };
     const text = `The user's token is for ${user.actor}, but the request is for another actor.`;
-    return api.pipeline.refuse(access, call, new CaxtonError("PERMISSION_DENIED", text));
+    return api.pipeline.refuse(
+      access,
+      call,
+      new CaxtonError("PERMISSION_DENIED", text, { hint: USER_TOKEN_HINT }),
+    );
   }
   return { target, request, call, user: user.name };
 }
@@ -68,10 +75,17 @@ async function userOf(
   { route }: RouteTarget,
   token: string | undefined,
 ): Promise<EndUser | undefined> {
-  if (token !== undefined) return gate.endUsers.admit(token, issuersOf(route));
+  if (token !== undefined) {
+    return gate.endUsers.admit(token, issuersOf(route)).catch((error: unknown) => {
+      if (!hasCode(error, "UNAUTHENTICATED")) throw error;
+      throw new CaxtonError("UNAUTHENTICATED", ensureError(error).message, {
+        hint: USER_TOKEN_HINT,
+      });
+    });
+  }
   if (route.public) return undefined;
   const text = `The route is for end users. Send a user's token in the header 'Authorization: Bearer TOKEN', or as ${TOKEN_PARAMETER} in the query.`;
-  throw new CaxtonError("UNAUTHENTICATED", text);
+  throw new CaxtonError("UNAUTHENTICATED", text, { hint: USER_TOKEN_HINT });
 }
 
 /** Browsers can't set headers for an EventSource or a WebSocket, so the query counts too. */

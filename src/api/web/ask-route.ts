@@ -1,5 +1,11 @@
 /** Asks the actor of a route, and makes a response of its reply or of the stream that it writes or names. */
-import { type Message, RESUME_HEADER, STREAM_MS_HEADER, streamMsOf } from "../../actors/index.ts";
+import {
+  type Message,
+  RESUME_HEADER,
+  STOP_HEADER,
+  STREAM_MS_HEADER,
+  streamMsOf,
+} from "../../actors/index.ts";
 import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -21,6 +27,9 @@ const NO_CONTENT: AgentAnswer = { status: 204, headers: {}, body: new Uint8Array
 const STREAM_HEADERS = { "cache-control": "no-store", "x-accel-buffering": "no" };
 /** Matches the header `accept` of a client that takes only server-sent events. */
 const ONLY_EVENTS = /^text\/event-stream\s*(;[^,]*)?$/i;
+
+const LATE_HINT =
+  "The agent still gets the request. If it waits behind a response that streams, set 'reentrant: true' in the manifest. Otherwise raise timeoutMs of the route.";
 
 /** One request, from its admission to the end of its response. */
 interface Exchange extends RouteCall {
@@ -90,6 +99,7 @@ export class RouteAsker {
         throw new CaxtonError(
           "ASK_TIMEOUT",
           `${agent} did not reply within ${route.timeoutMs} ms.`,
+          { hint: LATE_HINT },
         );
       });
     } catch (error) {
@@ -106,6 +116,7 @@ export class RouteAsker {
         ...message.headers,
         ...partHeaderOf(this.#api, target.agent),
         [STREAM_MS_HEADER]: String(streamMsOf(target.route)),
+        ...(target.route.endsWithCaller === true && { [STOP_HEADER]: "yes" }),
       },
     };
     const asked = this.#api.kernel.messages.ask({
@@ -135,10 +146,25 @@ export class RouteAsker {
     const asking = this.#ask(exchange, from.stream);
     reader.watch(asking);
     const head = await reader.head();
-    if (head !== undefined) return streamedAnswer(exchange, head);
+    if (head !== undefined) {
+      const answer = streamedAnswer(exchange, head);
+      const done = (): void => {
+        answer.done();
+        if (!reader.isComplete) this.#stop(message.receiver, head);
+      };
+      return { ...answer, done };
+    }
     const reply = await asking;
     const named = reply.headers[RESUME_HEADER];
     return named === undefined ? answerOf(reply, target) : this.#resumeNamed(exchange, named);
+  }
+
+  /** Tells a handler that waits for it that its caller has left. If this fails, `streamMs` ends the stream. */
+  #stop(receiver: string, { headers }: StreamHead): void {
+    const id = headers[STOP_HEADER]?.split("/").at(-1);
+    if (id === undefined) return;
+    const event = { receiver, id, settlesEvent: true, content: new Uint8Array() };
+    this.#api.kernel.messages.send(event).catch(() => undefined);
   }
 
   /** Answers with the stream that the agent has named. Agents keep ids for longer than the log keeps streams. */
@@ -180,7 +206,8 @@ export class RouteAsker {
 function streamedAnswer(exchange: Exchange, head: StreamHead): StreamedAnswer {
   const { target, access, call } = exchange;
   const reader = exchange.reader!;
-  const { status, headers } = headOf(head, target);
+  const { [STOP_HEADER]: _, ...given } = head.headers;
+  const { status, headers } = headOf({ contentType: head.contentType, headers: given }, target);
   const id = reader.isResumable && { "caxton-stream": reader.from.stream };
   return {
     ...{ status, reader, access, call },

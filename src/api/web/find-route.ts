@@ -10,6 +10,8 @@ import { refusal } from "../service/validate.ts";
 import { agentAtHost } from "./agent-hosts.ts";
 
 const PREFIX = "/agents/";
+const ROUTES_HINT =
+  "The routes of an agent are in spec.http of its manifest, and their paths are below /agents/NAMESPACE/NAME. 'caxton agent inspect' shows its URL.";
 
 /** The agent that a request is for, and the pieces of the request's URL. */
 export interface AgentUrl {
@@ -56,6 +58,7 @@ export function noSocketRoute(): CaxtonError {
   return new CaxtonError(
     "UNKNOWN_PATH",
     "No agent has a route with websocket: true for this path.",
+    { hint: ROUTES_HINT },
   );
 }
 
@@ -105,5 +108,7 @@ export function findRoute(
   if (hasSockets && method === "GET") throw new CaxtonError("WEBSOCKET_EXPECTED");
   if (hasSockets) others.push("GET");
   if (others.length > 0) throw new MethodNotAllowed(verb, "This route", others);
-  throw new CaxtonError("UNKNOWN_PATH", "No agent has a route for this path.");
+  throw new CaxtonError("UNKNOWN_PATH", "No agent has a route for this path.", {
+    hint: ROUTES_HINT,
+  });
 }

@@ -6,7 +6,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import { withoutCause } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
-import { problemOf } from "../rest/problem.ts";
+import { type Problem, problemOf } from "../rest/problem.ts";
 import type { RouteCall } from "./admit-to-route.ts";
 import { EventIds } from "./event-ids.ts";
 import type { ResponseHead } from "./response-head.ts";
@@ -69,8 +69,8 @@ export async function sendStream(
     response.end();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
-    const problem = JSON.stringify(problemOf(withoutCause(error), call.origin.traceId));
-    const last = ids?.isBetweenEvents === true ? `event: error\ndata: ${problem}\n\n` : "";
+    const problem = problemOf(withoutCause(error), call.origin.traceId);
+    const last = ids?.isBetweenEvents === true ? errorEvent(problem, answer) : "";
     await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
     throw error;
   } finally {
@@ -81,6 +81,15 @@ export async function sendStream(
     reader.close();
     answer.done();
   }
+}
+
+/** The chat clients of the AI SDK ignore the names of events, and refuse data of another form. */
+function errorEvent(problem: Problem, { headers }: ResponseHead): string {
+  const isChat = "x-vercel-ai-ui-message-stream" in headers;
+  const data = isChat
+    ? { type: "error", errorText: `${problem.code}: ${problem.detail}` }
+    : problem;
+  return `event: error\ndata: ${JSON.stringify(data)}\n\n`;
 }
 
 function isEventStream({ headers }: ResponseHead): boolean {

@@ -50,6 +50,7 @@ export class StreamReader {
   /** Length and checksum of the body so far. */
   readonly #body = { bytes: 0, crc: 0 };
   #isAsking = false;
+  #isComplete = false;
   /** How the handler has ended. Parts that it has written may still be on their way. */
   #outcome: { readonly reply: Uint8Array } | { readonly error: Error } | undefined;
   /** Set when no further part will come. */
@@ -70,6 +71,11 @@ export class StreamReader {
   /** Whether a later reader finds the head and the end in the log. */
   get isResumable(): boolean {
     return this.#head !== EVENTS_HEAD;
+  }
+
+  /** Whether the end of the stream was read from the log. */
+  get isComplete(): boolean {
+    return this.#isComplete;
   }
 
   /** Lets the ask of the request say how the handler ends. */
@@ -168,6 +174,7 @@ export class StreamReader {
     const { message } = output;
     if (message.inReplyTo !== this.from.stream) return;
     if (message.performative !== "part") {
+      this.#isComplete = true;
       const isExpired = message.headers[STREAM_MS_HEADER] !== undefined;
       this.#finish(isExpired ? new CaxtonError("STREAM_EXPIRED") : undefined);
       return;

@@ -244,7 +244,7 @@ export const REQUEST_ERRORS = define({
     grpc: "DEADLINE_EXCEEDED",
     http: 504,
     retryable: true,
-    text: "The response was not complete within the streamMs of its route.",
+    text: "The response was not complete within the streamMs of its route, or when its caller left.",
     hint: "Send a new request, or raise streamMs in spec.http of the agent's manifest.",
   },
   SUBSCRIBER_TOO_SLOW: {

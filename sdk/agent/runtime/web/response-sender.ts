@@ -6,13 +6,24 @@
  * 2. All responses of an actor share the turn's budget. A response that finds it used up continues in a turn of its own.
  * 3. After the head, a failure is thrown in a turn that does nothing else. That turn is not retried, and undoes nothing.
  */
-import { INFORM } from "../../../../src/actors/message/envelope-codes.ts";
+import { INFORM, REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
 } from "../../../../src/actors/message/large-bodies.ts";
+import { CALL_URL } from "../../../../src/actors/message/http-parts.ts";
 import { draftOf } from "../draft.ts";
-import { atTurnEnd, chain, type Handler, PART, reply, waitTimer, write } from "../handlers.ts";
+import {
+  ask,
+  atTurnEnd,
+  chain,
+  type Handler,
+  PART,
+  reply,
+  tellNode,
+  waitTimer,
+  write,
+} from "../handlers.ts";
 import { host } from "../host.ts";
 import { nodeHeader } from "../requests.ts";
 import { Wait } from "../waits.ts";
@@ -48,6 +59,8 @@ export class ResponseSender {
   #chunks: Uint8Array[] = [];
   #hasHead = false;
   #deadline: Wait | undefined;
+  /** Number of the open ask that the node answers when the caller has left. */
+  #leftAsk: number | undefined;
   /** Set when the body is not read any further. `error` fails the handler. */
   #ending: { readonly error?: unknown } | undefined;
   #wake: (() => void) | undefined;
@@ -89,6 +102,7 @@ export class ResponseSender {
     }
     this.#end({});
     if (this.#hasHead) this.#flush();
+    if (this.#leftAsk !== undefined) tellNode(this.#handler, `DELETE ${CALL_URL}/${this.#leftAsk}`);
     if (ending !== undefined && "error" in ending) {
       if (this.#hasHead) await this.#nextTurn();
       throw ending.error;
@@ -174,11 +188,26 @@ export class ResponseSender {
     this.#wake?.();
   }
 
+  /** If the route says so, adds the path of an event by which the node ends the body. */
+  #headOfStream(): Head {
+    const handler = this.#handler;
+    if (nodeHeader(handler.message, "http-stream-stop") === undefined) return this.#head;
+    const left = ask(handler, "caxton/event/caller-left", draftOf("", REQUEST), Infinity);
+    this.#leftAsk = left.number;
+    const ended = (): void => {
+      this.#leftAsk = undefined;
+      this.#end({});
+    };
+    left.reply.then(ended, () => undefined);
+    const headers = { ...this.#head.headers, "http-stream-stop": host.eventPath(left.number) };
+    return { ...this.#head, headers };
+  }
+
   #flush(): void {
     const bytes = this.#chunks.length === 1 ? this.#chunks[0]! : joined(this.#chunks);
     this.#chunks = [];
     for (let at = 0; at < bytes.length || !this.#hasHead; at += PART_BYTES_MAX) {
-      const options = { performative: PART, ...(!this.#hasHead && this.#head) };
+      const options = { performative: PART, ...(!this.#hasHead && this.#headOfStream()) };
       write(this.#handler, draftOf(bytes.subarray(at, at + PART_BYTES_MAX), INFORM, options));
       this.#hasHead = true;
     }

@@ -17,7 +17,7 @@ import type { Library } from "../../wasm/python/library.ts";
 import type { ModuleInfo } from "../../wasm/rewrite/module-info.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
 import { withMemoryLimit } from "../../wasm/rewrite/memory-limit.ts";
-import { type Trial, type TrialLimits, tryProgram } from "./program-trial.ts";
+import { PYTHON_PAGES_MORE, type Trial, type TrialLimits, tryProgram } from "./program-trial.ts";
 import { runSandbox } from "./sandbox.ts";
 import {
   SANDBOX_ALLOC_BYTES,
@@ -182,7 +182,7 @@ function withPages(
 
 /** Tells the author of a limit that the node has chosen. */
 function memoryNotes(before: number, pagesMax: number, seen: SandboxObservation): Finding[] {
-  if (pagesMax === before) return [];
+  if (pagesMax <= before + PYTHON_PAGES_MORE) return [];
   const message = `is ${pagesMax}, because the manifest sets none and the program starts with ${seen.memoryBytes! / PAGE_BYTES} pages`;
   return [{ at: "limits.memoryPagesMax", message }];
 }

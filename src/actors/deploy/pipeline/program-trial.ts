@@ -36,6 +36,8 @@ const FUEL_FACTOR = 4;
 const FUEL_LEAST = 50_000_000_000;
 /** Share of the memory that the top level may take, if the node chooses the limit. */
 const TIGHT_SHARE = 0.75;
+/** The interpreter has grown since earlier releases. Actors that they have filled must still fit after a deployment. */
+export const PYTHON_PAGES_MORE = 32;
 /** A build has the memory of an actor three times: in the instance, as changed pages, and encoded. */
 const COPIES = 3;
 /** Size from which a program gets more memory for compiling. Python needs more for the same text. */
@@ -56,7 +58,9 @@ export function tryProgram(request: SandboxRequest, limits: TrialLimits): Trial 
   // A small program that uses all its fuel has an endless loop, and would only keep its author waiting.
   if (lacks === undefined || (lacks === "fuel" && !isLarge)) {
     const isTight = memoryChoice === "ample" && pagesOf(first) > TIGHT_SHARE * memoryPagesMax;
-    return { seen: first, memoryPagesMax: isTight ? ample(first) : memoryPagesMax, findings: [] };
+    const isPython = memoryChoice === "ample" && request.guestKind === "python";
+    const usual = memoryPagesMax + (isPython ? PYTHON_PAGES_MORE : 0);
+    return { seen: first, memoryPagesMax: isTight ? ample(first) : usual, findings: [] };
   }
   const fuel = Math.min(Math.max(FUEL_FACTOR * request.fuel, FUEL_LEAST), FUEL_MOST);
   const seen = runSandbox({

@@ -529,6 +529,17 @@ export interface HttpRoute {
   issuers: string[];
   /** Origins of the other web pages that may call the route. */
   origins: string[];
+  streamMs: number;
+  endsWithCaller: boolean;
+  /** Set if the route takes WebSockets. */
+  sockets: SocketLimits | undefined;
+}
+
+export interface SocketLimits {
+  max: number;
+  messagesPerSecond: number;
+  unreadBytesMax: number;
+  resumeMs: number;
 }
 
 export interface EgressRule {
@@ -2651,6 +2662,9 @@ function createBaseHttpRoute(): HttpRoute {
     users: false,
     issuers: [],
     origins: [],
+    streamMs: 0,
+    endsWithCaller: false,
+    sockets: undefined,
   };
 }
 
@@ -2691,6 +2705,15 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     }
     for (const v of message.origins) {
       writer.uint32(98).string(v!);
+    }
+    if (message.streamMs !== 0) {
+      writer.uint32(104).int64(message.streamMs);
+    }
+    if (message.endsWithCaller !== false) {
+      writer.uint32(112).bool(message.endsWithCaller);
+    }
+    if (message.sockets !== undefined) {
+      SocketLimits.encode(message.sockets, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -2804,6 +2827,30 @@ export const HttpRoute: MessageFns<HttpRoute> = {
             message.origins.push(reader.string());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.streamMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.endsWithCaller = reader.bool();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.sockets = SocketLimits.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2833,6 +2880,102 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     message.users = object.users ?? false;
     message.issuers = object.issuers?.map((e) => e) || [];
     message.origins = object.origins?.map((e) => e) || [];
+    message.streamMs = object.streamMs ?? 0;
+    message.endsWithCaller = object.endsWithCaller ?? false;
+    message.sockets = (object.sockets !== undefined && object.sockets !== null)
+      ? SocketLimits.fromPartial(object.sockets)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSocketLimits(): SocketLimits {
+  return { max: 0, messagesPerSecond: 0, unreadBytesMax: 0, resumeMs: 0 };
+}
+
+export const SocketLimits: MessageFns<SocketLimits> = {
+  encode(message: SocketLimits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.max !== 0) {
+      writer.uint32(8).uint32(message.max);
+    }
+    if (message.messagesPerSecond !== 0) {
+      writer.uint32(16).uint32(message.messagesPerSecond);
+    }
+    if (message.unreadBytesMax !== 0) {
+      writer.uint32(24).int64(message.unreadBytesMax);
+    }
+    if (message.resumeMs !== 0) {
+      writer.uint32(32).int64(message.resumeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SocketLimits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSocketLimits();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.max = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.messagesPerSecond = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.unreadBytesMax = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.resumeMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SocketLimits>): SocketLimits {
+    return SocketLimits.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SocketLimits>): SocketLimits {
+    const message = createBaseSocketLimits();
+    message.max = object.max ?? 0;
+    message.messagesPerSecond = object.messagesPerSecond ?? 0;
+    message.unreadBytesMax = object.unreadBytesMax ?? 0;
+    message.resumeMs = object.resumeMs ?? 0;
     return message;
   },
 };

@@ -143,12 +143,13 @@ def again(ctx: Ctx):
 
 
 @app.get("/endless")
-def endless(ctx: Ctx):
+@app.get("/feed")
+def endless(ctx: Ctx, name: str = "ticks"):
     async def ticks():
         try:
             yield "tick"
             await asyncio.sleep(600)
         finally:
-            ctx.state.put("ticks", "stopped")
+            ctx.state.put(name, "stopped")
 
     return StreamingResponse(ticks())

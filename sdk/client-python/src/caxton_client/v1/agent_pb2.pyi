@@ -306,7 +306,7 @@ class Manifest(_message.Message):
     def __init__(self, description: _Optional[str] = ..., durability: _Optional[str] = ..., reentrant: bool = ..., limits: _Optional[_Mapping[str, float]] = ..., attempts_max: _Optional[int] = ..., backoff: _Optional[_Union[Backoff, _Mapping]] = ..., supervision: _Optional[_Union[Supervision, _Mapping]] = ..., config: _Optional[_Mapping[str, str]] = ..., flags: _Optional[_Mapping[str, bool]] = ..., subscribe: _Optional[_Iterable[str]] = ..., publish: _Optional[_Iterable[str]] = ..., egress: _Optional[_Iterable[_Union[EgressRule, _Mapping]]] = ..., schedules: _Optional[_Iterable[str]] = ..., http: _Optional[_Iterable[_Union[HttpRoute, _Mapping]]] = ..., tools: _Optional[_Iterable[_Union[Tool, _Mapping]]] = ...) -> None: ...
 
 class HttpRoute(_message.Message):
-    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins")
+    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins", "stream_ms", "ends_with_caller", "sockets")
     METHOD_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -319,6 +319,9 @@ class HttpRoute(_message.Message):
     USERS_FIELD_NUMBER: _ClassVar[int]
     ISSUERS_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    STREAM_MS_FIELD_NUMBER: _ClassVar[int]
+    ENDS_WITH_CALLER_FIELD_NUMBER: _ClassVar[int]
+    SOCKETS_FIELD_NUMBER: _ClassVar[int]
     method: str
     path: str
     key: str
@@ -331,7 +334,22 @@ class HttpRoute(_message.Message):
     users: bool
     issuers: _containers.RepeatedScalarFieldContainer[str]
     origins: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ...) -> None: ...
+    stream_ms: int
+    ends_with_caller: bool
+    sockets: SocketLimits
+    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ..., stream_ms: _Optional[int] = ..., ends_with_caller: bool = ..., sockets: _Optional[_Union[SocketLimits, _Mapping]] = ...) -> None: ...
+
+class SocketLimits(_message.Message):
+    __slots__ = ("max", "messages_per_second", "unread_bytes_max", "resume_ms")
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    UNREAD_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    RESUME_MS_FIELD_NUMBER: _ClassVar[int]
+    max: int
+    messages_per_second: int
+    unread_bytes_max: int
+    resume_ms: int
+    def __init__(self, max: _Optional[int] = ..., messages_per_second: _Optional[int] = ..., unread_bytes_max: _Optional[int] = ..., resume_ms: _Optional[int] = ...) -> None: ...
 
 class EgressRule(_message.Message):
     __slots__ = ("host", "methods", "paths", "headers", "idempotent", "calls_per_minute_max", "model_tokens_per_minute_max")

@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any, cast
 
+import _caxton
+
 from .. import handlers
 from ..draft import encoded
 from ..http import Response
@@ -72,6 +74,7 @@ class Sender:
         self._head: dict[str, Any] | None = None
         self._buffer = bytearray()
         self._deadline: asyncio.TimerHandle | None = None
+        self._left: asyncio.Future[Any] | None = None
         self._has_expired = False
         self.status: int | None = None
         # Set when the caller gets nothing more.
@@ -136,6 +139,8 @@ class Sender:
             self._expire()
             return
         if self._head is not None:
+            if "http-stream-stop" in self._request:
+                self._head["headers"]["http-stream-stop"] = self._expect_leaving()
             self._write_part(self._head)
             self._head = None
             loop = self._task.get_loop()
@@ -159,7 +164,20 @@ class Sender:
         self._buffer.clear()
         if self._deadline is not None:
             self._deadline.cancel()
+        if self._left is not None:
+            self._left.cancel()
         self.ended.set()
+
+    def _expect_leaving(self) -> str:
+        """Returns the path of an event by which the node ends the body when the caller has left."""
+        number, self._left = handlers.ask(self._handler, b"caxton/event/caller-left", "", None)
+
+        def expire(left: asyncio.Future[Any]) -> None:
+            if not left.cancelled() and left.exception() is None and not self.ended.is_set():
+                self._expire()
+
+        self._left.add_done_callback(expire, context=self._task.get_context())
+        return str(_caxton.event_path(number))
 
     def _write_part(self, options: dict[str, Any]) -> None:
         handlers.write(self._handler, self._buffer[:_PART_BYTES_MAX], options)
