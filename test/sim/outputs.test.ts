@@ -8,10 +8,11 @@ import type { Following } from "../../src/actors/contract/outputs.ts";
 import { FLAG_CLIENT } from "../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../src/actors/message/envelope.ts";
 import { Outputs } from "../../src/actors/outputs/outputs.ts";
-import { RecentOutputs } from "../../src/actors/outputs/recent-outputs.ts";
-import { CaxtonError } from "../../src/base/errors.ts";
+import { type OutputsQuery, RecentOutputs } from "../../src/actors/outputs/recent-outputs.ts";
+import { asCaxtonError, CaxtonError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { FrameWriter } from "../../src/storage/frame-codec.ts";
+import type { Log } from "../../src/storage/index.ts";
 import { Timeline } from "./timeline.ts";
 
 const ACTORS = ["default/room/a", "default/room/b", "default/room/c"];
@@ -35,18 +36,18 @@ class World {
     const timeline = (this.timeline = new Timeline(this.random));
     const clock = { monotonicMs: () => timeline.nowMs, wallMs: () => timeline.wallMs };
     const scheduler = {
-      soon: (run) => timeline.after(0, run),
+      soon: (run: () => void) => timeline.after(0, run),
       after: timeline.after.bind(timeline),
     };
     this.recent = new RecentOutputs({ clock, scheduler, newestFrame: () => this.log.length });
     this.recent.opened(0);
-    const query = async (asked) => {
+    const query = async <T>(asked: unknown): Promise<T> => {
       await this.travel();
-      const answer = await this.recent.answer(asked);
+      const answer = await this.recent.answer(asked as OutputsQuery);
       await this.travel();
-      return answer;
+      return answer as T;
     };
-    const log = { scan: (_: number, from: number) => this.scan(from) };
+    const log = { scan: (_: number, from: number) => this.scan(from) } as unknown as Log;
     const ports = { clock, scheduler, log, recent: this.recent, key: "k" };
     this.nodes = [1, 2].map(() => new Outputs({ ...ports, partitions: { of: () => 0, query } }));
     this.commit();
@@ -75,10 +76,10 @@ class World {
     const bytes = random.chance(0.05) ? 200_000 : 10;
     const writer = new FrameWriter(4 * bytes + 4096);
     for (let count = random.below(4); count > 0; count--) {
-      const sender = ACTORS[random.below(ACTORS.length)];
+      const sender = ACTORS[random.below(ACTORS.length)]!;
       // A client can't reach sockets by taking their address as its name.
       const inReplyTo = random.chance(0.1) ? "an ask" : undefined;
-      const id = inReplyTo ?? String(this.sent.get(sender).push(frameNo) - 1);
+      const id = inReplyTo ?? String(this.sent.get(sender)!.push(frameNo) - 1);
       const fields = { id, sender, receiver: "socket:*", inReplyTo, flags: FLAG_CLIENT };
       const envelope = encodeEnvelope({ ...fields, content: Buffer.alloc(bytes) });
       writer.systemSend(1, envelope, 0, envelope.length);
@@ -87,7 +88,9 @@ class World {
     const fixed = { flags: 0, partition: 0, epoch: 1, incarnation: 1, previousCrc: 0, ...times };
     const frame = Buffer.from(writer.seal({ ...fixed, frameNo, checkpointFrameNo: 0 }).frame);
     this.log.push({ sequence: frameNo, frame });
-    this.recent.committed([{ partition: 0, frameNo, frame }]);
+    this.recent.committed([
+      { partition: 0, frameNo, frame, expectedSequence: null, hasEvents: false },
+    ]);
   }
 
   async write(): Promise<void> {
@@ -106,9 +109,9 @@ class World {
   /** Follows an actor, with breaks. Resolves with false if the log has lost its outputs. */
   async read(): Promise<boolean> {
     const { random } = this;
-    const actor = ACTORS[random.below(ACTORS.length)];
-    const sent = this.sent.get(actor);
-    const node = () => this.nodes[random.below(this.nodes.length)];
+    const actor = ACTORS[random.below(ACTORS.length)]!;
+    const sent = this.sent.get(actor)!;
+    const node = () => this.nodes[random.below(this.nodes.length)]!;
     await this.pause(BUSY_MS);
     let position: string | undefined;
     while (position === undefined)
@@ -125,7 +128,7 @@ class World {
           got.push(Number(output.message.id));
           if (!isLast && random.chance(0.03)) following.leave();
         },
-        failed: (error) => (failure = error),
+        failed: (error) => (failure = asCaxtonError(error)),
       });
       await (isLast ? following.sync() : this.pause(400));
       following.leave();

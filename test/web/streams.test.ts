@@ -317,7 +317,7 @@ describe("on one node", () => {
 test("readers on all nodes miss nothing while partitions move and a node is killed", async () => {
   const cluster = await TestCluster.start(["a", "b", "c"]);
   onTestFinished(() => cluster.dispose());
-  const [a, b, c] = ["a", "b", "c"].map((id) => cluster.node(id).server);
+  const [a, b, c] = [cluster.node("a").server, cluster.node("b").server, cluster.node("c").server];
   const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: a.endpoint });
   await deploy(cluster.node("a").wire);
   await expect
@@ -328,11 +328,11 @@ test("readers on all nodes miss nothing while partitions move and a node is kill
   const onA = await all((key) => open(a, `${key}/open`));
   const onC = await all((key) => open(c, `${key}/resume`));
   await all((key) => order(b, key, event("1")));
-  const seen = await all(async (_, i) => lastId(await onC[i].until("data: 1")));
+  const seen = await all(async (_, i) => lastId(await onC[i]!.until("data: 1")));
 
   await cluster.kill("c");
   await all((key) => order(b, key, event("2")));
-  const onB = await all((key, i) => open(b, `${key}/open`, { "last-event-id": seen[i] }));
+  const onB = await all((key, i) => open(b, `${key}/open`, { "last-event-id": seen[i]! }));
   const draining = caxton("cluster", "drain", "b", "--wait");
   await all((key) => order(a, key, event("3"), event("4")));
   expect(await draining).toMatchObject({ code: 0 });

@@ -7,7 +7,7 @@ function marked(parts: readonly string[], offset = 0): string {
   return parts.map((part) => Buffer.from(ids.add(Buffer.from(part))).toString()).join("");
 }
 
-test.for([
+test.for<[string, string]>([
   ["data: a\n\ndata: b\n\n", "data: a\nid: s.9\n\ndata: b\nid: s.18\n\n"],
   ["event: x\r\ndata: a\r\n\r\n", "event: x\r\ndata: a\r\nid: s.20\n\r\n"],
   [": comment\n\n\ndata: open", ": comment\n\n\ndata: open"],

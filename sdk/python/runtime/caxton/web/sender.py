@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any, cast
 
-import _caxton
+import _caxton  # type: ignore[import-not-found]
 
 from .. import handlers
 from ..draft import encoded
