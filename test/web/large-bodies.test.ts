@@ -16,6 +16,7 @@ export async function onMessage(message, ctx) {
   const path = message.headers["http-path"];
   if (path === undefined) return last?.content.length ?? 0;
   if (path === "/ballast") return (ballast = new Uint8Array(Number(message.text))).length;
+  if (path === "/caught") try { new Uint8Array(1e8); } catch (error) { return console.error(error); }
   if (path === "/keep") last = message;
   if (path === "/wait") {
     const event = ctx.event("go", { timeoutMs: 600000 });
@@ -76,7 +77,9 @@ test("passes a form with a large file to Hono, again and again", async () => {
     http: [{ ...ANY_ROUTE, bodyBytesMax: MB }],
     limits: { memoryPagesMax: 144 },
   });
-  expect((await node.client.deploy({ ...(await fixture("hono")), manifest })).warnings).toEqual([]);
+  expect(
+    (await node.client.deploy({ ...(await fixture("hono")), manifest })).warnings,
+  ).toMatchObject([{ hint: expect.stringContaining("memoryPagesMax to 435") as string }]);
   const [bytes, body] = [randomBytes(0.99 * MB), new FormData()];
   body.set("file", new File([bytes], "große.bin"));
   for (let round = 0; round < 3; round++) {
@@ -104,7 +107,9 @@ test.each([
 test("names a body that can't fit at the deployment", () => {
   expect(warnings.find(({ at }) => at === "spec.http.3.bodyBytesMax")).toMatchObject({
     message: expect.stringContaining("can't fit") as string,
-    hint: expect.stringContaining("memoryPagesMax to 7694") as string,
+    hint: expect.stringContaining(
+      "59069781, and set spec.limits.memoryPagesMax to 16384",
+    ) as string,
   });
 });
 
@@ -116,6 +121,13 @@ test("refuses a body for which the actor has no free memory, and goes on", async
   expect(await (await post("/any", "full", Buffer.alloc(0.3 * MB))).json()).toMatchObject({
     handled: 1,
   });
+});
+
+test("names the limit in the log when a program catches and prints 'out of memory'", async () => {
+  await post("/caught", "caught", "");
+  await until(() =>
+    JSON.stringify(node.server.log()).includes("out of memory (see limits.memoryPagesMax)"),
+  );
 });
 
 test("checks the signature of a large webhook, and frees the bodies of its repeats", async () => {

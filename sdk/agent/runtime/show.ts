@@ -64,7 +64,10 @@ function notation(value: unknown, around: readonly object[]): string {
 /** Returns the text of an error with its stack trace, and the errors that led to it. */
 function errorText(error: Error, inner: (part: unknown) => string): string {
   const frames = (error.stack ?? "").trimEnd().split("\n").slice(0, FRAMES_MAX);
-  const text = [String(error), ...frames].join("\n").trimEnd();
+  // Frameworks catch this error and only print it, so the host never sees it as a failure.
+  const head = String(error);
+  const hint = head === "InternalError: out of memory" ? " (see limits.memoryPagesMax)" : "";
+  const text = [head + hint, ...frames].join("\n").trimEnd();
   const causes = causesOf(error).map((cause) => `caused by ${inner(cause)}`);
   return [text, ...causes].join("\n");
 }

@@ -4,10 +4,16 @@ import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../message/large-bodies.ts";
 import type { AgentManifest } from "./manifest.ts";
 
 const PAGE_BYTES = 65_536;
-/** Copies of a body that a framework holds while it reads a file from a form. */
-const BODY_COPIES = 5;
-/** Memory that a small program takes itself. */
-const PROGRAM_PAGES = 64;
+/**
+ * Memory for each byte of JSON that the AI SDK reads and passes on to a model; 16 were measured. One character outside Latin-1 makes a
+ * whole text take two bytes for each.
+ */
+const BODY_COPIES = 18;
+/** Memory that a program with such an SDK takes itself. */
+const PROGRAM_PAGES = 160;
+/** Highest `memoryPagesMax` of a manifest, and the largest body that is certain to fit then. */
+const PAGES_MOST = 16_384;
+const BODY_BYTES_MOST = Math.floor(((PAGES_MOST - PROGRAM_PAGES) * PAGE_BYTES) / BODY_COPIES);
 
 const NO_ROUTE: Finding = {
   at: "spec.http",
@@ -41,11 +47,14 @@ export function routeWarnings(
     const effect =
       bodyBytesMax >= memoryBytes
         ? "such a body can't fit, and gets the status 413"
-        : `a form or JSON needs up to ${BODY_COPIES} times its size while it is read`;
+        : `JSON needs up to ${BODY_COPIES} times its size while it is read and passed on, and a form 5 times`;
     return {
       at,
       message: `is ${bodyBytesMax}, but an actor has ${memoryBytes} bytes of memory: ${effect}`,
-      hint: `Set spec.limits.memoryPagesMax to ${pages}, or lower bodyBytesMax.`,
+      hint:
+        pages > PAGES_MOST
+          ? `Lower bodyBytesMax to ${BODY_BYTES_MOST}, and set spec.limits.memoryPagesMax to ${PAGES_MOST}.`
+          : `Set spec.limits.memoryPagesMax to ${pages}, or lower bodyBytesMax.`,
     };
   });
 }

@@ -77,21 +77,21 @@ export class Body {
   }
 
   bytes(): Promise<Bytes> {
-    return this.#read();
+    return this.#read(whole);
   }
 
-  async #read(client?: Client): Promise<Bytes> {
+  async #read(join: typeof whole, client?: Client): Promise<Bytes> {
     const source = this.parts(client);
-    if (Array.isArray(source)) return whole(source);
+    if (Array.isArray(source)) return join(source);
     const parts: Bytes[] = [];
     for await (const part of source) parts.push(part);
-    return whole(parts);
+    return join(parts);
   }
 
   /** Implements `pipe` of the context. */
   async piped(client: Client): Promise<string> {
     if (this.#content instanceof LongBody && this.#stream === undefined)
-      return host.decode(await this.#read(client));
+      return host.decode(await this.#read(viewOf, client));
     const texts: string[] = [];
     const write = (bytes: Bytes): void => {
       if (bytes.length === 0) return;
@@ -119,7 +119,7 @@ export class Body {
   }
 
   async text(): Promise<string> {
-    const text = host.decode(await this.bytes());
+    const text = host.decode(await this.#read(viewOf));
     // A regular expression would search the whole text, and take about a microsecond for each character.
     return text.startsWith("\ufeff") ? text.slice(1) : text;
   }
@@ -167,6 +167,11 @@ export class Body {
       };
     };
   }
+}
+
+/** Unlike `whole`, returns a single part without a copy also if its buffer has other data, as that of a request has. */
+function viewOf(parts: readonly Bytes[]): Bytes {
+  return parts.length === 1 ? parts[0]! : joined(parts);
 }
 
 function abortableStream(content: Bytes, signal: AbortSignal | undefined): Stream {
