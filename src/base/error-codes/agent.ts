@@ -119,7 +119,7 @@ export const AGENT_ERRORS = define({
     http: 422,
     retryable: false,
     text: "The agent failed on this message.",
-    hint: "Fix the agent and deploy it, then handle the message again with 'caxton dead-letter retry'. The agent's log shows every attempt.",
+    hint: "Fix the agent and deploy it; its log shows every attempt. If this was a request to a route, send it again. Only for other messages, use 'caxton dead-letter retry'.",
   },
   AGENT_REFUSED: {
     grpc: "ABORTED",
