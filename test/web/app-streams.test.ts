@@ -1,6 +1,7 @@
 /** Responses whose bodies the TypeScript kit sends as they appear. */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -13,6 +14,10 @@ const calls: ServerResponse[] = [];
 const model = createServer((request, response) => {
   request.resume().on("end", () => calls.push(response));
 });
+
+const CHAT_ROUTE = { ...ANY_ROUTE, path: "/api/chat/{id}/*", key: "{id}", bodyBytesMax: 1_000_000 };
+/** What a deployment recommends for this route. */
+const CHAT_PAGES = 435;
 
 const PLAIN = `
 let runs = 0;
@@ -44,8 +49,8 @@ beforeAll(async () => {
   const url = `http://127.0.0.1:${(model.address() as AddressInfo).port}`;
   const spec = { reentrant: true, config: { model: url }, egress: [{ host: url }] };
   await node.start();
-  const http = [{ ...ANY_ROUTE, path: "/endless", streamMs: 1000 }, ANY_ROUTE];
-  const manifest = manifestOf("streams", { ...spec, http, limits: { memoryPagesMax: 1024 } });
+  const http = [{ ...ANY_ROUTE, path: "/endless", streamMs: 1000 }, CHAT_ROUTE, ANY_ROUTE];
+  const manifest = manifestOf("streams", { ...spec, http, limits: { memoryPagesMax: CHAT_PAGES } });
   await node.client.deploy({ ...(await fixture("hono-streams")), manifest });
   await node.deploy("plain", PLAIN, { ...spec, http: [ANY_ROUTE] });
   const limits = { messageBytesMax: 20_000, effectsBytesMax: 30_000 };
@@ -177,7 +182,10 @@ describe("a Response", () => {
 
   test("that fails before its head fails the request", async () => {
     const response = await node.fetch("plain/early");
-    expect(await response.json()).toMatchObject({ code: "AGENT_FAILED" });
+    expect(await response.json()).toMatchObject({
+      code: "AGENT_FAILED",
+      hint: expect.stringContaining("a request to a route, send it again") as string,
+    });
   });
 
   test("that fails after its head keeps what it has sent, and is not run again", async () => {
@@ -216,4 +224,41 @@ describe.each(["streamText", "generateText", "openai", "anthropic"])("the error 
     const refused = await outcome((call) => void call.writeHead(400).end("{}"));
     expect(refused).toEqual({ isInterrupted: false, code: null });
   });
+});
+
+describe("the manual's chat", () => {
+  const question = { id: "q", role: "user", parts: [{ type: "text", text: "hi" }] };
+  const post = (id: string, messages: readonly object[]): Promise<Response> =>
+    node.fetch(`streams/api/chat/${id}`, { method: "POST", body: JSON.stringify({ messages }) });
+
+  test("takes a file with a name outside Latin-1 twice, in the recommended memory", async () => {
+    const url = `data:application/pdf;base64,${Buffer.alloc(745_000, 7).toString("base64")}`;
+    const parts = [{ type: "file", mediaType: "application/pdf", filename: "請求書.pdf", url }];
+    const messages: object[] = [{ id: "file", role: "user", parts }];
+    for (let round = 0; round < 2; round++) {
+      messages.push({ ...question, id: `q${round}` });
+      const response = await post("file", messages);
+      expect(response.status).toBe(200);
+      say(await nextCall(), "Read", true);
+      expect(await response.text()).toContain('"delta":"Read"');
+    }
+  }, 60_000);
+
+  test("asks the model again after a crash, and keeps only the whole answer", async () => {
+    const fileOf = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
+    const [sample] = /  history = \(await[^]*?\/stream".*/.exec(fileOf("../../docs/web.md"))!;
+    expect(fileOf("../agents/fixtures/hono-streams/index.ts")).toContain(sample);
+    const read = reading(await post("crash", [question]));
+    say(await nextCall(), "Half");
+    await read("Half");
+    await node.crash();
+    const again = await nextCall();
+    const reloaded = await node.fetch("streams/api/chat/crash/stream");
+    say(again, "Whole", true);
+    expect(await reloaded.text()).toMatch(/"Half"[^]*"reset-step"[^]*"Whole"[^]*\[DONE\]/);
+    const { parts } = (await (
+      await node.fetch("streams/api/chat/crash/last")
+    ).json()) as typeof question;
+    expect(parts.filter(({ type }) => type === "text")).toMatchObject([{ text: "Whole" }]);
+  }, 60_000);
 });
