@@ -62,7 +62,7 @@ describe("a file", () => {
     const path = folder({
       "shop.py":
         "import json, goods.names as names\nfrom goods import (\n  tea,\n)\ndef handle(m, c): pass",
-      "goods/names.py": "from . import fast\nfrom .. import shop",
+      "goods/names.py": "try: from . import fast\nexcept ImportError: pass\nfrom .. import shop",
       "goods/tea.py": "",
       "goods/fast.cpython-313-x86_64-linux-gnu.so": "\0elf",
       "goods/other.py": "",
