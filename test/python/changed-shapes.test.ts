@@ -173,3 +173,52 @@ test.each([
   const { lost } = actor.upgrade(version("OLD = 1"), { isRollback: true });
   expect(lost).toMatchObject([{ name: "Kind.NEW", reason: "class" }]);
 });
+
+test.each(["", "from __future__ import annotations"])(
+  "a dataclass keeps values that no longer fit, with a warning for each field: %j",
+  (first) => {
+    const rows = [
+      ["str", "list[str]", "'a'", false],
+      ["str", "Sequence[str]", "'a'", false],
+      ["list[int]", "list[str]", "[1]", false],
+      ["dict[str, str]", "dict[str, Tags]", "{'a': 'b'}", false],
+      ["str | None", "str", "None", false],
+      ["float", "int", "1.5", false],
+      ["str", "Kind", "'a'", false],
+      ["Literal['a', 'b']", "Literal['a']", "'b'", false],
+      ["tuple[int]", "tuple[int, int]", "(1,)", false],
+      ["int", "float", "1", true],
+      ["list[int]", "Sequence[float]", "[1]", true],
+      ["tuple[int, int]", "tuple[int, ...]", "(1, 2)", true],
+      ["str", "Optional[str]", "5", true],
+      ["str | int", "Annotated[int, 0]", "1", true],
+      ["list[int]", "Tags", "[]", true],
+      ["str", "Literal['a']", "'a'", true],
+      ["dict[str, int]", "Row", "{'n': 1}", true],
+      ["str", "Any", "'a'", true],
+      ["str", "'Unknown'", "'a'", true],
+      ["int", "Callable[[int], str] | int", "1", true],
+    ] as const;
+    const version = (side: 0 | 1) => ({
+      "agent.py": "from state import *",
+      "state.py": `${first}
+import dataclasses, enum
+from typing import Annotated, Any, Callable, Literal, Optional, Sequence, TypedDict
+type Tags = list[str]
+class Kind(enum.StrEnum): A = 'a'
+class Row(TypedDict): n: int
+@dataclasses.dataclass
+class Item:
+${rows.map((row, at) => ` f${at}: ${row[side]}`).join("\n")}
+items = []`,
+    });
+    const values = rows.map((row) => row[2]).join(", ");
+    const actor = actorAfter(version(0), `items.extend(Item(${values}) for _ in "ab")`);
+    const { lost, notes } = actor.upgrade(version(1));
+    expect(lost).toEqual([]);
+    expect(notes.map(({ name }) => name)).toEqual(
+      rows.flatMap((row, at) => (row[3] ? [] : [`Item.f${at}`])),
+    );
+    expect(actor.upgrade(version(1)).notes).toEqual([]);
+  },
+);

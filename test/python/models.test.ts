@@ -124,3 +124,22 @@ test("a member or model that a version lacks stops the upgrade, unless that vers
   actor.upgrade(later);
   expect(actor.run("history[0].editor is Role.ADMIN")).toBe("True");
 });
+
+test("a value that no longer fits its field of a model is refused until a migration converts it", () => {
+  const actor = largeActorAfter(
+    program("tags: str; n: int; wrong: str = ''"),
+    `history.append(Message(tags="tea", n=1)); history[0].wrong = 5`,
+  );
+  const fields = "tags: list[str]; n: float | None; wrong: str | None = ''";
+  expect(actor.upgrade(program(fields)).lost).toEqual([
+    {
+      name: "Message.tags",
+      reason: "value",
+      detail:
+        "history[0].tags holds a value of the type str that does not fit list[str], which the new code declares: convert it in a migration",
+    },
+  ]);
+  const migration = "def wrap(v):\n for m in v['history']: m.tags = [m.tags]\nmigrations = [wrap]";
+  expect(actor.upgrade(program(fields, migration))).toMatchObject({ lost: [], notes: [] });
+  expect(actor.run("history")).toBe("[Message(tags=['tea'], n=1, wrong=5)]");
+});

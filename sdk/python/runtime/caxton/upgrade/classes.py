@@ -9,6 +9,7 @@ from typing import Any, cast
 
 from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
 from .files import assigned, files, is_own, mentioned
+from .retyped import Retyped
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
 
 # Reason, name and the end of the sentence, as in the report for the host.
@@ -70,6 +71,7 @@ class Classes:
         self._needed: dict[type, dict[str, str]] = {}
         # The classes whose objects can have a problem.
         self.doubtful: set[type] = {Missing}
+        self.retyped = Retyped()
 
     def find(self, file: str, module: str, name: str) -> Any:
         """Returns ABSENT if there is no such definition. One of the author's may have moved to another file."""
@@ -100,6 +102,8 @@ class Classes:
             shape = shapes[cls]
             if shape.base is base or (base is tuple and fields and shape.kind == OBJECT):
                 self._before[cls] = (name, fields)
+                if self.retyped.compare(cls, f"{module}:{name}", partial(self.renamed_field, cls)):
+                    self.doubtful.add(cls)
                 return cls
         return self._stand_in(recipe)
 

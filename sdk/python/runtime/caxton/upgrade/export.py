@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import initial
+from .annotations import texts_of, types_of
 from .files import assigned, files
 from .initial import Variable
 from .records import FORMAT
@@ -29,6 +30,7 @@ def export_variables(migrations: list[str]) -> bytes:
         "files": {path: file.module.__name__ for path, file in files.items()},
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
+        "types": dict(_declared_types()),
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "notes": [*_notes()],
     }
@@ -57,6 +59,12 @@ def export_variables(migrations: list[str]) -> bytes:
             _write(writer, at, variable, [])
     writer.write([])
     return writer.output.getvalue()
+
+
+def _declared_types() -> Iterator[tuple[str, dict[str, list[str]]]]:
+    for cls in (one.initial for one in initial.variables if one.origin is None):
+        if isinstance(cls, type) and (types := types_of(cls)):
+            yield f"{cls.__module__}:{cls.__qualname__}", {name: texts_of(options) for name, options in types.items()}
 
 
 def _is_data(variable: Variable) -> bool:

@@ -51,6 +51,7 @@ class Import:
         self._import_late_files(header["files"])
         self._classes.old_names = {*header["names"]}
         self._classes.old_assigned = {*header.get("assigned", ())}
+        self._classes.retyped.old_types = header.get("types", {})
         base = self._read(reader, header)
         del reader
         self._migrate(len(header["migrations"]), base)

@@ -2,13 +2,13 @@
 
 import gc
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from itertools import batched, chain
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in
-from .fields import fields_of
+from .fields import fields_of, is_model
 from .files import is_own, mentioned
 from .merge import Merge, Place, is_package_object
 from .shapes import (
@@ -39,7 +39,7 @@ class Survey:
         self._classes = classes
         self._drop = drop
         self._is_rollback = is_rollback
-        self._fields = cache(fields_of)
+        self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
@@ -47,6 +47,7 @@ class Survey:
         # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
         self.lost: dict[tuple[str, str], str] = {}
         self.notes: list[tuple[str, str]] = []
+        self._misfits: set[str] = set()
 
     def walk(self, root: Any, place: Place, is_pair: bool = False) -> None:
         """Stops at the objects of other pairs, and at those of the new code."""
@@ -115,7 +116,24 @@ class Survey:
                 self._merge.moved[id(client)] = (client, ABSENT)
             elif (reason, name or place.name) not in self.lost:
                 self.lost[reason, name or place.name] = _path_text(place, path) + text
+        for field, text in self._classes.retyped.misfits_of(value, self._to_judge):
+            self._note_misfit(f"{type(value).__qualname__}.{field}", text, path, place)
         return type(value) is not Missing
+
+    def _to_judge(self, value: Any) -> Any:
+        """What lacks its class is reported as that."""
+        is_reported = type(value) is Missing or (is_stand_in(type(value)) and not self._is_rollback)
+        return ABSENT if is_reported else self.final(value)
+
+    def _note_misfit(self, name: str, text: str, path: list[Any], place: Place) -> None:
+        if name in self._misfits:
+            return
+        self._misfits.add(name)
+        if is_model(type(path[-1])):
+            self.lost["value", name] = _path_text(place, path) + text
+        else:
+            # Nothing enforces the types of a dataclass, and earlier releases have deployed such changes.
+            self.notes.append((name, f"is kept as it is, but {_path_text(place, path)}{text}"))
 
     def _can_wait(self, path: list[Any]) -> bool:
         """Whether an object whose class this version lacks can stay for a later one. Code fails with a `Missing` or a model."""
