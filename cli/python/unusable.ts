@@ -35,7 +35,8 @@ const NEEDING_SOCKETS = table([
   ["requests aiohttp", "Use httpx.AsyncClient, which works alike, or ctx.fetch."],
   ["boto3", OVER_HTTP],
   ["redis pymongo psycopg psycopg2 asyncpg pymysql", STORE],
-  ["paramiko", OUTSIDE],
+  ["pg8000 aiomysql valkey motor", STORE],
+  ["paramiko pika aio_pika aiosmtplib", OUTSIDE],
 ]);
 const NEEDING_PROCESSES = table([
   ["playwright selenium pexpect", OUTSIDE],

@@ -11,6 +11,24 @@ const ABSENT: Readonly<Record<string, string>> = {
   __filename: "an agent has no files",
 };
 
+/** Packages that fail for want of a global before they get to their real obstacle. */
+const NEEDING_SOCKETS = new Set([
+  ...["pg", "pg-pool", "postgres", "mysql", "mysql2", "mariadb", "tedious", "mongodb", "mongoose"],
+  ...["redis", "@redis/client", "ioredis", "amqplib", "kafkajs", "nodemailer", "ssh2"],
+]);
+/** Matches a hint of `hinted`, if the frame after it is in a package. */
+const HINT_IN_PACKAGE =
+  /\((\w+) is not there: [^\n]{1,100}\)(?=\n +at [^\n]*node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\/)/;
+
+/** Replaces advice that authors can't follow in the code of a package. Takes a trace with the names of the source files. */
+export function blamePackage(trace: string): string {
+  return trace.replace(HINT_IN_PACKAGE, (_, global: string, name: string) =>
+    NEEDING_SOCKETS.has(name)
+      ? `(the package ${name} needs sockets, which an agent does not have: call the service over HTTP, or ask a client that has the connection)`
+      : `(the package ${name} needs ${global}, which an agent does not have: pass it its settings as options, or use a package that runs in browsers)`,
+  );
+}
+
 export function describeFailure(message: string | undefined, stack: string | undefined): string {
   const text = hinted(message ?? "an exception without text").slice(0, TEXT_LENGTH_MAX);
   const frames = (stack ?? "").split("\n").filter((line) => line.trim().startsWith("at "));

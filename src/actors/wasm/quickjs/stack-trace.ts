@@ -1,5 +1,6 @@
 /** Replaces positions in stack traces of a bundled program by positions in the author's files. */
 import { SourceMap } from "node:module";
+import { blamePackage } from "./failure.ts";
 import { PROGRAM_FILE } from "./quickjs-guest.ts";
 
 /** Matches the files of the agent runtime in a source map. Their stack frames are hidden from authors. */
@@ -23,7 +24,7 @@ export function mapTrace(text: string, sourceMap: string): string {
     const shown = `(${originalSource}:${originalLine + 1}:${originalColumn + 1})`;
     return line.replace(position, shown);
   });
-  return lines.filter((line) => line !== undefined).join("\n");
+  return blamePackage(lines.filter((line) => line !== undefined).join("\n"));
 }
 
 function parsed(sourceMap: string): SourceMap {
