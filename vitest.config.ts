@@ -6,6 +6,7 @@ process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, ".cache/node-com
 
 // Keeps the contexts and logins of the developer away from the commands that tests run.
 process.env["CAXTON_CONTEXTS_FILE"] = join(import.meta.dirname, ".cache/no-contexts.json");
+delete process.env["CAXTON_ENDPOINT"];
 
 /** Folders of test/ whose tests need more than a process of their own; all others are unit tests. */
 const SPECIAL = {

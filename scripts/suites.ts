@@ -137,7 +137,7 @@ const CI: readonly Suite[] = [
     name: "python",
     budgetS: 1000,
     cores: 1,
-    prepare: ["nice", "sh", "scripts/cached-python.sh"],
+    prepare: ["sh", "scripts/cached-python.sh"],
     command: vitest("python"),
   },
   { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
