@@ -74,7 +74,8 @@ export class HostMessages {
       turn.replayState === undefined &&
       actor.asks.size + actor.asksDraft++ >= limits.asksPendingMax
     ) {
-      trap("OVERLOADED", `the actor waits for ${String(limits.asksPendingMax)} replies already`);
+      const text = `the actor waits for ${String(limits.asksPendingMax)} replies already`;
+      trap("OVERLOADED", `${text} (limits.asksPendingMax)`);
     }
     const number = turn.sendNo;
     const at = this.sendDraft(
