@@ -18,7 +18,7 @@ export interface Module {
   readonly isInstalled: boolean;
 }
 
-/** What a package manager has installed under one name. */
+/** A package that a package manager has installed. */
 export interface Distribution {
   readonly name: string;
   readonly version: string;
@@ -27,7 +27,7 @@ export interface Distribution {
   /** Size of its modules. */
   readonly bytes: number;
   readonly requires: ReadonlySet<string>;
-  /** What it requires, also for optional features. */
+  /** Its requirements, also those of optional features. */
   readonly mayUse: ReadonlySet<string>;
 }
 

@@ -16,7 +16,7 @@ const model = createServer((request, response) => {
 });
 
 const CHAT_ROUTE = { ...ANY_ROUTE, path: "/api/chat/{id}/*", key: "{id}", bodyBytesMax: 1_000_000 };
-/** What a deployment recommends for this route. */
+/** The memory that a deployment recommends for this route. */
 const CHAT_PAGES = 435;
 
 const PLAIN = `

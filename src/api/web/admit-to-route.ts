@@ -9,7 +9,7 @@ import type { ApiContext, IncomingCall, RequestRecord } from "../request.ts";
 import { admitRequest, strangerCall } from "../rest/admit-request.ts";
 import type { RouteTarget } from "./find-route.ts";
 import { messageOf, receiverOf, TOKEN_PARAMETER, withoutTokens } from "./request-message.ts";
-import { checkPage } from "./route-origins.ts";
+import { checkPage, isForStrangers } from "./route-origins.ts";
 
 const USER_TOKEN_HINT =
   "Get a new token from the application's backend or its issuer. A token of 'caxton auth token for-user' must be for the actor that the route's key leads to.";
@@ -114,5 +114,5 @@ export function routeCallOf(
 
 /** Returns true if callers of the route need no grant: strangers, with or without a signature, or end users. */
 export function isOpen(route: HttpRoute): boolean {
-  return route.public || route.signature !== undefined || Boolean(route.users);
+  return isForStrangers(route) || Boolean(route.users);
 }

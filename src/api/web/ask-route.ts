@@ -9,6 +9,7 @@ import {
 import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { STREAM_HEADERS } from "../http/server-sent-events.ts";
 import { withoutCause } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
@@ -18,13 +19,12 @@ import { LargeBodies, partHeaderOf } from "./large-bodies.ts";
 import { RequestCounts } from "./request-counts.ts";
 import { type AgentAnswer, answerOf, headOf } from "./response-head.ts";
 import type { StreamedAnswer } from "./send-stream.ts";
-import { newStream, parseStreamOffset, type StreamOffset } from "./stream-id.ts";
+import { newStream, parseResponseOffset, type ResponseOffset } from "./stream-id.ts";
 import { type StreamHead, StreamReader } from "./stream-reader.ts";
 
 /** Longest time for which an unanswered request counts. */
 const COUNTED_MS_MAX = 86_400_000;
 const NO_CONTENT: AgentAnswer = { status: 204, headers: {}, body: new Uint8Array() };
-const STREAM_HEADERS = { "cache-control": "no-store", "x-accel-buffering": "no" };
 /** Matches the header `accept` of a client that takes only server-sent events. */
 const ONLY_EVENTS = /^text\/event-stream\s*(;[^,]*)?$/i;
 
@@ -131,7 +131,7 @@ export class RouteAsker {
     const { target, message } = exchange;
     this.#hasStreams ||= clusterVersionOf(this.#api) >= WEB_CLUSTER_VERSION;
     if (!this.#hasStreams || !target.isDurable) return answerOf(await this.#ask(exchange), target);
-    const seen = parseStreamOffset(message.headers?.["last-event-id"]);
+    const seen = parseResponseOffset(message.headers?.["last-event-id"]);
     const takesOnlyEvents = ONLY_EVENTS.test(message.headers?.["accept"] ?? "");
     try {
       if (seen !== undefined) return await this.#resume(exchange, seen);
@@ -169,7 +169,7 @@ export class RouteAsker {
 
   /** Answers with the stream that the agent has named. Agents keep ids for longer than the log keeps streams. */
   async #resumeNamed(exchange: Exchange, id: string): Promise<AgentAnswer | StreamedAnswer> {
-    const from = parseStreamOffset(id);
+    const from = parseResponseOffset(id);
     if (from === undefined) {
       throw new CaxtonError(
         "AGENT_FAILED",
@@ -184,7 +184,7 @@ export class RouteAsker {
   }
 
   /** Answers from the log, without a turn. The status 204 tells an EventSource not to connect again. */
-  async #resume(exchange: Exchange, from: StreamOffset): Promise<AgentAnswer | StreamedAnswer> {
+  async #resume(exchange: Exchange, from: ResponseOffset): Promise<AgentAnswer | StreamedAnswer> {
     const reader = this.#read(exchange, from, false);
     const head = await reader.head();
     if (head === undefined || (from.bytes > 0 && (await reader.isAtEnd()))) return NO_CONTENT;
@@ -193,7 +193,7 @@ export class RouteAsker {
     return streamedAnswer(exchange, { ...head, headers: Object.fromEntries(headers) });
   }
 
-  #read(exchange: Exchange, from: StreamOffset, takesBareEvents: boolean): StreamReader {
+  #read(exchange: Exchange, from: ResponseOffset, takesBareEvents: boolean): StreamReader {
     if (exchange.isClosed) throw new CaxtonError("ASK_TIMEOUT");
     const { kernel, config } = this.#api;
     return (exchange.reader = new StreamReader({

@@ -88,7 +88,8 @@ function refusalOfPage(
   return new CaxtonError("ORIGIN_NOT_ALLOWED", text);
 }
 
-function isForStrangers(route: HttpRoute): boolean {
+/** Returns true if the route takes requests without a token, with or without a signature. */
+export function isForStrangers(route: HttpRoute): boolean {
   return route.public || route.signature !== undefined;
 }
 

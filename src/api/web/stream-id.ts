@@ -8,20 +8,20 @@ import { STREAM_PREFIX } from "../../actors/index.ts";
 const SECRET_BYTES = 12;
 const ID = /^(stream\.([\w-]{1,40})\.[\w-]{16})(?:\.(\d{1,15}))?$/;
 
-export interface StreamOffset {
+export interface ResponseOffset {
   readonly stream: string;
   readonly position: string;
   /** Bytes of the body that the reader has. */
   readonly bytes: number;
 }
 
-export function newStream(position: string): StreamOffset {
+export function newStream(position: string): ResponseOffset {
   const secret = randomBytes(SECRET_BYTES).toString("base64url");
   return { stream: `${STREAM_PREFIX}${position}.${secret}`, position, bytes: 0 };
 }
 
 /** Returns undefined if the text is the id of neither a stream nor one of its events. */
-export function parseStreamOffset(text: string | undefined): StreamOffset | undefined {
+export function parseResponseOffset(text: string | undefined): ResponseOffset | undefined {
   const [, stream, position = "", bytes = "0"] = ID.exec(text ?? "") ?? [];
   return stream === undefined ? undefined : { stream, position, bytes: Number(bytes) };
 }

@@ -16,7 +16,7 @@ import {
 } from "../../actors/index.ts";
 import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import type { StreamOffset } from "./stream-id.ts";
+import type { ResponseOffset } from "./stream-id.ts";
 
 /** Time without a part after which a reader that has no ask checks that the handler is still open. */
 const CHECK_MS = 2000;
@@ -31,7 +31,7 @@ export type StreamHead = Pick<Message, "contentType" | "headers">;
 export interface StreamReaderOptions {
   readonly outputs: OutputOperations;
   readonly actor: string;
-  readonly from: StreamOffset;
+  readonly from: ResponseOffset;
   /** Bytes that may wait for the client. */
   readonly bytesMax: number;
   /** Whether parts that are server-sent events begin a response without a head. So `ctx.write` alone can stream. */
@@ -39,7 +39,7 @@ export interface StreamReaderOptions {
 }
 
 export class StreamReader {
-  readonly from: StreamOffset;
+  readonly from: ResponseOffset;
   readonly #options: StreamReaderOptions;
   readonly #parts: Uint8Array[] = [];
   #waitingBytes = 0;

@@ -11,7 +11,7 @@ export const BUILT_IN_PACKAGES: Readonly<Record<string, string>> = {
   xxhash: "4.1.0",
 };
 
-/** What pydantic imports. A copy in the agent's files comes first, so it must not be older if the agent uses pydantic. */
+/** Packages that pydantic imports. A copy in the agent's files comes first, so it must not be older if the agent uses pydantic. */
 export const PYDANTIC_DEPENDENCIES: Readonly<Record<string, string>> = {
   annotated_types: "0.8.0",
   typing_extensions: "4.16.0",
