@@ -17,6 +17,7 @@ const SPECIAL = {
   releases: ["releases"],
   access: ["access"],
   web: ["web"],
+  history: ["history", "backup"],
   bench: ["bench"],
   upgrade: ["upgrade"],
   python: ["python"],
@@ -119,6 +120,12 @@ export default defineConfig({
       }),
       project("web", {
         include: globs(SPECIAL.web),
+        testTimeout: 120_000,
+        maxWorkers: 2,
+        isolate: false,
+      }),
+      project("history", {
+        include: globs(SPECIAL.history),
         testTimeout: 120_000,
         maxWorkers: 2,
         isolate: false,

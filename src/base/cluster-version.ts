@@ -7,12 +7,13 @@
  * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
  * 4: checkpoint 10; roles, grants, namespaces and quotas
  * 5: responses that stream, WebSockets, and the keys of manifests for browsers; libraries of agents in Python
+ * 6: history that is kept, the inputs of failed turns, forks, reverts and deletions of actors, the archive, and the pause
  */
 import { CaxtonError } from "./errors.ts";
 
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 5;
+export const CLUSTER_VERSION = 6;
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {
@@ -26,6 +27,9 @@ export const TEAMS_CLUSTER_VERSION = 4;
 
 /** The cluster version from which all nodes serve streams and WebSockets, and know their keys of manifests. */
 export const WEB_CLUSTER_VERSION = 5;
+
+/** The cluster version from which all nodes keep history, and know the entries that change the past of an actor. */
+export const HISTORY_CLUSTER_VERSION = 6;
 
 /** Throws CLUSTER_VERSION_TOO_OLD if the cluster does not allow a feature yet. `feature` begins the error's text. */
 export function requireClusterVersion(feature: string, needed: number, present: number): void {

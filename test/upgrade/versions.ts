@@ -16,15 +16,16 @@ export const MISREAD_COMMENTS = "e302d90c";
 export const WITHOUT_ROLES = "82791748";
 /** The last release without streams and WebSockets. */
 export const WITHOUT_STREAMS = "899fa0c8";
-/** The last release: frames of version 5, checkpoints of version 10, cluster version 4. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "899fa0c8";
-export const PREVIOUS_CLUSTER_VERSION = 4;
+/** The last release: frames of version 5, checkpoints of version 10, cluster version 5. Its nodes work in one cluster with nodes of this version. */
+export const PREVIOUS = "7ffc499d";
+export const PREVIOUS_CLUSTER_VERSION = 5;
 export const RELEASES = [
   OLDEST,
   CLUSTER_VERSION_1,
   CLUSTER_VERSION_2,
   MISREAD_COMMENTS,
   WITHOUT_ROLES,
+  WITHOUT_STREAMS,
   PREVIOUS,
 ] as const;
 

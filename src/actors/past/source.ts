@@ -1,0 +1,25 @@
+/** The stored data from which past moments are rebuilt: a node's storage, an archive, or both. All of it is read-only. */
+import type { Blobs, Log } from "../../storage/index.ts";
+import type { RevisionRecord } from "../deploy/agent-records.ts";
+
+/** A state of a partition from which its later frames can be applied. */
+export interface HistoryStart {
+  /** Number of the newest frame that the state includes. 0 for the empty state before the first frame. */
+  readonly stateFrameNo: number;
+  /** Hash of the checkpoint. Undefined for the empty state. */
+  readonly sha256: string | undefined;
+  /** Time of the frame `stateFrameNo`, or of the first frame. It may be a little later than that, but never earlier. */
+  readonly timeMs: number;
+}
+
+export interface PastSource {
+  /**
+   * Returns the starts of a partition, oldest first. The source has the packs and revisions of each start, and the frames
+   * from its log floor on. It may delete the oldest ones at any time.
+   */
+  starts(partition: number): Promise<readonly HistoryStart[]>;
+  readonly log: Pick<Log, "scan" | "readRanges">;
+  readonly blobs: Pick<Blobs, "get" | "readRange">;
+  /** Returns a revision, also one that no actor runs any more. */
+  revision(id: number): Promise<RevisionRecord | undefined>;
+}
