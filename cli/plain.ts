@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { type ExactNumber, parseExactly } from "../src/base/exact-json.ts";
 
 const ENUM_PREFIX =
-  /^(ACTOR_STATUS|AGENT_STATUS|DEPLOY_STAGE_NAME|FLAG_VERDICT|LOG_LEVEL|OUTDATED_REASON|SUPERVISOR_NODE_KIND|TRACE_EFFECT_KIND|TRACE_EVENT_KIND)_/;
+  /^(ACTOR_STATUS|AGENT_STATUS|DEPLOY_STAGE_NAME|FLAG_VERDICT|HISTORY_STEP_KIND|LOG_LEVEL|OUTDATED_REASON|SUPERVISOR_NODE_KIND|TRACE_EFFECT_KIND|TRACE_EVENT_KIND)_/;
 
 type Plain = string | number | ExactNumber | boolean | null | Plain[] | { [key: string]: Plain };
 

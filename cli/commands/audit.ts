@@ -1,13 +1,14 @@
 /** The command `audit` lists, exports and verifies the audit log. */
 import { once } from "node:events";
-import { Command, InvalidArgumentError } from "commander";
+import { Command } from "commander";
 import { HASHED_FIELDS } from "../../src/base/audit/record.ts";
 import { printableJson } from "../../src/base/printable.ts";
 import type { AuditRecord, ListAuditRecordsRequest } from "../../src/gen/caxton/v1/audit.ts";
-import { durationMs, positiveInteger } from "../arguments.ts";
+import { positiveInteger } from "../arguments.ts";
 import { verifyAudit, type VerifyOptions } from "../audit-verify.ts";
 import { type Column, exactTimeText, note } from "../output.ts";
 import { collectPages } from "../paging.ts";
+import { timeMs } from "../past-point.ts";
 import { inSession, type Session } from "../session.ts";
 import { writeOut } from "../terminal.ts";
 import { UsageError } from "../usage-error.ts";
@@ -76,13 +77,6 @@ function withRange(command: Command): Command {
   return command
     .option("--since <time>", "only from then on: 2h ago as 2h, or 2026-12-01T10:00Z", timeMs)
     .option("--until <time>", "only before then", timeMs);
-}
-
-function timeMs(text: string): number {
-  if (/^[\d.]+[a-z]+$/.test(text)) return Math.max(1, Date.now() - durationMs(text));
-  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : NaN;
-  if (ms > 0) return ms;
-  throw new InvalidArgumentError("Write it like 30m, 7d, 2026-12-01 or 2026-12-01T10:00Z.");
 }
 
 function rangeOf({ since = 0, until = 0 }: RangeOptions): Partial<ListAuditRecordsRequest> {

@@ -23,6 +23,7 @@ import { LoginServiceService } from "../../src/gen/caxton/v1/login.ts";
 import { NodeServiceService } from "../../src/gen/caxton/v1/node.ts";
 import { ReleaseServiceService } from "../../src/gen/caxton/v1/release.ts";
 import { FlagServiceService } from "../../src/gen/caxton/v1/flag.ts";
+import { HistoryServiceService } from "../../src/gen/caxton/v1/history.ts";
 import { ScheduleServiceService } from "../../src/gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../src/gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
@@ -113,6 +114,7 @@ export class CaxtonClient {
   readonly actors;
   readonly messages;
   readonly state;
+  readonly history;
   readonly deadLetters;
   readonly schedules;
   readonly flags;
@@ -144,6 +146,7 @@ export class CaxtonClient {
     this.actors = callsOf(channel, ActorServiceService);
     this.messages = callsOf(channel, MessageServiceService);
     this.state = callsOf(channel, StateServiceService);
+    this.history = callsOf(channel, HistoryServiceService);
     this.deadLetters = callsOf(channel, DeadLetterServiceService);
     this.schedules = callsOf(channel, ScheduleServiceService);
     this.flags = callsOf(channel, FlagServiceService);

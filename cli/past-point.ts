@@ -1,0 +1,42 @@
+/** Parses points in the past of an actor, and says how far back its history reaches. */
+import { InvalidArgumentError } from "commander";
+import type { HistoryReach, PastPoint } from "../src/gen/caxton/v1/history.ts";
+import { durationMs, wholeNumber } from "./arguments.ts";
+import { timeText } from "./output.ts";
+
+/** Forms of a point, for the help of options. */
+export const POINT_FORMS =
+  "a turn's number, a time (2026-12-26T14:00:00Z, or 2h for two hours ago), a message id, or earliest; turn:, time: or message: before it says which";
+
+const AGO = /^([\d.]+(?:ms|s|m|h|d))(?: ago)?$/;
+const DATE = /^\d{4}-\d\d-\d\d(?:$|[T ])/;
+
+export function pastPoint(text: string): PastPoint {
+  if (text === "now") return {};
+  if (text === "earliest") return { point: { $case: "earliest", value: true } };
+  const [, form = formOf(text), value = text] = /^(turn|time|message):(.*)$/s.exec(text) ?? [];
+  if (form === "turn") return { point: { $case: "turn", value: wholeNumber(value) } };
+  if (form === "time") return { point: { $case: "timeMs", value: timeMs(value) } };
+  // An empty text would stand for the present, which a script with an unset variable does not want.
+  if (value === "") throw new InvalidArgumentError(`Write ${POINT_FORMS}.`);
+  return { point: { $case: "messageId", value } };
+}
+
+function formOf(text: string): string {
+  if (/^-?\d+$/.test(text)) return "turn";
+  return AGO.test(text) || DATE.test(text) ? "time" : "message";
+}
+
+/** Parses a date, a time, or a duration before now. A time without a zone is local. */
+export function timeMs(text: string): number {
+  const [, ago] = AGO.exec(text) ?? [];
+  if (ago !== undefined) return Math.max(1, Date.now() - durationMs(ago));
+  const ms = DATE.test(text) ? Date.parse(text) : NaN;
+  if (ms > 0) return ms;
+  throw new InvalidArgumentError("Write it like 30m, 7d, 2026-12-01 or 2026-12-01T10:00Z.");
+}
+
+export function reachText({ turn, timeMs: ms }: HistoryReach): string {
+  if (turn === 0) return "History reaches back to the first turn.";
+  return `History reaches back to the state after turn ${turn}, at ${timeText(ms)}.`;
+}
