@@ -54,7 +54,8 @@ export interface EntryVisitor {
   /** `entry` is the offset of the entry in the frame. */
   deadLetter(failure: FailureFields, entry: number): void;
   crashMarker(seq: number, attempt: number): void;
-  control(json: string): void;
+  /** `entry` is the offset of the entry in the frame. */
+  control(json: string, entry: number): void;
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void;
   moved(seq: number, frame: Buffer, offset: number, length: number): void;
   checkpoint(checkpoint: CheckpointFields): void;
@@ -148,7 +149,7 @@ function visitEntry(
       visitor.crashMarker(view.getFloat64(body, true), view.getUint32(body + 8, true));
       return;
     case ENTRY_CONTROL:
-      visitor.control(text(body, end));
+      visitor.control(text(body, end), body - ENTRY_HEADER_BYTES);
       return;
     case ENTRY_SYSTEM_SEND:
       visitor.systemSend(view.getFloat64(body, true), frame, body + 8, end - body - 8);

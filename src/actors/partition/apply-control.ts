@@ -11,6 +11,7 @@ import { IDLE, rootOf } from "./state/actor.ts";
 import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
+import { deleteActor } from "./apply-delete.ts";
 import { changeVersion, deploy } from "./apply-deploy.ts";
 import { changeSchedule } from "./apply-schedule.ts";
 import { type ControlFollowUp, emptyFollowUp, resetActor } from "./control-follow-up.ts";
@@ -57,6 +58,9 @@ export function applyControl(
     case "release":
     case "reset":
       changeActor(state, control, follow);
+      break;
+    case "delete":
+      deleteActor(state, control.actor, follow);
       break;
     case "dead-letter-retry":
       retryDeadLetter(state, control.seq, follow);

@@ -1,4 +1,4 @@
-import { TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { HISTORY_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
@@ -56,6 +56,8 @@ export type Control =
    */
   | { readonly kind: "clock-set" }
   | { readonly kind: "reset"; readonly actor: string }
+  /** Removes the actor with all its data. Needs cluster version 6. */
+  | { readonly kind: "delete"; readonly actor: string }
   /**
    * Written before an HTTP request leaves that must not be repeated. `ask` is the number of the actor's ask. After a
    * crash, such a request has an unknown outcome. `isUndone` says that the attempt has not sent the request after all.
@@ -122,6 +124,7 @@ export interface SkipLost {
 
 /** Returns the first cluster version whose checkpoints can store the change, or undefined if all can. */
 export function clusterVersionFor(control: Control): number | undefined {
+  if (control.kind === "delete") return HISTORY_CLUSTER_VERSION;
   if (control.kind === "namespaces") return TEAMS_CLUSTER_VERSION;
   const hasGeneration = "generation" in control && control.generation !== undefined;
   return control.kind === "pin" || hasGeneration ? 3 : undefined;

@@ -60,7 +60,12 @@ export interface PartitionPorts extends TurnPorts {
 
 /** Maximum time between two frames while an actor waits for a reply. */
 const QUIET_MS_MAX = 600_000;
-const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "namespaces"]);
+const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set([
+  "deploy",
+  "remove",
+  "delete",
+  "namespaces",
+]);
 
 export class PartitionProcessor {
   readonly id: number;

@@ -142,6 +142,13 @@ export const AGENT_ERRORS = define({
     text: "The actor is quarantined and handles no messages; other actors of its agent do.",
     hint: "Read the reason in the details. After a failed upgrade, deploy corrected code. Otherwise 'caxton actor release' lets the actor continue, 'caxton actor reset' also drops its memory. Accepted messages are kept until then.",
   },
+  ACTOR_DELETED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 410,
+    retryable: false,
+    text: "The actor was deleted, and with it this message and its reply.",
+    hint: "Send a message with a new id if you want a new actor with this key.",
+  },
   AGENT_TRAPPED: {
     grpc: "ABORTED",
     http: 422,

@@ -8,7 +8,7 @@
  */
 import { findHeader } from "../../message/envelope.ts";
 import type { ClientEntry } from "./client-ids.ts";
-import { clientIn, isKeyOfAgent } from "./client-message.ts";
+import { clientIn, isErased, isKeyOfAgent } from "./client-message.ts";
 
 /** Client name of all callers that use the HTTP route of an agent without a token. */
 export const WEBHOOK_CLIENT = "http";
@@ -41,8 +41,7 @@ export class AnsweredWebhooks {
 
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
-    if (entry.outcome?.kind !== "reply" || !isKeyOfWebhook(entry.key)) return;
-    if (TRY_AGAIN.test(findHeader(entry.outcome.envelope, 0, "http-status") ?? "")) return;
+    if (!isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
     this.entries.set(entry.key, entry);
     this.bytes += bytesOf(entry);
     for (const oldest of this.entries.values()) {
@@ -66,6 +65,12 @@ export class AnsweredWebhooks {
     for (const entry of this.entries.values())
       if (isKeyOfAgent(entry.key, agent)) this.forget(entry);
   }
+}
+
+/** A repeat of a webhook must not bring the data of a deleted actor back, so its failure is final too. */
+function isFinal({ key, outcome }: ClientEntry): boolean {
+  if (outcome?.kind !== "reply") return isErased(key);
+  return !TRY_AGAIN.test(findHeader(outcome.envelope, 0, "http-status") ?? "");
 }
 
 function bytesOf({ key, outcome }: ClientEntry): number {

@@ -11,7 +11,15 @@
  */
 import { namespaceOf } from "../../message/address.ts";
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
-import { type ClientMessage, isKeyOfAgent, isUnscoped, unscopedKeyOf } from "./client-message.ts";
+import {
+  type ClientMessage,
+  erasedKeyOf,
+  isErased,
+  isKeyOfActor,
+  isKeyOfAgent,
+  isUnscoped,
+  unscopedKeyOf,
+} from "./client-message.ts";
 import { RoutedSends } from "./routed-sends.ts";
 
 export type ClientOutcome =
@@ -38,6 +46,8 @@ export class ClientIds {
   private readonly used = new Map<string, { count: number; bytes: number }>();
   /** Whether an entry has ever had an unscoped key. Spares all other partitions the second look-up. */
   private hasUnscoped = false;
+  /** Whether an entry has ever been of a deleted actor. Spares all other partitions a hash for each new id. */
+  private hasErased = false;
   private readonly countMax: number;
   private readonly bytesMax: number;
   private readonly windowMs: number;
@@ -55,8 +65,12 @@ export class ClientIds {
   }
 
   get(key: string): ClientEntry | undefined {
-    const entry = this.entries.get(key) ?? this.webhooks?.get(key);
+    const entry = this.find(key) ?? (this.hasErased ? this.find(erasedKeyOf(key)) : undefined);
     return entry ?? (this.hasUnscoped ? this.entries.get(unscopedKeyOf(key)) : undefined);
+  }
+
+  private find(key: string): ClientEntry | undefined {
+    return this.entries.get(key) ?? this.webhooks?.get(key);
   }
 
   /** Returns the entries in the order in which a checkpoint restores them. */
@@ -101,6 +115,7 @@ export class ClientIds {
     this.entries.set(key, entry);
     this.count(key, 1, ENTRY_BYTES + key.length);
     this.hasUnscoped ||= isUnscoped(key);
+    this.hasErased ||= isErased(key);
   }
 
   /** Stores the outcome of a message. Later outcomes of the same message are ignored. */
@@ -137,6 +152,27 @@ export class ClientIds {
       if (isKeyOfAgent(entry.key, agent)) this.forget(entry);
     }
     this.webhooks?.forgetAgent(agent);
+  }
+
+  /**
+   * Called when an actor is deleted. Replaces the replies to its messages by a failure, and their keys by hashes. The ids are
+   * kept for another window, so that a repeated message does not create the actor again.
+   */
+  eraseActor(address: string, failure: ClientOutcome, nowMs: number): void {
+    // A recovery may still have expired ids that live processing had deleted.
+    this.expire(nowMs);
+    for (const entry of [...this.values().filter(({ key }) => isKeyOfActor(key, address))]) {
+      const key = erasedKeyOf(entry.key);
+      this.hasErased = true;
+      if (this.entries.get(entry.key) === entry) {
+        this.forget(entry);
+        this.accept({ ...entry, key }, nowMs, entry.frame);
+        if (entry.wantsReply) this.complete(key, failure, nowMs);
+      } else {
+        this.webhooks?.forget(entry);
+        this.webhooks?.keep({ ...entry, key, keptFromMs: nowMs, outcome: failure });
+      }
+    }
   }
 
   /**

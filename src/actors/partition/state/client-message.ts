@@ -25,6 +25,8 @@ export interface ClientMessage {
 const SEPARATOR = "\0";
 /** Characters of a route's hash in a key. The path itself can be long, and comes from strangers. */
 const ROUTE_LENGTH = 16;
+/** Characters of the hash that replaces the actor's key and the message id. */
+const ERASED_LENGTH = 22;
 
 /** Part of the partition's state that decides the form of a key. */
 interface KeyContext {
@@ -71,6 +73,22 @@ export function unscopedKeyOf(key: string): string {
 /** Whether the receiver in the key is an actor of the agent, which is given as `namespace/name`. */
 export function isKeyOfAgent(key: string, agent: string): boolean {
   return key.startsWith(agent) && key.charAt(agent.length) === "/";
+}
+
+export function isKeyOfActor(key: string, address: string): boolean {
+  return key.startsWith(address) && key.charAt(address.length) === SEPARATOR;
+}
+
+/** Returns the key that a message has after its receiver was deleted. It shows only the agent and the client. */
+export function erasedKeyOf(key: string): string {
+  const agent = key.slice(0, key.indexOf("/", key.indexOf("/") + 1) + 1);
+  return [agent, clientIn(key), hash("sha256", key, "base64").slice(0, ERASED_LENGTH)].join(
+    SEPARATOR,
+  );
+}
+
+export function isErased(key: string): boolean {
+  return key.charAt(key.indexOf(SEPARATOR) - 1) === "/";
 }
 
 /** Returns the name of the client in the key. */

@@ -335,6 +335,7 @@ export class Turns {
    */
   private move(message: PendingMessage): void {
     this.frames.whenSpace(MOVED_OVERHEAD_BYTES + message.length, () => {
+      if (message.consumed) return;
       const { seq, bytes, offset, length } = message;
       const at = this.frames.writer.moved(seq, bytes, offset, length);
       message.logPosition = this.frames.position(at);
@@ -482,6 +483,8 @@ export class Turns {
     const isReplayed = (flags & FLAG_CANCEL) !== 0 && !actor.agent.isEphemeral;
     if (isReplayed && sequenceOf(message.logPosition) < this.state.logFloor) this.move(message);
     this.whenWritable(actor, () => {
+      // A deletion may have waited for space before this entry.
+      if (message.consumed) return;
       const nowMs = this.host.clock.nowMs();
       let entry = 0;
       if (!actor.agent.isEphemeral) {

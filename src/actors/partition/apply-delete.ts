@@ -1,0 +1,35 @@
+import { envelopeParts } from "../message/envelope.ts";
+import type { ControlFollowUp } from "./control-follow-up.ts";
+import { type Actor, IDLE, rootOf } from "./state/actor.ts";
+import type { PartitionState } from "./state/partition-state.ts";
+import { dropRestorePoint } from "./state/restore-point.ts";
+
+const DELETED = { code: "ACTOR_DELETED", reason: "the actor was deleted" } as const;
+
+/** Removes all that the partition has of an address. Dead letters and replies may exist without an actor. */
+export function deleteActor(state: PartitionState, address: string, follow: ControlFollowUp): void {
+  const actor = state.actorByAddress(address);
+  if (actor !== undefined) removeWhole(state, actor, follow);
+  for (const { seq, envelope } of state.deadLetters.values()) {
+    const { receiver, extensions } = envelopeParts(envelope, 0);
+    if (envelope.toString("latin1", receiver, extensions) === address)
+      state.deadLetters.remove(seq);
+  }
+  state.clients.eraseActor(address, { kind: "failure", ...DELETED }, state.servedMs);
+}
+
+function removeWhole(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+  if (actor.restorePoint !== undefined) follow.dropped.push(actor.restorePoint.saved);
+  dropRestorePoint(actor);
+  for (const key of actor.state.keys()) state.putState(actor, key, undefined);
+  const open = [...actor.handlers.values()].filter(({ replied }) => !replied);
+  for (const root of [...open.map((each) => each.root), ...state.removeActor(actor).map(rootOf)]) {
+    state.completeClient(root, { kind: "failure", ...DELETED });
+    follow.failures.push({ sender: actor.address, root, ...DELETED });
+  }
+  // Queues may still have the actor. The phase ends its replay or its long turn, and the pin rules out an upgrade.
+  actor.phase = IDLE;
+  actor.pin = { revision: actor.revision, isByManifest: false };
+  follow.dropped.push(actor);
+  follow.unavailable.push(actor);
+}
