@@ -102,7 +102,7 @@ export class WasmExecutor implements TurnExecutor {
   private readonly imports = new Map<GuestKind, WebAssembly.Imports>();
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
-  private readonly upgrader: Upgrader;
+  readonly upgrader: Upgrader;
   private readonly encoder = new DeltaEncoder();
   private readonly longTurnThread: LongTurnThread | undefined;
   /** Fuel of the last turn. The next turn usually gets the same, and a conversion to a bigint is slow. */
@@ -484,7 +484,8 @@ export class WasmExecutor implements TurnExecutor {
     }
   }
 
-  private importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
+  /** Gives the actor a new instance with an exported state. Throws what `upgrader.failure` explains. */
+  importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
     const revision = this.host.revision(imported.revision);
     this.liveInstances.drop(actor);
     this.makeSpace(revision);
