@@ -64,6 +64,8 @@ export const ACCEPTED_OVER_STORAGE = 0x20;
 
 /** Flag of ENTRY_TURN: the handler stays open after the turn, because it awaits replies or timers. */
 export const TURN_OPEN = 1;
+/** Flag of ENTRY_UPGRADE: the entry has a part of a revert or a fork, not of an exported state. Needs cluster version 6. */
+export const UPGRADE_REPLACEMENT = 1;
 
 export const ACCEPTED_FIXED_BYTES = 16;
 export const TURN_FIXED_BYTES = 60;
@@ -116,6 +118,7 @@ export interface UpgradeFields {
   /** A large state is split over several entries. These are its bytes in the earlier and in the later entries. */
   readonly offset: number;
   readonly bytesLeft: number;
+  readonly isReplacement?: true;
 }
 
 /**
@@ -331,7 +334,8 @@ export class FrameWriter {
   /** Writes an entry for an upgrade. Returns the offsets of the entry and of the exported state in the frame. */
   upgrade(fields: UpgradeFields, address: Buffer, state: Buffer): { entry: number; state: number } {
     const bytes = TURN_FIXED_BYTES + address.length + state.length;
-    const at = this.entry(ENTRY_UPGRADE, 0, address.length, bytes);
+    const flags = fields.isReplacement === true ? UPGRADE_REPLACEMENT : 0;
+    const at = this.entry(ENTRY_UPGRADE, flags, address.length, bytes);
     this.bytes.fill(0, at, at + TURN_FIXED_BYTES);
     this.view.setFloat64(at, fields.nowMs, true);
     this.view.setUint32(at + 8, fields.seed, true);

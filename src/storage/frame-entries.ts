@@ -18,6 +18,7 @@ import {
   SHA256_BYTES,
   TURN_FIXED_BYTES,
   TURN_OPEN,
+  UPGRADE_REPLACEMENT,
   corruptFrame,
   headerBytesOf,
 } from "./frame-codec.ts";
@@ -243,12 +244,14 @@ export function namesRevision(frame: Buffer): boolean {
 }
 
 function readUpgrade(view: DataView, body: number): UpgradeFields {
+  const flags = view.getUint8(body - ENTRY_HEADER_BYTES + 1);
   return {
     nowMs: view.getFloat64(body, true),
     seed: view.getUint32(body + 8, true),
     revision: view.getUint32(body + 12, true),
     offset: view.getUint32(body + 16, true),
     bytesLeft: view.getUint32(body + 20, true),
+    ...((flags & UPGRADE_REPLACEMENT) !== 0 && { isReplacement: true }),
   };
 }
 

@@ -37,6 +37,7 @@ import { CrashSuspects } from "./crash-suspects.ts";
 import type { SuspectLock } from "./crash-suspects.ts";
 import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
+import { Replacements } from "./replacement/replacements.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
@@ -77,6 +78,7 @@ export class PartitionProcessor {
   readonly turns: Turns;
   readonly upgrades: Upgrades;
   readonly rehearsals: Rehearsals;
+  readonly replacements = new Replacements(this);
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();

@@ -23,6 +23,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import type { QuotaQuery } from "./quota-reports.ts";
+import type { ReplacementQuery } from "./replacement/replacements.ts";
 import type { Actor } from "./state/actor.ts";
 import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
@@ -49,6 +50,7 @@ export type Query = Question & {
 
 type Question =
   | QuotaQuery
+  | ReplacementQuery
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
   /** Asks whether the actor has an open handler that has not replied to the message with this `replyWith`. Needs cluster version 5. */
   | {
@@ -166,7 +168,7 @@ function keyOf(storedKey: string): string {
 
 export function answerQuery(
   processor: PartitionProcessor,
-  query: Exclude<Query, { kind: "blobs" | "rehearse" | QuotaQuery["kind"] }>,
+  query: Exclude<Query, { kind: "blobs" | "rehearse" | (QuotaQuery | ReplacementQuery)["kind"] }>,
 ): unknown {
   const { state } = processor;
   switch (query.kind) {

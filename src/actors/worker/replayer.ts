@@ -14,6 +14,7 @@ import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
 import { logPosition, offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
+import { replayReplacement } from "../partition/replacement/replacement.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
 import type {
@@ -184,7 +185,9 @@ export class Replayer {
   private start(job: RunningJob): void {
     const { actor, images } = job;
     const image = actor.newestImage;
-    if (actor.phase.kind !== "recovering") this.finish(job, OK);
+    // After a revert that is not durable yet, the partition requests another replay.
+    const isDurable = actor.turns.lastSequence <= job.processor.frames.committedFrameNo;
+    if (actor.phase.kind !== "recovering" || !isDurable) this.finish(job, OK);
     else if (image === undefined) this.replay(job, undefined, actor.turns.numbers());
     else {
       images.read(image.ref, (bytes) => {
@@ -287,10 +290,10 @@ export class Replayer {
     // Copies the part, because its frame may be dropped before the next part is read.
     job.stateParts.push(Buffer.from(content));
     if (upgrade.bytesLeft > 0) return OK;
-    return executor.replayImport(actor, {
-      ...upgrade,
-      state: Buffer.concat(job.stateParts.splice(0)),
-    });
+    const logged = { ...upgrade, state: Buffer.concat(job.stateParts.splice(0)) };
+    return upgrade.isReplacement === true
+      ? replayReplacement(executor, actor, job.processor.state.idPrefix, logged)
+      : executor.replayImport(actor, logged);
   }
 
   /**

@@ -299,6 +299,10 @@ export class Shard {
       return;
     }
     const { processor, checkpointer } = this.partition(query.partition);
+    if (query.kind === "replaceable" || query.kind === "replace") {
+      processor.replacements.answer(query, (value) => this.answer(requestId, value));
+      return;
+    }
     if (query.kind === "rehearse") {
       processor.rehearsals.start(this.revision(query.revision), query.actorsMax, (results) => {
         this.answer(requestId, results);

@@ -43,6 +43,8 @@ import { readCheckpoint } from "./checkpoint-reader.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { beginHandler, endHandler, failHandlers, abandonMessage } from "../turns/open-handlers.ts";
+import { applyReplacement } from "../replacement/apply-replacement.ts";
+import { type Replacement, ReplacementParts } from "../replacement/replacement.ts";
 import { UPGRADE_FAILURE } from "../turns/upgrades.ts";
 import type { Delivery, PartitionState } from "../state/partition-state.ts";
 import { applyEffects } from "../turns/turn-effects.ts";
@@ -63,6 +65,7 @@ export class PartitionRecovery implements EntryVisitor {
   private ofFrame: PendingMessage[] = [];
   /** Entries of the newest upgrade. A crash may have cut it short. */
   private upgradeParts: IndexedTurn[] = [];
+  private readonly replacementParts = new ReplacementParts();
   private lastFrameNo = 0;
   private lastCrc = 0;
   private epoch = 0;
@@ -265,14 +268,15 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   upgrade(
-    { revision, nowMs, offset, bytesLeft }: UpgradeFields,
+    fields: UpgradeFields,
     address: string,
-    _frame: Buffer,
+    frame: Buffer,
     entry: number,
     from: number,
     to: number,
   ): void {
     const { state } = this;
+    const { revision, nowMs, offset, bytesLeft } = fields;
     if (offset === 0) this.upgradeParts = [];
     const part = {
       turn: this.position(entry),
@@ -280,11 +284,22 @@ export class PartitionRecovery implements EntryVisitor {
       messageBytes: to - from,
     };
     this.upgradeParts.push(part);
+    if (fields.isReplacement === true) {
+      const replacement = this.replacementParts.add(fields, frame.subarray(from, to));
+      if (replacement !== undefined) this.replace(address, fields, replacement);
+      return;
+    }
     if (bytesLeft > 0) return;
     const actor = state.actorByAddress(address);
     invariant(actor !== undefined, "an upgraded actor exists");
     const keptAtMs = actor.handlers.size > 0 ? undefined : nowMs;
     failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
     state.upgraded(actor, this.revision(revision), this.upgradeParts, keptAtMs);
+  }
+
+  /** Applies a revert or a fork. */
+  replace(address: string, { revision, nowMs }: UpgradeFields, replacement: Replacement): void {
+    const logged = { address, revision: this.revision(revision), nowMs, parts: this.upgradeParts };
+    applyReplacement(this.state, logged, replacement);
   }
 }

@@ -337,7 +337,7 @@ export class PartitionState {
   }
 
   /** Creates the actor with the address in the bytes [from, to). Returns undefined if its agent is not deployed. */
-  private createActor(bytes: Buffer, from: number, to: number, hash: number): Actor | undefined {
+  createActor(bytes: Buffer, from: number, to: number, hash: number): Actor | undefined {
     const address = bytes.toString("latin1", from, to);
     const share = this.agents.get(agentOf(address));
     if (share === undefined) return undefined;

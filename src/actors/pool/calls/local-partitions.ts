@@ -155,7 +155,8 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   async query<T>(query: PartitionQuery): Promise<T> {
-    const refusal = this.ports.health.queryRefusal();
+    const { health } = this.ports;
+    const refusal = query.kind === "replace" ? health.changeRefusal() : health.queryRefusal();
     if (refusal !== undefined) throw refusal;
     const { pool, ownership } = this.ports;
     const { partition } = query;

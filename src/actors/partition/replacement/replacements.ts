@@ -1,0 +1,225 @@
+/**
+ * Writes reverts and forks to the log of a partition.
+ *
+ * 1. Only the last part of a replacement changes the actor, so a crash before it changes nothing.
+ * 2. A request names what its sender has seen of the actor. So a request that arrives twice takes effect once.
+ */
+import { HISTORY_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { asBuffer } from "../../../base/bytes.ts";
+import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
+import { agentOf, hashAddressText } from "../../message/address.ts";
+import { SOCKET_KEY_PREFIX } from "../../message/socket-headers.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import type { Actor } from "../state/actor.ts";
+import { growthRefusal, newActorRefusal, type QuotaRefusal } from "../state/quota-use.ts";
+import type { IndexedTurn } from "../state/turn-index.ts";
+import { ALL_HANDLERS } from "../turns/open-handlers.ts";
+import { applyReplacement } from "./apply-replacement.ts";
+import {
+  encodeReplacement,
+  type PackedMemory,
+  type Replacement,
+  type ReplacementOrigin,
+} from "./replacement.ts";
+
+/** `rootSeq` of a timer whose handler has ended. Its real number could be that of a later handler in another partition. */
+const ENDED_HANDLER = -1;
+
+/** Both need cluster version 6. */
+export type ReplacementQuery =
+  /** Requests a `ReplacedActor`, or undefined if the agent is not deployed. */
+  | { readonly kind: "replaceable"; readonly partition: number; readonly address: string }
+  /** Changes the actor, and requests a `ReplaceOutcome`. */
+  | ReplaceRequest;
+
+/** The present state of an actor that is about to be replaced. One that does not exist has no turns. */
+export interface ReplacedActor {
+  readonly exists: boolean;
+  readonly turns: number;
+  readonly epoch: number;
+  /** Ids of the revision that the actor runs, and of the one that it should run. */
+  readonly revision: number;
+  readonly target: number;
+  readonly openHandlers: number;
+  readonly openAsks: number;
+  readonly mailboxMessages: number;
+}
+
+export interface CopiedTimer {
+  readonly id: bigint;
+  readonly isOfActor: boolean;
+  /** Time of the wall clock, because the elapsed times of two partitions differ. */
+  readonly dueAtMs: number;
+  readonly everyMs: number;
+  readonly payload: Uint8Array;
+}
+
+/** A past state of an actor, as plain data. */
+export interface ActorCopy {
+  /** Id of the revision that the memory belongs to. */
+  readonly revision: number;
+  readonly memory: PackedMemory;
+  /** Whether the memory has just imported its timers, and sets them in its next turn. */
+  readonly importsTimers: boolean;
+  readonly state: ReadonlyMap<string, Uint8Array>;
+  readonly timers: readonly CopiedTimer[];
+}
+
+export interface ReplaceRequest {
+  readonly kind: "replace";
+  readonly partition: number;
+  readonly address: string;
+  readonly seen: Pick<ReplacedActor, "turns" | "epoch">;
+  /** Whether a revert also takes back turns that its sender has not seen. */
+  readonly allowsNewTurns: boolean;
+  readonly origin: ReplacementOrigin;
+  readonly isQuarantined: boolean;
+  readonly copy: ActorCopy;
+}
+
+export type ReplaceOutcome =
+  /** `turn` is the number that the replacement has among the actor's turns. */
+  | { readonly kind: "done"; readonly turn: number }
+  /** The actor is not as the sender has seen it. The cause may be an earlier arrival of the same request. */
+  | { readonly kind: "changed" }
+  | ({ readonly kind: "refused" } & QuotaRefusal);
+
+export class Replacements {
+  readonly #host: PartitionProcessor;
+  /** Turn of each actor's newest replacement in this epoch. */
+  readonly #newest = new WeakMap<Actor, number>();
+
+  constructor(host: PartitionProcessor) {
+    this.#host = host;
+  }
+
+  /** Calls `done` when the state in the answer is durable. */
+  answer(query: ReplacementQuery, done: (value: unknown) => void): void {
+    const host = this.#host;
+    const answer = (value: unknown): void => host.frames.afterCommit(() => done(value));
+    if (query.kind === "replaceable") {
+      answer(this.#describe(query.address));
+      return;
+    }
+    host.control({ kind: "cluster-version", version: HISTORY_CLUSTER_VERSION });
+    // An entry that waits for space may add another one about the same message. That one must come before the parts too.
+    host.frames.whenSpace(0, () => host.frames.whenSpace(0, () => this.#write(query, answer)));
+  }
+
+  #describe(address: string): ReplacedActor | undefined {
+    const { state, frames } = this.#host;
+    const actor = state.actorByAddress(address);
+    const hash = hashAddressText(address);
+    const target = actor?.target ?? state.agents.get(agentOf(address))?.assignedTo({ hash });
+    return (
+      target && {
+        exists: actor !== undefined,
+        turns: actor?.turnsTotal ?? 0,
+        epoch: frames.epoch,
+        revision: (actor?.revision ?? target).id,
+        target: target.id,
+        openHandlers: actor?.handlers.size ?? 0,
+        openAsks: actor?.asks.size ?? 0,
+        mailboxMessages: actor?.inbox.length ?? 0,
+      }
+    );
+  }
+
+  #isAsSeen({ address, seen, allowsNewTurns, origin, copy }: ReplaceRequest): boolean {
+    const now = this.#describe(address);
+    if (now === undefined || now.exists !== (origin.kind === "revert")) return false;
+    if (copy.revision !== now.revision && copy.revision !== now.target) return false;
+    const { state } = this.#host;
+    if (state.agents.get(agentOf(address))!.isEphemeral) return false;
+    if (now.turns === seen.turns) return true;
+    if (!allowsNewTurns || now.epoch !== seen.epoch || now.turns < seen.turns) return false;
+    return (this.#newest.get(state.actorByAddress(address)!) ?? 0) <= seen.turns;
+  }
+
+  #refusal({ address, copy }: ReplaceRequest): QuotaRefusal | undefined {
+    const { state } = this.#host;
+    const actor = state.actorByAddress(address);
+    if (actor === undefined) return newActorRefusal(state.agents.get(agentOf(address))!);
+    const bytes = [...copy.state].reduce((sum, [key, { length }]) => sum + key.length + length, 0);
+    return bytes > actor.stateBytes ? growthRefusal(actor.agent) : undefined;
+  }
+
+  #write(request: ReplaceRequest, answer: (outcome: ReplaceOutcome) => void): void {
+    const { frames, clock, ports } = this.#host;
+    const refusal = this.#isAsSeen(request) && this.#refusal(request);
+    if (refusal !== undefined) {
+      answer(refusal === false ? { kind: "changed" } : { kind: "refused", ...refusal });
+      return;
+    }
+    const replacement = this.#replacementFor(request);
+    const bytes = encodeReplacement(replacement);
+    const address = Buffer.from(request.address, "latin1");
+    const { revision } = request.copy;
+    const common = { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision };
+    const overhead = TURN_OVERHEAD_BYTES + address.length + SMALL_ENTRY_BYTES;
+    const partBytes = frames.writer.entriesBytesMax - overhead;
+    const parts: IndexedTurn[] = [];
+    // No turn runs, and no checkpoint is taken, while entries wait for space.
+    for (let offset = 0; offset < bytes.length; offset += partBytes) {
+      const part = bytes.subarray(offset, offset + partBytes);
+      const bytesLeft = bytes.length - offset - part.length;
+      const fields: UpgradeFields = { ...common, offset, bytesLeft, isReplacement: true };
+      frames.whenSpace(overhead + part.length, () => {
+        // A control entry, or a message that creates the actor, may have come before this part.
+        if (bytesLeft === 0 && !this.#isAsSeen(request)) {
+          answer({ kind: "changed" });
+          return;
+        }
+        const written = frames.writer.upgrade(fields, address, part);
+        const [turn, message] = [frames.position(written.entry), frames.position(written.state)];
+        parts.push({ turn, message, messageBytes: part.length });
+        if (bytesLeft === 0) answer(this.#finish(request, replacement, common.nowMs, parts));
+      });
+    }
+  }
+
+  #replacementFor({ address, origin, isQuarantined, copy }: ReplaceRequest): Replacement {
+    const { clock } = this.#host;
+    const before = this.#host.state.actorByAddress(address)?.state ?? new Map<string, Buffer>();
+    // The WebSockets that are open now stay open, and those of the past stay closed.
+    const isSocket = ([key]: [string, unknown]): boolean => key.startsWith(SOCKET_KEY_PREFIX);
+    const state = new Map([...before].filter(isSocket));
+    for (const entry of copy.state) if (!isSocket(entry)) state.set(entry[0], asBuffer(entry[1]));
+    const changedKeys = [
+      ...before.keys().filter((key) => !state.has(key)),
+      ...state.keys().filter((key) => before.get(key)?.equals(state.get(key)!) !== true),
+    ];
+    const [nowMs, elapsedMs] = [clock.nowMs(), clock.elapsedMs()];
+    // The order in which overdue timers fire stays the same.
+    const timers = copy.timers.map(({ id, isOfActor, dueAtMs, everyMs, payload }) => ({
+      id,
+      rootSeq: isOfActor ? 0 : ENDED_HANDLER,
+      dueMs: elapsedMs + dueAtMs - nowMs,
+      everyMs,
+      payload: asBuffer(payload),
+    }));
+    return { origin, isQuarantined, timers, state, changedKeys, memory: copy.memory };
+  }
+
+  #finish(
+    { address, copy }: ReplaceRequest,
+    replacement: Replacement,
+    nowMs: number,
+    parts: readonly IndexedTurn[],
+  ): ReplaceOutcome {
+    const { state, ports, mail, upgrades, turns, crashSuspects } = this.#host;
+    const logged = { address, revision: ports.revision(copy.revision), nowMs, parts };
+    const { actor, broken } = applyReplacement(state, logged, replacement);
+    this.#newest.set(actor, actor.turnsTotal);
+    ports.executor.drop(actor);
+    if (copy.importsTimers) mail.cancel(actor, ALL_HANDLERS);
+    for (const { handler, code, reason } of broken) {
+      mail.failures.sendFailure(address, handler.root, code, reason);
+    }
+    upgrades.review(actor);
+    turns.wake(actor);
+    crashSuspects.review();
+    return { kind: "done", turn: actor.turnsTotal };
+  }
+}
