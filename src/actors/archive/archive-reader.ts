@@ -1,0 +1,144 @@
+/**
+ * Reads one timeline of an archive. A reader keeps its listings, so it does not see later uploads: open another one for them.
+ * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
+ */
+import { CaxtonError } from "../../base/errors.ts";
+import { decodeJson, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
+import { readRevision, type RevisionRecord } from "../deploy/agent-records.ts";
+import type { HistoryStart, PastSource } from "../past/source.ts";
+import type { OpenObject } from "./archive-objects.ts";
+import { ArchivedLog } from "./archived-log.ts";
+import {
+  type BaseHead,
+  BLOB_BLOCK_BYTES,
+  blobName,
+  type RecordChanges,
+  RECORDS_TRACK,
+  type Timeline,
+  type TrackEnd,
+} from "./layout.ts";
+import { RecentlyUsed } from "./recently-used.ts";
+import type { ArchiveSpan, TimelineIndex } from "./timeline-index.ts";
+
+const OPEN_BLOBS_MAX = 256;
+const CACHED_BLOB_BLOCKS_MAX = 32;
+
+export interface ArchivedRecord {
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+export class ArchiveReader implements PastSource {
+  readonly timeline: Timeline;
+  readonly log: ArchivedLog;
+  readonly blobs: PastSource["blobs"] = {
+    get: async (sha256) => {
+      const blob = await this.#blob(sha256);
+      if (blob === undefined) return undefined;
+      const blocks = blob.blockCount === 0 ? [] : await blob.blocks(0, blob.blockCount - 1);
+      // Callers may transfer the buffer, so it must not be part of a pool.
+      const content = new Uint8Array(blocks.reduce((sum, { length }) => sum + length, 0));
+      blocks.forEach((block, i) => content.set(block, i * BLOB_BLOCK_BYTES));
+      return content;
+    },
+    readRange: (sha256, offset, length) => this.#readRange(sha256, offset, length),
+  };
+  readonly #index: TimelineIndex;
+  readonly #blobs = new RecentlyUsed<OpenObject<unknown> | undefined>(OPEN_BLOBS_MAX);
+  readonly #blobBlocks = new RecentlyUsed<Buffer[]>(CACHED_BLOB_BLOCKS_MAX);
+
+  constructor(index: TimelineIndex) {
+    this.#index = index;
+    this.timeline = index.timeline;
+    this.log = new ArchivedLog(index);
+  }
+
+  /** Returns the times that can be restored. Undefined until the first base of each partition is complete. */
+  span(): Promise<ArchiveSpan | undefined> {
+    return this.#index.span();
+  }
+
+  /** Returns the end of a partition's frames. Undefined if it has no base. */
+  async end(partition: number): Promise<TrackEnd | undefined> {
+    return (await this.#index.ends()).get(partition);
+  }
+
+  async starts(partition: number): Promise<HistoryStart[]> {
+    await this.#index.ends();
+    const bases = await this.#index.bases(partition);
+    return [...new Map(bases.map((base) => [base.stateNo, base])).values()]
+      .toSorted((a, b) => a.stateNo - b.stateNo)
+      .map(({ stateNo, sha256, timeMs }) => ({ stateFrameNo: stateNo, sha256, timeMs }));
+  }
+
+  async identity(): Promise<NodeIdentity> {
+    const records = await this.records(0);
+    return decodeJson(records.find(({ key }) => key === NODE_RECORD)!.value);
+  }
+
+  /**
+   * Returns the records with all changes before `atMs`, in the order of their keys. Changes of the next half second may be
+   * included. For a time before the span, returns the oldest records.
+   */
+  async records(atMs: number): Promise<ArchivedRecord[]> {
+    await this.#index.ends();
+    const bases = await this.#index.bases(RECORDS_TRACK);
+    const base = bases.findLast(({ timeMs }) => timeMs <= atMs) ?? bases[0];
+    if (base === undefined) {
+      const text = `Timeline ${this.timeline.id} has no records yet.`;
+      throw new CaxtonError("ARCHIVE_NOT_FOUND", text);
+    }
+    const records = new Map<string, string>();
+    for await (const { sequence, frame } of this.log.scan(RECORDS_TRACK, base.floor)) {
+      const { afterMs, values } = decodeJson<RecordChanges>(frame);
+      if (sequence > base.upTo && afterMs >= atMs) break;
+      for (const [key, value] of values) {
+        if (value === null) records.delete(key);
+        else records.set(key, value);
+      }
+      if (sequence >= base.upTo && atMs < base.timeMs) break;
+    }
+    const keys = [...records.keys()].toSorted();
+    return keys.map((key) => ({ key, value: Buffer.from(records.get(key)!, "base64") }));
+  }
+
+  async revision(id: number): Promise<RevisionRecord | undefined> {
+    await this.#index.ends();
+    for (const { stateNo: newestId, name } of await this.#index.bases(RECORDS_TRACK)) {
+      if (newestId < id) continue;
+      const stored = (await this.#index.open<BaseHead>(name)).head.revisions![id];
+      if (stored !== undefined) return readRevision(Buffer.from(stored));
+    }
+    return undefined;
+  }
+
+  async #readRange(sha256: string, offset: number, length: number) {
+    const blob = await this.#blob(sha256);
+    if (blob === undefined) return undefined;
+    const range = new Uint8Array(length);
+    for (let done = 0; done < length;) {
+      const number = Math.floor((offset + done) / BLOB_BLOCK_BYTES);
+      if (number >= blob.blockCount) return undefined;
+      const load = () => blob.blocks(number, number);
+      const [block] = await this.#blobBlocks.get(`${sha256} ${number}`, load);
+      const from = (offset + done) % BLOB_BLOCK_BYTES;
+      if (from >= block!.length) return undefined;
+      done += block!.copy(range, done, from);
+    }
+    return range;
+  }
+
+  #blob(sha256: string): Promise<OpenObject<unknown> | undefined> {
+    const index = this.#index;
+    const { objects } = index;
+    return this.#blobs.get(sha256, async () => {
+      for (const { id } of objects.keys) {
+        const found = await objects.find(index.path(blobName(sha256, id)));
+        if (found !== undefined) return found;
+      }
+      // Opens a copy with another key, for the error that says so.
+      const [other] = await objects.bucket.list(index.path("blobs"), sha256);
+      return other === undefined ? undefined : index.open(`blobs/${other}`);
+    });
+  }
+}

@@ -1,0 +1,194 @@
+/** Reads the frames of a timeline. Batches may overlap, because owners repeat frames after takeovers and failed uploads. */
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { FrameRange, LogRecord } from "../../storage/index.ts";
+import {
+  type BaseHead,
+  basePartName,
+  type BatchHead,
+  type FrameRun,
+  framesIn,
+  HOUR_MS,
+  hourOf,
+  type ListedBase,
+  type ListedBatch,
+  RECORDS_TRACK,
+} from "./layout.ts";
+import { readAhead } from "./read-ahead.ts";
+import { RecentlyUsed } from "./recently-used.ts";
+import type { TimelineIndex } from "./timeline-index.ts";
+
+const CACHED_BYTES_MAX = 32 * 1024 * 1024;
+const KNOWN_RUNS_MAX = 16_384;
+/** Time around the expected names in which a missing frame is searched, because the clocks of nodes differ. */
+const SEARCH_MARGIN_MS = 2 * HOUR_MS;
+
+interface StoredRun extends FrameRun {
+  readonly name: string;
+  readonly block: number;
+}
+
+export class ArchivedLog {
+  readonly #index: TimelineIndex;
+  readonly #blocks = new RecentlyUsed<Buffer[]>(CACHED_BYTES_MAX, (frames) =>
+    frames.reduce((sum, { length }) => sum + length, 0),
+  );
+  /** Runs that were found before. A replay reads ranges of the frames that a scan has just read. */
+  #known: StoredRun[] = [];
+
+  constructor(index: TimelineIndex) {
+    this.#index = index;
+  }
+
+  /**
+   * Yields the frames from `from` on, or from the next archived one. Ends with the newest frame, or before a gap. Rejects with
+   * ARCHIVE_DAMAGED when it reaches a frame that should be there and is not.
+   */
+  async *scan(track: number, from: number): AsyncGenerator<LogRecord> {
+    const load = async (run: StoredRun) => ({ run, frames: await this.#framesOf(run) });
+    let next = await this.#firstFrom(track, from);
+    for await (const { run, frames } of readAhead(this.#runsFrom(track, next), load)) {
+      for (; next <= run.last; next++) {
+        yield { sequence: next, frame: new Uint8Array(frames[next - run.first]!) };
+      }
+    }
+  }
+
+  async readRanges(track: number, ranges: readonly FrameRange[]): Promise<Uint8Array[]> {
+    const pieces: Uint8Array[] = [];
+    let run: StoredRun | undefined;
+    let frames: Buffer[] = [];
+    for (const { sequence, offset, length } of ranges) {
+      if (run === undefined || !has(run, sequence)) {
+        run = await this.#runWith(track, sequence);
+        frames = await this.#framesOf(run);
+      }
+      pieces.push(frames[sequence - run.first]!.subarray(offset, offset + length));
+    }
+    return pieces;
+  }
+
+  async #runWith(track: number, sequence: number): Promise<StoredRun> {
+    const known = this.#known.findLast((run) => run.track === track && has(run, sequence));
+    if (known !== undefined) return known;
+    if ((await this.#firstFrom(track, sequence)) === sequence) {
+      for await (const run of this.#runsFrom(track, sequence)) return run;
+    }
+    throw missing(track, sequence);
+  }
+
+  #framesOf({ name, block }: StoredRun): Promise<Buffer[]> {
+    return this.#blocks.get(`${name} ${block}`, async () => {
+      const [bytes] = await (await this.#index.open(name)).blocks(block, block);
+      return framesIn(bytes!);
+    });
+  }
+
+  async #firstFrom(track: number, from: number): Promise<number> {
+    await this.#index.ends();
+    const bases = await this.#index.bases(track);
+    const first = Math.max(from, Math.min(...bases.map(({ floor }) => floor)));
+    return bases.find((base) => isInGapBefore(base, first))?.floor ?? first;
+  }
+
+  /** Yields runs of which each has the frame after the last one of the run before. */
+  async *#runsFrom(track: number, from: number): AsyncGenerator<StoredRun> {
+    const end = (await this.#index.ends()).get(track)?.frameNo ?? 0;
+    const bases = await this.#index.bases(track);
+    let isThorough = false;
+    for (let next = from; next <= end;) {
+      const start = next;
+      const within = bases.findLast(({ floor, upTo }) => floor <= start && start <= upTo);
+      if (within === undefined && bases.some((base) => isInGapBefore(base, start))) return;
+      const runs = within
+        ? this.#runsOfBase(within, start)
+        : this.#runsOfBatches(bases, { track, first: start, last: end }, isThorough);
+      for await (const run of runs) {
+        if (this.#known.push(run) > KNOWN_RUNS_MAX) this.#known = [run];
+        next = run.last + 1;
+        yield run;
+      }
+      if (next === start && isThorough) throw missing(track, next);
+      isThorough = next === start;
+    }
+  }
+
+  async *#runsOfBase(base: ListedBase, from: number): AsyncGenerator<StoredRun> {
+    const { parts } = (await this.#index.open<BaseHead>(base.name)).head;
+    for (const [part, last] of parts.entries()) {
+      if (last < from) continue;
+      yield* (await this.#runsIn(basePartName(base, part))).filter((run) => run.last >= from);
+    }
+  }
+
+  /**
+   * Yields the wanted frames up to the next base. The quick search ends where a frame is not in the expected place. The
+   * thorough one reads all batches that could have it.
+   */
+  async *#runsOfBatches(
+    bases: readonly ListedBase[],
+    wanted: FrameRun,
+    isThorough: boolean,
+  ): AsyncGenerator<StoredRun> {
+    let next = wanted.first;
+    const after = bases.find(({ floor }) => floor > next);
+    const last = after === undefined ? wanted.last : after.gapFrameNo || after.floor - 1;
+    const fromMs = bases.findLast(({ upTo }) => upTo < next)!.atMs;
+    const batches = this.#batchesBetween(
+      fromMs - (isThorough ? SEARCH_MARGIN_MS : 0),
+      after && after.atMs + SEARCH_MARGIN_MS,
+      async (hour) => {
+        const end = isThorough ? undefined : (await this.#index.endsIn(hour)).get(wanted.track);
+        return end !== undefined && end.frameNo < next;
+      },
+    );
+    // A damaged batch matters only if no other one has the frame.
+    let damage: unknown;
+    const read = ({ name }: ListedBatch) =>
+      this.#runsIn(name).catch((error: unknown) => {
+        if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+        damage ??= error;
+        return [];
+      });
+    for await (const runs of readAhead(batches, read)) {
+      for (const run of runs.filter(({ track }) => track === wanted.track)) {
+        if (run.first > next && !isThorough) return;
+        if (!has(run, next)) continue;
+        yield run;
+        next = run.last + 1;
+        if (next > last) return;
+      }
+    }
+    if (isThorough && next === wanted.first && damage !== undefined) throw damage as Error;
+  }
+
+  async *#batchesBetween(
+    fromMs: number,
+    toMs: number | undefined,
+    isSkipped: (hour: string) => Promise<boolean>,
+  ): AsyncGenerator<ListedBatch> {
+    for (const hour of await this.#index.list("log")) {
+      if (toMs !== undefined && hour > hourOf(toMs)) return;
+      if (hour < hourOf(fromMs) || (await isSkipped(hour))) continue;
+      yield* (await this.#index.batches(hour)).filter(({ atMs }) => atMs >= fromMs);
+    }
+  }
+
+  async #runsIn(name: string): Promise<StoredRun[]> {
+    const { runs } = (await this.#index.open<BatchHead>(name)).head;
+    return runs.map(({ track, first, last }, block) => ({ track, first, last, name, block }));
+  }
+}
+
+function has({ first, last }: FrameRun, sequence: number): boolean {
+  return first <= sequence && sequence <= last;
+}
+
+function isInGapBefore({ gapFrameNo, floor }: ListedBase, sequence: number): boolean {
+  return gapFrameNo > 0 && gapFrameNo < sequence && sequence < floor;
+}
+
+function missing(track: number, sequence: number): CaxtonError {
+  const what =
+    track === RECORDS_TRACK ? "a change of the records" : `frame ${sequence} of partition ${track}`;
+  return new CaxtonError("ARCHIVE_DAMAGED", `The archive's object with ${what} is missing.`);
+}

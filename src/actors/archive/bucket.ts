@@ -1,0 +1,34 @@
+/** The place of an archive: a folder, or a prefix in a bucket of S3. */
+import { type BackupConfig, S3_URL } from "../../base/config/config-backup.ts";
+import { invalidConfig } from "../../base/errors.ts";
+import { FolderBucket } from "./folder-bucket.ts";
+
+export type ArchiveLocation = Pick<BackupConfig, "keyFile" | "s3"> & { readonly url: string };
+
+/** Names have `/` between their parts. All methods reject with ARCHIVE_UNAVAILABLE. */
+export interface Bucket {
+  /** Stores an object durably. Readers see all of it or nothing. */
+  put(name: string, content: readonly Uint8Array[]): Promise<void>;
+  /** Like `put`, but leaves an existing object as it is. Of two concurrent calls, one has no effect. */
+  putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void>;
+  /** Returns fewer bytes if the object ends earlier, and undefined if it does not exist. */
+  get(name: string, offset: number, length: number): Promise<Buffer | undefined>;
+  /** Returns the objects and folders directly in a folder that begin with `start`: sorted, and without the folder's name. */
+  list(folder: string, start?: string): Promise<string[]>;
+  /** Returns the objects at any depth below a folder, with their whole names. */
+  walk(folder: string): AsyncIterable<{ readonly name: string; readonly bytes: number }>;
+  /** Does nothing if the object does not exist. */
+  delete(name: string): Promise<void>;
+  close(): void;
+}
+
+export async function openBucket({ url, s3 }: ArchiveLocation): Promise<Bucket> {
+  if (!/^\w+:\//.test(url)) return new FolderBucket(url);
+  const [, bucket, path] = S3_URL.exec(url) ?? [];
+  if (bucket === undefined) {
+    const message = "must be the path of a folder, or s3://bucket/prefix without a login";
+    throw invalidConfig({ at: "the archive's URL", message });
+  }
+  const { S3Bucket } = await import("./s3-bucket.ts");
+  return new S3Bucket(bucket, `${path}/`.slice(1), s3);
+}

@@ -1,0 +1,123 @@
+/** Keeps the objects of an archive as files. A file gets its name when it is complete and synced. */
+import { randomUUID } from "node:crypto";
+import * as fs from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
+import type { Bucket } from "./bucket.ts";
+import { PARTIAL_FOLDER, stamp } from "./layout.ts";
+
+export class FolderBucket implements Bucket {
+  readonly #root: string;
+
+  constructor(root: string) {
+    this.#root = resolve(root);
+  }
+
+  put(name: string, content: readonly Uint8Array[]): Promise<void> {
+    return this.#write(name, content, fs.rename).catch(this.#failed);
+  }
+
+  putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void> {
+    const link = (from: string, to: string) => fs.link(from, to).catch(ignoring("EEXIST"));
+    return this.#write(name, content, link).catch(this.#failed);
+  }
+
+  async get(name: string, offset: number, length: number): Promise<Buffer | undefined> {
+    try {
+      await using file = await fs.open(join(this.#root, name));
+      const { size } = await file.stat();
+      const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, size - offset)));
+      const { bytesRead } = await file.read(bytes, 0, bytes.length, offset);
+      return bytes.subarray(0, bytesRead);
+    } catch (error) {
+      return codeOf(error) === "ENOENT" ? undefined : this.#failed(error);
+    }
+  }
+
+  async list(folder: string, start = ""): Promise<string[]> {
+    const entries = await this.#entries(folder);
+    return entries.flatMap(({ name }) => (name.startsWith(start) ? [name] : [])).toSorted();
+  }
+
+  async *walk(folder: string): AsyncGenerator<{ name: string; bytes: number }> {
+    for (const entry of await this.#entries(folder)) {
+      const name = `${folder}/${entry.name}`;
+      if (entry.isDirectory()) {
+        yield* this.walk(name);
+        continue;
+      }
+      const found = await fs
+        .stat(join(this.#root, name))
+        .catch(ignoring("ENOENT"))
+        .catch(this.#failed);
+      if (found !== undefined) yield { name, bytes: found.size };
+    }
+  }
+
+  async delete(name: string): Promise<void> {
+    await fs.rm(join(this.#root, name), { force: true }).catch(this.#failed);
+    // Removes folders that are empty now, as S3 does. Writers need the folder of partial files all the time.
+    for (let folder = dirname(name); ![".", PARTIAL_FOLDER].includes(folder);) {
+      try {
+        await fs.rmdir(join(this.#root, folder));
+      } catch {
+        return;
+      }
+      folder = dirname(folder);
+    }
+  }
+
+  close(): void {}
+
+  #entries(folder: string) {
+    return fs
+      .readdir(join(this.#root, folder), { withFileTypes: true })
+      .catch((error: unknown) => (codeOf(error) === "ENOENT" ? [] : this.#failed(error)));
+  }
+
+  async #write(
+    name: string,
+    content: readonly Uint8Array[],
+    publish: (from: string, to: string) => Promise<void>,
+  ): Promise<void> {
+    const partial = join(this.#root, PARTIAL_FOLDER, `${stamp(Date.now())}-${randomUUID()}`);
+    const path = join(this.#root, name);
+    await makeFolder(dirname(partial));
+    try {
+      await fs.writeFile(partial, Buffer.concat(content), { mode: 0o600, flush: true });
+      await makeFolder(dirname(path));
+      await publish(partial, path);
+      await syncFolder(dirname(path));
+    } finally {
+      await fs.rm(partial, { force: true });
+    }
+  }
+
+  readonly #failed = (cause: unknown): never => {
+    const text = `The archive's folder ${this.#root} can't be used: ${ensureError(cause).message}`;
+    throw new CaxtonError("ARCHIVE_UNAVAILABLE", text, { cause });
+  };
+}
+
+async function makeFolder(path: string): Promise<void> {
+  const first = await fs.mkdir(path, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = path; made.length >= first.length; made = dirname(made)) {
+    await syncFolder(dirname(made));
+  }
+}
+
+async function syncFolder(path: string): Promise<void> {
+  await using folder = await fs.open(path);
+  await folder.sync();
+}
+
+function codeOf(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException).code;
+}
+
+function ignoring(code: string): (error: unknown) => undefined {
+  return (error) => {
+    if (codeOf(error) !== code) throw error;
+  };
+}

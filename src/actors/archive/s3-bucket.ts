@@ -1,0 +1,134 @@
+/** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  paginateListObjectsV2,
+  PutObjectCommand,
+  S3Client,
+  S3ServiceException,
+} from "@aws-sdk/client-s3";
+import type { BackupConfig } from "../../base/config/config-backup.ts";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
+import type { Bucket } from "./bucket.ts";
+
+/** The client asks for credentials again five minutes before they expire. */
+const CREDENTIALS_VALID_MS = 6 * 60_000;
+
+export class S3Bucket implements Bucket {
+  readonly #client: S3Client;
+  readonly #bucket: string;
+  readonly #prefix: string;
+  readonly #timeoutMs: number;
+
+  /** `prefix` is empty, or ends with `/`. */
+  constructor(bucket: string, prefix: string, config: BackupConfig["s3"]) {
+    const { endpoint, accessKeyId, secretAccessKeyFile, timeoutMs } = config;
+    [this.#bucket, this.#prefix, this.#timeoutMs] = [bucket, prefix, timeoutMs];
+    this.#client = new S3Client({
+      region: config.region ?? process.env["AWS_REGION"] ?? "us-east-1",
+      followRegionRedirects: endpoint === undefined,
+      forcePathStyle: config.pathStyle ?? endpoint !== undefined,
+      ...(endpoint !== undefined && { endpoint }),
+      ...(accessKeyId !== undefined && {
+        credentials: async () => ({
+          accessKeyId,
+          secretAccessKey: (await readFile(secretAccessKeyFile!, "utf8")).trim(),
+          expiration: new Date(Date.now() + CREDENTIALS_VALID_MS),
+        }),
+      }),
+      // Objects have checksums of their own, and many services don't know the newer ones of S3.
+      requestChecksumCalculation: "WHEN_REQUIRED",
+      responseChecksumValidation: "WHEN_REQUIRED",
+      requestHandler: { connectionTimeout: timeoutMs, socketTimeout: timeoutMs },
+    });
+  }
+
+  async put(name: string, content: readonly Uint8Array[]): Promise<void> {
+    const input = { ...this.#place(name), Body: Buffer.concat(content) };
+    await this.#client.send(new PutObjectCommand(input)).catch(this.#failed);
+  }
+
+  async putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void> {
+    const input = { ...this.#place(name), Body: Buffer.concat(content), IfNoneMatch: "*" };
+    try {
+      await this.#client.send(new PutObjectCommand(input));
+    } catch (error) {
+      if (statusOf(error) !== 412) this.#failed(error);
+    }
+  }
+
+  async get(name: string, offset: number, length: number): Promise<Buffer | undefined> {
+    const input = { ...this.#place(name), Range: `bytes=${offset}-${offset + length - 1}` };
+    try {
+      const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
+      // The client's timeout may end with the head of the response.
+      const stalled = setTimeout(() => body.destroy(new Error("timed out")), this.#timeoutMs);
+      const pieces: Buffer[] = [];
+      try {
+        for await (const piece of body) {
+          pieces.push(piece as Buffer);
+          stalled.refresh();
+        }
+      } finally {
+        clearTimeout(stalled);
+      }
+      return Buffer.concat(pieces);
+    } catch (error) {
+      if (ensureError(error).name === "NoSuchKey") return undefined;
+      return statusOf(error) === 416 ? Buffer.alloc(0) : this.#failed(error);
+    }
+  }
+
+  async list(folder: string, start = ""): Promise<string[]> {
+    const path = `${this.#prefix}${folder}/`;
+    const names: string[] = [];
+    for await (const { Contents = [], CommonPrefixes = [] } of this.#pages(path + start, "/")) {
+      names.push(...Contents.map(({ Key }) => Key!.slice(path.length)));
+      names.push(...CommonPrefixes.map(({ Prefix }) => Prefix!.slice(path.length, -1)));
+    }
+    return names.toSorted();
+  }
+
+  async *walk(folder: string): AsyncGenerator<{ name: string; bytes: number }> {
+    for await (const { Contents = [] } of this.#pages(`${this.#prefix}${folder}/`)) {
+      for (const { Key, Size } of Contents) {
+        yield { name: Key!.slice(this.#prefix.length), bytes: Size! };
+      }
+    }
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.#client.send(new DeleteObjectCommand(this.#place(name))).catch(this.#failed);
+  }
+
+  close(): void {
+    this.#client.destroy();
+  }
+
+  async *#pages(Prefix: string, Delimiter?: string) {
+    const input = { Bucket: this.#bucket, Prefix, Delimiter };
+    try {
+      yield* paginateListObjectsV2({ client: this.#client }, input);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #place(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + name };
+  }
+
+  readonly #failed = (cause: unknown): never => {
+    const { name, message, code } = ensureError(cause) as NodeJS.ErrnoException;
+    const status = statusOf(cause);
+    const why = status === undefined ? message || code : `${status} ${name}: ${message}`;
+    const text = `A request to s3://${this.#bucket}/${this.#prefix} failed: ${why}`;
+    throw new CaxtonError("ARCHIVE_UNAVAILABLE", text);
+  };
+}
+
+function statusOf(error: unknown): number | undefined {
+  return error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
+}

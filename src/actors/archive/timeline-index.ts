@@ -1,0 +1,182 @@
+/**
+ * Finds the objects of a timeline, and says how far they reach. Keeps each listing, so an instance shows the timeline as it
+ * was when it was first asked. The number of requests does not depend on the number of batches.
+ */
+import { hasCode } from "../../base/errors.ts";
+import type { ArchiveObjects, OpenObject } from "./archive-objects.ts";
+import {
+  baseFolder,
+  type BaseHead,
+  type BatchHead,
+  hourOf,
+  type ListedBase,
+  type ListedBatch,
+  parseBase,
+  parseBatch,
+  RECORDS_TRACK,
+  type Timeline,
+  type TrackEnd,
+} from "./layout.ts";
+import { mapAhead, readAhead } from "./read-ahead.ts";
+import { RecentlyUsed } from "./recently-used.ts";
+
+const HEADS_MAX = 2048;
+const LISTED_NAMES_MAX = 100_000;
+
+/** The times between `fromMs` and `toMs` can't be restored, because frames of the partitions were never archived. */
+export interface ArchiveGap {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly partitions: readonly number[];
+}
+
+/** Each time from `fromMs` to `toMs` can be restored, except those in gaps. */
+export interface ArchiveSpan {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly gaps: readonly ArchiveGap[];
+}
+
+export class TimelineIndex {
+  readonly objects: ArchiveObjects;
+  readonly timeline: Timeline;
+  /** The records' track, and those of all partitions. */
+  readonly tracks: readonly number[];
+  readonly #heads = new RecentlyUsed<OpenObject<unknown>>(HEADS_MAX);
+  readonly #listings = new RecentlyUsed<string[]>(LISTED_NAMES_MAX, ({ length }) => length + 1);
+  readonly #ends = new RecentlyUsed<Map<number, TrackEnd>>(1);
+
+  constructor(objects: ArchiveObjects, timeline: Timeline) {
+    [this.objects, this.timeline] = [objects, timeline];
+    this.tracks = [RECORDS_TRACK, ...Array(timeline.partitions).keys()];
+  }
+
+  /** Returns the name in the bucket for a name in the timeline. */
+  path(name: string): string {
+    return `${this.timeline.id}/${name}`;
+  }
+
+  open<Head>(name: string): Promise<OpenObject<Head>> {
+    const opened = this.#heads.get(name, () => this.objects.open(this.path(name)));
+    return opened as Promise<OpenObject<Head>>;
+  }
+
+  list(folder: string): Promise<string[]> {
+    return this.#listings.get(folder, () => this.objects.bucket.list(this.path(folder)));
+  }
+
+  /** Returns the complete and the announced bases of a track, oldest first. */
+  async allBases(track: number): Promise<ListedBase[]> {
+    return (await this.list(baseFolder(track))).flatMap((file) => parseBase(track, file) ?? []);
+  }
+
+  async bases(track: number): Promise<ListedBase[]> {
+    return (await this.allBases(track)).filter(({ isComplete }) => isComplete);
+  }
+
+  async batches(hour: string): Promise<ListedBatch[]> {
+    return (await this.list(`log/${hour}`)).flatMap((file) => parseBatch(hour, file) ?? []);
+  }
+
+  /** Returns the newest time in the name of a batch. 0 if there is none. */
+  async newestMs(): Promise<number> {
+    for (const hour of (await this.list("log")).toReversed()) {
+      const newest = (await this.batches(hour)).at(-1);
+      if (newest !== undefined) return newest.atMs;
+    }
+    return 0;
+  }
+
+  /** Returns the ends that the last batch of each writer in an hour reports. */
+  async endsIn(hour: string): Promise<Map<number, TrackEnd>> {
+    const ends = new Map<number, TrackEnd>();
+    const writers = Map.groupBy(await this.batches(hour), ({ writer }) => writer);
+    await mapAhead(writers.values(), async (batches) => {
+      for (const batch of batches.toReversed()) if (await this.#addEnds(ends, batch)) return;
+    });
+    return ends;
+  }
+
+  /** Returns the end of each track that has a base. */
+  ends(): Promise<ReadonlyMap<number, TrackEnd>> {
+    return this.#ends.get("", () => this.#findEnds());
+  }
+
+  /** Returns undefined while a track has no base yet. */
+  async span(): Promise<ArchiveSpan | undefined> {
+    const ends = await this.ends();
+    if (ends.size < this.tracks.length) return undefined;
+    const bases = await mapAhead(this.tracks, (track) => this.bases(track));
+    let fromMs = Math.max(...bases.map(([oldest]) => oldest!.atMs));
+    let toMs = Math.min(...[...ends.values()].map(({ untilMs }) => untilMs));
+    const gaps = gapsOf(bases.flatMap((each) => each.slice(1))).filter((gap) => {
+      if (gap.fromMs < fromMs) fromMs = Math.max(fromMs, gap.toMs);
+      else if (gap.toMs > toMs) toMs = Math.min(toMs, gap.fromMs);
+      else return true;
+      return false;
+    });
+    return fromMs <= toMs ? { fromMs, toMs, gaps } : undefined;
+  }
+
+  async #findEnds(): Promise<Map<number, TrackEnd>> {
+    // Reads the batches first, so that the bases which they continue are in the listings.
+    const hours = (await this.list("log")).toReversed();
+    const ends = new Map<number, TrackEnd>();
+    for (const hour of hours.slice(0, 2)) {
+      for (const [track, end] of await this.endsIn(hour)) raise(ends, track, end);
+    }
+    const newest = await mapAhead(this.tracks, async (track) => (await this.bases(track)).at(-1));
+    const bases = newest.filter((base) => base !== undefined);
+    // A track is missing if its writer has lost it, and no other node has archived it since.
+    const isMissing = (atMs: number) => bases.some((b) => !ends.has(b.track) && b.atMs <= atMs);
+    for (const hour of hours) {
+      if (!bases.some((b) => !ends.has(b.track) && hourOf(b.atMs) <= hour)) break;
+      const batches = (await this.batches(hour)).toReversed();
+      const add = (batch: ListedBatch) => this.#addEnds(ends, batch).then(() => batch.atMs);
+      for await (const atMs of readAhead(batches, add)) if (!isMissing(atMs)) break;
+    }
+    const found = await mapAhead(bases, async ({ track, name, upTo, atMs }) => {
+      if ((ends.get(track)?.frameNo ?? 0) < upTo) {
+        const { crc } = (await this.open<BaseHead>(name)).head;
+        raise(ends, track, { frameNo: upTo, crc, untilMs: atMs });
+      }
+      return [track, ends.get(track)!] as const;
+    });
+    return new Map(found);
+  }
+
+  /** Returns false if the batch is damaged, or was replaced meanwhile. The batches before it still tell the truth. */
+  async #addEnds(ends: Map<number, TrackEnd>, { name }: ListedBatch): Promise<boolean> {
+    try {
+      for (const [track, end] of (await this.open<BatchHead>(name)).head.ends) {
+        raise(ends, track, end);
+      }
+      return true;
+    } catch (error) {
+      if (hasCode(error, "ARCHIVE_DAMAGED")) return false;
+      throw error;
+    }
+  }
+}
+
+function raise(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void {
+  const known = ends.get(track) ?? end;
+  const untilMs = Math.max(known.untilMs, end.untilMs);
+  ends.set(track, { ...(end.frameNo > known.frameNo ? end : known), untilMs });
+}
+
+/** Returns the gaps before these bases, oldest first. Joins those that overlap. */
+function gapsOf(bases: readonly ListedBase[]): ArchiveGap[] {
+  const gaps: { fromMs: number; toMs: number; partitions: number[] }[] = [];
+  const afterGaps = bases.filter(({ gapMs }) => gapMs > 0).toSorted((a, b) => a.gapMs - b.gapMs);
+  for (const { gapMs, atMs, track } of afterGaps) {
+    const last = gaps.at(-1);
+    if (last === undefined || gapMs > last.toMs) {
+      gaps.push({ fromMs: gapMs, toMs: atMs, partitions: [track] });
+      continue;
+    }
+    last.toMs = Math.max(last.toMs, atMs);
+    if (!last.partitions.includes(track)) last.partitions.push(track);
+  }
+  return gaps;
+}

@@ -1,0 +1,23 @@
+/** The records in which a server keeps its place in an archive. They are not archived. */
+import { JsonRecord } from "../../storage/index.ts";
+import type { Timeline, TimelineParent } from "./layout.ts";
+
+export const ARCHIVE_RECORD_PREFIX = "backup/";
+export const TIMELINE_PARENT_KEY = `${ARCHIVE_RECORD_PREFIX}parent`;
+
+/** Written by a restore from an archive. The restored server moves it into its new timeline. */
+export const TIMELINE_PARENT = new JsonRecord<TimelineParent>(TIMELINE_PARENT_KEY);
+
+export interface OwnTimeline {
+  readonly timeline: Timeline;
+  /** `restoredAtS` of the identity. If the identity has another one, the data was restored and needs a new timeline. */
+  readonly restoredAtS: number;
+  /** The newest claim, which is confirmed once the archive has it with this token. */
+  readonly claim: {
+    readonly number: number;
+    readonly token: string;
+    readonly isConfirmed: boolean;
+  };
+}
+
+export const OWN_TIMELINE = new JsonRecord<OwnTimeline>(`${ARCHIVE_RECORD_PREFIX}timeline`);
