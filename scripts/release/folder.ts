@@ -26,7 +26,7 @@ export const OWN_FILES = [
   "sdk/{assemblyscript,c,go,wit}/**",
   "sdk/browser/*",
   "sdk/client-*/README.md",
-  "sdk/python/caxton.pyi",
+  "sdk/python/{caxton.pyi,script.py}",
   "sdk/python/runtime/**/*.py",
   "sdk/rust/*.*",
   // The runtime of agents imports these.

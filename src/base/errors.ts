@@ -4,12 +4,14 @@ import { NAMESPACE_ERRORS } from "./error-codes/namespace.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
 import { RELEASE_ERRORS } from "./error-codes/release.ts";
 import { REQUEST_ERRORS } from "./error-codes/request.ts";
+import { SCRIPT_ERRORS } from "./error-codes/script.ts";
 import { STORAGE_ERRORS } from "./error-codes/storage.ts";
 
 /** All error codes. docs/errors.md is generated from this table. */
 export const ERRORS = {
   ...REQUEST_ERRORS,
   ...AGENT_ERRORS,
+  ...SCRIPT_ERRORS,
   ...RELEASE_ERRORS,
   ...NAMESPACE_ERRORS,
   ...NODE_ERRORS,

@@ -3,7 +3,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 
 export interface ShownValue {
   readonly json: string;
-  /** True if parts were left out because of `scripts.resultLengthMax` or of the depth. The JSON is valid anyway. */
+  /** True if parts were left out because of `limits.scriptResultLengthMax` or of the depth. The JSON is valid anyway. */
   readonly isCut: boolean;
 }
 

@@ -124,6 +124,14 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     return true;
   }
 
+  /** Takes the memory and globals of another instance of the same code. Memory beyond the other's stays as it is. */
+  copyFrom(other: WasmInstance): void {
+    const { memoryBytes } = other;
+    this.growTo(Math.max(memoryBytes, this.memoryBytes));
+    copyChanges(other.bytes, this.bytes.subarray(0, memoryBytes));
+    this.setGlobals(other.globalValues());
+  }
+
   private growTo(bytes: number): void {
     const missing = bytes - this.memoryBytes;
     invariant(missing >= 0, "a fresh instance is not larger than an image of one");

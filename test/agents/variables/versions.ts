@@ -46,6 +46,7 @@ export async function build(files: Files): Promise<LoadedModule> {
   };
   return {
     module: modules.normal,
+    bytes: module.bytes,
     guestKind,
     globals: module.info.mutableGlobals.map(({ exportName }) => exportName),
     replayOnly: false,
