@@ -73,8 +73,8 @@ export class LocalKernel implements RunningKernel {
     });
     const { pool, local: own, cluster, health, announcer, streams } = this.#runtime;
     const partitions = new PartitionAccess(cluster.calls, config.partitions.count);
-    const agentBlobs = (): Promise<string[]> => announcer.refresh().then(() => registry.blobs());
-    const blobSweep = new BlobSweep({ blobs: storage.blobs, partitions, log, agentBlobs });
+    const agentBlobs = (): Promise<string[]> => announcer.currentBlobs();
+    const blobSweep = new BlobSweep({ storage, partitions, log, agentBlobs });
     const { limits, snapshots } = config;
     const nowMs = (): number => systemClock.wallMs();
     const shared = { registry, partitions, announcer, nowMs, faultPoint, log };

@@ -3,12 +3,14 @@
  * says which partitions these are. node-kernel.ts adds the operations of the API.
  */
 import { systemClock } from "../base/clock.ts";
+import { HISTORY_CLUSTER_VERSION } from "../base/cluster-version.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { Rates } from "../base/rates/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
   type NodeIdentity,
   repeatUntil,
+  type Storage,
   StorageAvailability,
   type StorageHold,
   withRetries,
@@ -16,6 +18,7 @@ import {
 import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
+import { longestKeepMs } from "./deploy/history-times.ts";
 import type { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
 import { type SecretSharing, SecretStore } from "./egress/secrets/secret-store.ts";
@@ -234,6 +237,22 @@ export class NodeRuntime {
     return new ClockWatch({ clock: systemClock, log: this.#options.log, jumped });
   }
 
+  #createRetention(storage: Storage, registry: AgentRegistry): LogRetention {
+    const { config, retention: settings, faultPoint = () => undefined } = this.#options;
+    const retention = new LogRetention({
+      ...{ ...TIME, storage, faultPoint },
+      policy: () => {
+        const { logMs, logBytesMax: bytesMax } = settings?.() ?? config.retention;
+        const keepsStates = this.pool.clusterVersion >= HISTORY_CLUSTER_VERSION;
+        return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates };
+      },
+      keptFrom: (partition) => this.events.floor(partition),
+      retiredBytes: (id) => registry.retired.bytesOf(id),
+    });
+    registry.makeSpace = () => retention.release();
+    return retention;
+  }
+
   #poolOptions({ registry, identity }: KernelData): WorkerPoolOptions {
     const {
       config,
@@ -247,14 +266,10 @@ export class NodeRuntime {
       this.#options.storage,
       repeatUntil(() => this.health.isStopping),
     );
-    const usage = () => retrying.log.usage(this.pool.owned);
+    const usage = (partitions: readonly number[] = this.pool.owned) =>
+      retrying.log.usage(partitions);
     const storage = { ...retrying, log: { ...retrying.log, usage } };
-    const retention = new LogRetention({
-      ...TIME,
-      log: storage.log,
-      config: this.#options.retention ?? (() => config.retention),
-      keptFrom: (partition) => events.floor(partition),
-    });
+    const retention = this.#createRetention(storage, registry);
     const dropped = (bytes: number): void => this.#memory.dropped(bytes);
     return {
       ...TIME,

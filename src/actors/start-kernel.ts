@@ -17,7 +17,7 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const identity = await nodeIdentity(storage, config.partitions.count);
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
-  await Promise.all([registry.refresh(), namespaces.refresh()]);
+  await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);
   // The release that wrote such data had no clusters.
   if (!config.cluster.enabled) {
     const { incarnation } = identity;

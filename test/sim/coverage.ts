@@ -24,6 +24,7 @@ export const EXPECTED = [
   "lost tail noticed",
   "log trimmed by a former owner",
   "log trimmed while it is read",
+  "recovery from an older start",
   "checkpoint deleted while it is read",
   "process killed",
   "power lost",

@@ -11,6 +11,7 @@ import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import type { AppendOutcome } from "../../src/storage/index.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
+import { recordsInMemory } from "../support/records-in-memory.ts";
 import { SimBlobs } from "./sim-blobs.ts";
 import { SimFrames } from "./sim-frames.ts";
 import type { Fault, Swarm } from "./swarm.ts";
@@ -53,6 +54,8 @@ export interface SimLogPorts {
 export class SimLog {
   readonly frames: SimFrames;
   readonly blobs: SimBlobs;
+  /** The records of kept history. A power loss does not change them, so they can be ahead of the log. */
+  readonly records = recordsInMemory();
   private readonly ports: SimLogPorts;
   private readonly sent = new WeakMap<Writer, Map<string, Buffer>>();
   private pending = new Set<Append>();

@@ -131,8 +131,10 @@ export class SimNode implements Writer {
     const { partitions, workers, limits, snapshots } = swarm;
     const { storage } = this.storage;
     const retention = new LogRetention({
-      log: storage.log,
-      config: () => ({ logMs: 0, logBytesMax: 0 }),
+      storage,
+      policy: () => swarm.history,
+      retiredBytes: () => 0,
+      faultPoint: () => undefined,
       keptFrom: () => Promise.resolve(Infinity),
       clock,
       scheduler,

@@ -39,7 +39,9 @@ export class SimStorage {
   }
 
   get storage(): Storage {
-    return { log: this.log(), blobs: this.blobs() } as Storage;
+    const records = this.records(this.ports.log.records);
+    const bytesFree = (): Promise<number> => Promise.resolve(Infinity);
+    return { log: this.log(), blobs: this.blobs(), records, bytesFree } as Storage;
   }
 
   /** Returns the shared records as this process sees them. */

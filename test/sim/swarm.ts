@@ -2,6 +2,7 @@
  * Random parameters of a run, drawn from its seed: size, load, limits, and kinds of faults. Some runs have no faults or
  * only one kind, because a mixture can hide bugs.
  */
+import type { HistoryPolicy } from "../../src/actors/log/log-retention.ts";
 import type { Config, NodeLimits, SnapshotConfig } from "../../src/base/config/config-schema.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 
@@ -79,6 +80,7 @@ export interface Swarm {
   readonly appendMs: number;
   readonly limits: NodeLimits;
   readonly snapshots: SnapshotConfig;
+  readonly history: HistoryPolicy;
   readonly mailboxMessagesMax: number;
   readonly mailboxBytesMax: number;
   readonly attemptsMax: number;
@@ -171,6 +173,7 @@ export function drawSwarm(seed: number): Swarm {
       intervalMs: pick(random, [20, 500, 60_000]),
       idleMs: 1_000_000,
     },
+    history: drawHistory(fork(seed, "history")),
     mailboxMessagesMax: tight ? pick(random, [2, 8]) : 1000,
     mailboxBytesMax: tight ? pick(random, [6000, 100_000]) : 1_000_000,
     attemptsMax: pick(random, [1, 3]),
@@ -181,6 +184,11 @@ export function drawSwarm(seed: number): Swarm {
     crashesPerMessageMax,
   };
   return isAlone ? swarm : asCluster(swarm);
+}
+
+function drawHistory(random: SeededRandom): HistoryPolicy {
+  const keepMs = pick(random, [0, 0, 300, 86_400_000]);
+  return { keepMs, bytesMax: pick(random, [20_000, Infinity]), keepsStates: true };
 }
 
 function asCluster(swarm: Swarm): Swarm {

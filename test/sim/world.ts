@@ -10,6 +10,7 @@ import { Chaos } from "./chaos.ts";
 import { Checks } from "./checks.ts";
 import { Clients } from "./clients.ts";
 import { Coverage } from "./coverage.ts";
+import { checkKeptHistory } from "./kept-history.ts";
 import { EXIT_LIVENESS, SimFailure, promise } from "./failure.ts";
 import { describe, isIdle } from "./idle.ts";
 import { Operator } from "./operator.ts";
@@ -213,6 +214,13 @@ export class World {
       if (!(await this.step())) return;
     }
     this.checks.end(this.processors(), this.clients, this.sends);
+    for (const processor of this.processors()) {
+      await checkKeptHistory(processor, {
+        ...{ log: this.log, coverage: this.coverage },
+        ...{ partitions: swarm.partitions, incarnation: INCARNATION },
+        revision: (id) => this.operator.revisions.get(id)!,
+      });
+    }
   }
 
   /**

@@ -85,7 +85,7 @@ export class ShardDriver {
   /** If true, requests to store blobs are ignored. */
   holdBlobs = false;
   /** Trims of the log, with the blobs that were deleted. */
-  readonly trims: { readonly below: number; readonly blobs: readonly string[] }[] = [];
+  readonly trims: Extract<FromWorker, { kind: "trim" }>[] = [];
   private readonly partitions: number;
   private readonly limits: NodeLimits;
   private readonly snapshots: SnapshotConfig;

@@ -6,11 +6,12 @@
  * stored.
  */
 import type { Logger } from "../../base/log/log.ts";
-import type { Blobs } from "../../storage/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export interface BlobSweepPorts {
-  readonly blobs: Blobs;
+  readonly storage: Pick<Storage, "blobs" | "records">;
   readonly partitions: PartitionAccess;
   readonly log: Logger;
   /** Returns the SHA-256 hashes of the blobs that agents reference. */
@@ -29,11 +30,17 @@ export class BlobSweep {
 
   /** Rejects if a partition does not answer, because its blobs are unknown then. Nothing is deleted in this case. */
   async run(): Promise<void> {
-    const { blobs, partitions, log } = this.ports;
+    const { storage, partitions, log } = this.ports;
+    const { blobs } = storage;
     const position = await blobs.position();
     const stored = await blobs.list();
     const byPartition = await partitions.queryAll<readonly string[]>("blobs");
-    const referenced = new Set([...(await this.ports.agentBlobs()), ...byPartition.flat()]);
+    const { blobs: kept } = await referencesOfHistory(storage);
+    const referenced = new Set([
+      ...(await this.ports.agentBlobs()),
+      ...byPartition.flat(),
+      ...kept,
+    ]);
     const unreferenced = new Set(stored.filter((sha256) => !referenced.has(sha256)));
     const deleted = this.unreferenced.intersection(unreferenced);
     for (const sha256 of deleted) await blobs.delete(sha256, this.position);

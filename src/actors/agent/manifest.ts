@@ -10,6 +10,7 @@ import { count, shortName } from "../../base/config/setting-types.ts";
 import { type EgressRule, egressRulesSchema } from "../egress/egress-rules.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import { compileFlags, type FlagRule } from "./flags.ts";
+import { type HistorySettings, historySchema } from "./history-settings.ts";
 import { type HttpRoute, httpRoutesSchema, routeFindings } from "./http-routes.ts";
 import { callersSchema, topicsSchema } from "./namespace.ts";
 import { type Quota, quotaSchema } from "./quota.ts";
@@ -33,6 +34,7 @@ export interface AgentManifest {
   readonly backoff: { readonly initialMs: number; readonly maxMs: number; readonly factor: number };
   readonly supervision: Supervision;
   readonly upgrade: UpgradeSettings;
+  readonly history?: HistorySettings | undefined;
   /** Texts by name, which the agent reads with `config_get`. */
   readonly config: Readonly<Record<string, string>>;
   /** Switches by name, which the agent reads with `flag_get`. */
@@ -260,6 +262,7 @@ export const manifestSchema = z.strictObject({
       backoff: backoffSchema,
       supervision: supervisionSchema,
       upgrade: upgradeSchema,
+      history: historySchema,
       config: z
         .record(z.string().min(1), z.string())
         .default({})

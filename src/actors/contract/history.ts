@@ -90,6 +90,16 @@ export interface StateChange {
   readonly performative: string;
 }
 
+/** The history that a node keeps for its partitions. */
+export interface HistoryUsage {
+  /** Longest time that an agent asks for. */
+  readonly keepMs: number;
+  readonly bytes: number;
+  readonly bytesMax: number;
+  /** Time from which the states of all these partitions can be rebuilt. Undefined if the node has none. */
+  readonly sinceMs: number | undefined;
+}
+
 export interface HistoryOperations {
   trace(root: TraceRoot, timeoutMs: number): Promise<Trace>;
   /** Lists the changes of an actor's key-value state that are still in the log, oldest first. */

@@ -18,6 +18,13 @@ export class AgentAnnouncer {
     if (this.registry.isShared) this.announce(await this.registry.refresh());
   });
 
+  /** Returns the blobs of all revisions. A revision that another node retires meanwhile is found by one of the two reads. */
+  async currentBlobs(): Promise<string[]> {
+    await this.refresh();
+    await this.registry.retired.refresh();
+    return this.registry.blobs();
+  }
+
   /** Sends new revisions and their modules to every worker. Called before any partition references them. */
   announce(revisions: readonly AgentRevision[]): void {
     for (const revision of revisions) {

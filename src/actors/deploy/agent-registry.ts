@@ -8,10 +8,11 @@
  * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
  */
 import { invariant } from "../../base/assert.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
-import { memoryKeyOf, templateKeyOf } from "../agent/agent-revision.ts";
+import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
+import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
 import {
@@ -27,6 +28,7 @@ import {
 import type { BuiltCode } from "./pipeline/build.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
+import { blobsOfRevision, codeOf, RetiredRevisions } from "./retired-revisions.ts";
 import { templateKeyOfCode } from "./same-source.ts";
 
 export type { AgentRecord };
@@ -56,11 +58,15 @@ export class AgentRegistry {
   private readonly modules = new Map<string, LoadedModule>();
 
   readonly isShared: boolean;
+  readonly retired: RetiredRevisions;
+  /** Called when a blob has found no space, before it is stored again. */
+  makeSpace = (): Promise<void> => Promise.resolve();
 
   /** `isShared` says that other nodes change the records too. */
   constructor(storage: Storage, isShared = false) {
     this.isShared = isShared;
     this.storage = storage;
+    this.retired = new RetiredRevisions(storage);
   }
 
   /**
@@ -207,6 +213,7 @@ export class AgentRegistry {
   /**
    * Deletes the settled revisions that no agent lists and no partition needs, and their modules. `referenced` has the ids of all
    * revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
+   * Revisions that kept history references are retired instead, and a later call deletes them.
    *
    * A needed revision also protects the agent's other revisions with the same code, because the replay of an actor may
    * read them.
@@ -215,7 +222,6 @@ export class AgentRegistry {
     settled: ReadonlySet<number>,
     referenced: readonly number[],
   ): Promise<boolean> {
-    const codeOf = (e: AgentRevision): string => `${e.agent} ${memoryKeyOf(e)}`;
     const used = [...referenced, ...this.all().flatMap(revisionsOf)];
     const needed = new Set(used.map((id) => codeOf(this.revision(id))));
     // Keeps the newest revision, because earlier releases compute the next id from its id.
@@ -223,8 +229,10 @@ export class AgentRegistry {
     const unused = this.allRevisions().filter(
       (e) => settled.has(e.id) && e.id !== newest && !needed.has(codeOf(e)),
     );
-    if (unused.length === 0) return false;
+    await this.retired.refresh();
+    if (unused.length + this.retired.size === 0) return false;
     const blobs = new Set(this.blobs());
+    await this.retire(unused);
     for (const { id } of unused) {
       await this.storage.records.delete(revisionKey(id), null);
       this.revisions.delete(id);
@@ -237,24 +245,30 @@ export class AgentRegistry {
     for (const sha256 of this.blobs()) blobs.delete(sha256);
     // Another node may have stored the same blob for its next revision. A cluster leaves the blobs to BlobSweep.
     for (const sha256 of this.isShared ? [] : blobs) await this.storage.blobs.delete(sha256);
-    return true;
+    return unused.length > 0;
+  }
+
+  /** Makes the retired revisions those that kept history references, from `unused` and from the ones that are retired already. */
+  private async retire(unused: readonly RevisionRecord[]): Promise<void> {
+    const { revisions: ids } = await referencesOfHistory(this.storage);
+    const loaded = ids.flatMap((id) => this.revisions.get(id) ?? []);
+    const codes = new Set([...loaded.map(codeOf), ...this.retired.codesOf(ids)]);
+    const staying = this.allRevisions().filter((e) => !unused.includes(e));
+    const blobs = new Set(staying.flatMap(blobsOfRevision));
+    for (const e of unused) if (codes.has(codeOf(e))) await this.retired.add(e, blobs);
+    await this.retired.keepOnly(codes);
   }
 
   /** Whether there are revisions that no agent lists any more, except the newest one, which is kept. */
   get hasReplaced(): boolean {
     const used = new Set(this.all().flatMap(revisionsOf));
-    return this.revisions.size > used.add(Math.max(0, ...this.revisions.keys())).size;
+    used.add(Math.max(0, ...this.revisions.keys()));
+    return this.revisions.size + this.retired.size > used.size;
   }
 
-  /** Returns the SHA-256 hashes of all blobs that revisions reference. */
+  /** Returns the SHA-256 hashes of all blobs that revisions reference, including retired ones. */
   blobs(): string[] {
-    return [...this.revisions.values()].flatMap((e) => [
-      e.moduleSha256,
-      e.originalSha256,
-      ...[e.templateSha256, e.sourceMapSha256, e.library?.sha256].filter(
-        (sha256) => sha256 !== undefined,
-      ),
-    ]);
+    return [...this.allRevisions().flatMap(blobsOfRevision), ...this.retired.blobs];
   }
 
   /** Returns the loaded module with this key, which is a result of templateKeyOf. */
@@ -276,12 +290,11 @@ export class AgentRegistry {
     const { version, manifest, original, code, lineage, memoryKey, sourceSha256 } = added;
     const { module, guestKind, template, sourceMap, exportsState, importsState, importsTimers } =
       code;
-    const { blobs } = this.storage;
-    const originalSha256 = await blobs.put(original);
-    const moduleSha256 = await blobs.put(module.bytes);
-    const templateSha256 = template === undefined ? undefined : await blobs.put(template);
+    const originalSha256 = await this.store(original);
+    const moduleSha256 = await this.store(module.bytes);
+    const templateSha256 = template === undefined ? undefined : await this.store(template);
     const sourceMapSha256 =
-      sourceMap === undefined ? undefined : await blobs.put(Buffer.from(sourceMap));
+      sourceMap === undefined ? undefined : await this.store(Buffer.from(sourceMap));
     const fields: Omit<RevisionRecord, "id"> = {
       agent: `${manifest.namespace}/${manifest.name}`,
       version,
@@ -289,7 +302,7 @@ export class AgentRegistry {
       templateSha256,
       originalSha256,
       library: code.library && {
-        sha256: await blobs.put(code.library),
+        sha256: await this.store(code.library),
         templateKey: templateKeyOfCode(code),
       },
       sourceMapSha256,
@@ -322,6 +335,16 @@ export class AgentRegistry {
         return record;
       }
       await this.endDeployment(record.id);
+    }
+  }
+
+  private async store(content: Uint8Array): Promise<string> {
+    try {
+      return await this.storage.blobs.put(content);
+    } catch (error) {
+      if (!hasCode(error, "STORAGE_FULL")) throw error;
+      await this.makeSpace();
+      return this.storage.blobs.put(content);
     }
   }
 
@@ -358,7 +381,7 @@ export class AgentRegistry {
   }
 }
 
-function revisionKey(id: number): string {
+export function revisionKey(id: number): string {
   return REVISION_PREFIX + String(id).padStart(10, "0");
 }
 

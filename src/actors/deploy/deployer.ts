@@ -3,6 +3,7 @@
  * processes, one at a time per agent. Registrations run one at a time per node.
  */
 import {
+  HISTORY_CLUSTER_VERSION,
   requireClusterVersion,
   TEAMS_CLUSTER_VERSION,
   WEB_CLUSTER_VERSION,
@@ -183,6 +184,9 @@ export class Deployer {
     }
     if (manifest.quota !== undefined) {
       requireClusterVersion("spec.quota", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
+    }
+    if (manifest.history !== undefined) {
+      requireClusterVersion("spec.history", HISTORY_CLUSTER_VERSION, controller.clusterVersion);
     }
     const webSetting = firstWebSetting(manifest.http);
     if (webSetting !== undefined) {

@@ -1,125 +1,287 @@
 /**
- * Keeps log frames for some time after recovery no longer needs them. Traces, histories and resumed subscriptions read
- * these frames.
+ * Keeps the history of this node's partitions: older checkpoints with their packs, and the frames from their log floors on.
+ * Deletes all of that when it is too old or too large, or when the storage needs the space.
  *
- * Partitions request that their log is trimmed up to a floor, which is the lowest frame that the partition still needs.
- * This class owns the requested floors up to which the log is not trimmed yet.
- * 1. A log is trimmed only up to a floor that its partition has requested, and never beyond the frame that `keptFrom`
- *    returns.
- * 2. The log is trimmed up to the oldest floor when this floor is old enough, when enough bytes were appended since its
- *    request, when the log is nearly full, or when `release` is called. After a restart, all floors count as new.
- * 3. If `keptFrom` does not allow trimming up to a floor yet, the log is trimmed as far as possible, and the rest is
- *    tried again later.
+ * Owns the kept starts of the open partitions, and their records.
+ * 1. A start leaves its record before its blobs and frames are deleted. Only if the storage has no space for the record, they
+ *    are deleted first.
+ * 2. Records are written by compare-and-set, so a former owner deletes nothing that the next one lists.
+ * 3. A log is never trimmed beyond the frame that `keptFrom` returns. The rest is tried again later.
  */
 import type { Clock } from "../../base/clock.ts";
-import type { RetentionConfig } from "../../base/config/config-schema.ts";
-import { Queue } from "../../base/collections/queue.ts";
+import { hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
-import type { Log } from "../../storage/index.ts";
+import { sharingRuns } from "../../base/sharing-runs.ts";
+import type { Storage } from "../../storage/index.ts";
+import type { HistoryUsage } from "../contract/history.ts";
+import type {
+  CheckpointReport,
+  DurableCheckpoint,
+} from "../partition/checkpoint/durable-checkpoint.ts";
+import type { PartitionRecovered } from "../worker/worker-protocol.ts";
+import { historyRecord, type KeptStarts } from "./kept-starts.ts";
+import { loadStarts } from "./load-starts.ts";
 
-/** Used share of the log's space above which frames are deleted as soon as recovery does not need them. */
+/** Limits for one partition. They keep its record below 256 KiB. */
+export const STARTS_MAX = 64;
+const BLOBS_MAX = 2000;
+/** Used share of the log's space above which history gives way. */
 const FULL_SHARE = 0.75;
-const TIMER_MS_MAX = 60_000;
+/** Share of the bound in bytes that checkpoints may take which only make the way to a moment shorter. */
+const THINNABLE_SHARE = 0.25;
+const CHECK_MS = 5000;
 const HELD_RETRY_MS = 1000;
 
+export interface HistoryPolicy {
+  readonly keepMs: number;
+  readonly bytesMax: number;
+  /** False while the cluster may have nodes that would delete kept blobs. Only frames are kept then. */
+  readonly keepsStates: boolean;
+}
+
 export interface LogRetentionPorts {
-  readonly log: Pick<Log, "usage" | "trim">;
-  /** Returns the current settings, which can change when the configuration is reloaded. */
-  readonly config: () => RetentionConfig;
-  /** Returns the lowest frame that must be kept, even if the partition has requested a higher floor. */
-  readonly keptFrom: (partition: number) => Promise<number>;
+  readonly storage: Pick<Storage, "log" | "blobs" | "records" | "bytesFree">;
+  /** Returns the current policy, which deployments and reloads of the configuration change. */
+  policy(): HistoryPolicy;
+  /** Returns the lowest frame that must be kept, even if no start needs it. */
+  keptFrom(partition: number): Promise<number>;
+  /** Returns the size of a revision that is kept only for history, and 0 for any other. */
+  retiredBytes(revision: number): number;
+  faultPoint(name: string): void;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
 
-interface Floor {
+interface History {
   readonly partition: number;
-  readonly below: number;
-  readonly atMs: number;
-  /** Total number of bytes that had been appended to the log when the floor was requested. */
-  readonly atBytes: number;
+  /** Position of the blobs when this node took the partition over. */
+  readonly position: number | undefined;
+  kept: KeptStarts;
+  newest: DurableCheckpoint | undefined;
+  /** Revision of the record, and the value of `kept.changes` that it has. */
+  saved: { readonly revision: number; readonly changes: number };
+  trimmedBelow: number;
 }
 
 export class LogRetention {
-  private readonly ports: LogRetentionPorts;
-  private readonly floors = new Queue<Floor>();
-  /** For each partition, the floor up to which its log should be trimmed now, but can't be trimmed yet. */
-  private readonly held = new Map<number, number>();
-  private cancelTimer: () => void = () => undefined;
-  private stopped = false;
+  readonly #ports: LogRetentionPorts;
+  readonly #loads = new Map<number, { of: PartitionRecovered; done: Promise<void> }>();
+  readonly #histories = new Map<number, History>();
+  #mustRelease = false;
+  #isStopped = false;
+  #cancelTimer = (): void => undefined;
 
   constructor(ports: LogRetentionPorts) {
-    this.ports = ports;
+    this.#ports = ports;
   }
 
-  /**
-   * Requests a floor for a partition: the frames below `below` are no longer needed. Resolves when the log is trimmed
-   * as far as possible for now.
-   */
-  async add(partition: number, below: number): Promise<void> {
-    const { log, clock } = this.ports;
-    const { bytesAppended: atBytes } = log.usage();
-    this.floors.push({ partition, below, atMs: clock.monotonicMs(), atBytes });
-    await this.apply();
+  /** Takes over the history of a recovered partition, and applies the policy to it. A repeated call does nothing more. */
+  open(recovered: PartitionRecovered, position: number | undefined): Promise<void> {
+    const { partition, checkpoint: newest, logBytes } = recovered;
+    const known = this.#loads.get(partition);
+    if (known?.of === recovered) return known.done;
+    const load = async (): Promise<void> => {
+      const loaded = await this.#load(partition, newest);
+      if (this.#loads.get(partition)?.of !== recovered) return;
+      loaded.kept.extend(logBytes - loaded.kept.newest.logBytes, []);
+      this.#histories.set(partition, { partition, position, newest, trimmedBelow: 1, ...loaded });
+      await this.#apply();
+    };
+    const done = load();
+    this.#loads.set(partition, { of: recovered, done });
+    return done;
   }
 
-  /**
-   * Trims the log up to all requested floors at once. Called when a frame has found no space, even if the log does not
-   * seem to be full.
-   */
-  async release(): Promise<void> {
-    await this.apply(() => true);
+  /** Leaves the history of a partition to its next owner. */
+  close(partition: number): void {
+    this.#loads.delete(partition);
+    this.#histories.delete(partition);
+  }
+
+  /** Adds a checkpoint. `unused` has the blobs that the partition no longer needs. Resolves when all that is due is deleted. */
+  async add(partition: number, report: CheckpointReport, unused: readonly string[]): Promise<void> {
+    if (!this.#histories.has(partition)) await this.#loads.get(partition)?.done;
+    const history = this.#histories.get(partition);
+    if (history === undefined || report.stateFrameNo <= history.kept.newest.stateFrameNo) return;
+    history.newest = report;
+    history.kept.extend(report.logBytesBefore, report.revisionsBefore);
+    history.kept.add(report, this.#ports.policy().keepsStates);
+    history.kept.offer(unused);
+    await this.#apply();
+  }
+
+  /** Deletes all history of this node's partitions. Called when a write has found no space, even if the log is not full. */
+  release(): Promise<void> {
+    this.#mustRelease = true;
+    return this.#apply();
   }
 
   stop(): void {
-    this.stopped = true;
-    this.cancelTimer();
+    this.#isStopped = true;
+    this.#cancelTimer();
   }
 
-  private async apply(
-    isDue: (floor: Floor) => boolean = (floor) => this.isDue(floor),
-  ): Promise<void> {
-    for (const [partition, below] of [...this.held]) await this.trim(partition, below);
-    for (;;) {
-      const floor = this.floors.peek();
-      if (this.stopped) return;
-      if (floor === undefined || !isDue(floor)) break;
-      this.floors.shift();
-      await this.trim(floor.partition, floor.below);
+  /** Whether the partition keeps more than its recovery needs. Another checkpoint would free nothing then. */
+  hasHistory(partition: number): boolean {
+    return (this.#histories.get(partition)?.kept.starts.length ?? 0) > 1;
+  }
+
+  /** Hashes of the blobs that are kept only for history. */
+  get blobs(): string[] {
+    return this.#all.flatMap(({ blobs }) => blobs);
+  }
+
+  get usage(): HistoryUsage {
+    const { keepMs, bytesMax } = this.#ports.policy();
+    const oldest = this.#all.map(({ starts }) => starts.find(({ isWhole }) => isWhole)!.timeMs);
+    const sinceMs = oldest.length === 0 ? undefined : Math.max(...oldest);
+    return { keepMs, bytesMax, bytes: this.#bytes, sinceMs };
+  }
+
+  get #all(): KeptStarts[] {
+    return [...this.#histories.values()].map(({ kept }) => kept);
+  }
+
+  get #bytes(): number {
+    const all = this.#all;
+    const older = all.flatMap(({ starts }) => starts.slice(0, -1));
+    let bytes = all.reduce((sum, kept) => sum + kept.bytes, 0);
+    for (const id of new Set(older.flatMap(({ revisions }) => revisions))) {
+      bytes += this.#ports.retiredBytes(id);
     }
-    this.applyLater();
+    return bytes;
   }
 
-  private async trim(partition: number, below: number): Promise<void> {
-    const { log, keptFrom } = this.ports;
-    const from = await keptFrom(partition);
-    const held = Math.max(below, this.held.get(partition) ?? 0);
-    if (from < held) this.held.set(partition, held);
-    else this.held.delete(partition);
-    await log.trim(partition, Math.min(held, from));
+  async #load(
+    partition: number,
+    newest: DurableCheckpoint | undefined,
+  ): Promise<Pick<History, "kept" | "saved"> & { readonly listedFrameNo: number }> {
+    const { storage, clock } = this.#ports;
+    const { value, revision } = await historyRecord(partition).read(storage);
+    const kept = await loadStarts(storage, partition, value, newest, clock.wallMs());
+    const listedFrameNo = value?.starts.at(-1)?.stateFrameNo ?? 0;
+    return { kept, saved: { revision, changes: 0 }, listedFrameNo };
   }
 
-  private isDue({ atMs, atBytes }: Floor): boolean {
-    const { log, config, clock } = this.ports;
-    const { logMs, logBytesMax } = config();
-    const { fullShare, bytesAppended } = log.usage();
-    return (
-      clock.monotonicMs() - atMs >= logMs ||
-      bytesAppended - atBytes > logBytesMax ||
-      fullShare > FULL_SHARE
+  readonly #apply = sharingRuns(async () => {
+    const bytesFree = await this.#ports.storage.bytesFree();
+    if (this.#isStopped) return;
+    this.#expire();
+    // History takes no more of a disk than it leaves free.
+    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, (this.#bytes + bytesFree) / 2));
+    do await Promise.all([...this.#histories.values()].map((history) => this.#flush(history)));
+    while (this.#giveWay());
+    this.#applyLater();
+  });
+
+  #expire(): void {
+    const { keepMs } = this.#ports.policy();
+    const expiredMs = this.#ports.clock.wallMs() - keepMs;
+    for (const kept of this.#all) {
+      if (this.#mustRelease || keepMs === 0) kept.dropOldest(Infinity);
+      while (kept.replacedAtMs <= expiredMs) kept.dropOldest();
+      while (kept.starts.length > STARTS_MAX) kept.thin();
+      while (kept.blobs.length > BLOBS_MAX) kept.dropOldest();
+    }
+    this.#mustRelease = false;
+  }
+
+  #shrinkTo(bytesMax: number): void {
+    while (this.#bytes > bytesMax) {
+      const dense = this.#all.filter(({ starts }) => starts.length > 2);
+      const sizes = dense.map(({ thinnableBytes }) => thinnableBytes);
+      if (sizes.reduce((sum, each) => sum + each, 0) > bytesMax * THINNABLE_SHARE) {
+        dense[sizes.indexOf(Math.max(...sizes))]!.thin();
+      } else {
+        this.#all.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
+      }
+    }
+  }
+
+  /** Drops the older half of the starts of partitions whose log is nearly full. Returns false if there are none. */
+  #giveWay(): boolean {
+    const { log } = this.#ports.storage;
+    const full = [...this.#histories.values()].filter(
+      ({ partition }) =>
+        this.hasHistory(partition) && log.usage([partition]).fullShare > FULL_SHARE,
     );
+    for (const { kept } of full) kept.dropOldest(Math.floor(kept.starts.length / 2));
+    return full.length > 0 && !this.#isStopped;
   }
 
-  private applyLater(): void {
-    this.cancelTimer();
-    const { config, clock, scheduler } = this.ports;
-    const next = this.floors.peek();
-    const dueMs = next === undefined ? Infinity : next.atMs + config().logMs - clock.monotonicMs();
-    const waitMs = Math.min(dueMs, this.held.size > 0 ? HELD_RETRY_MS : Infinity);
-    if (waitMs === Infinity) return;
-    this.cancelTimer = scheduler.after(Math.min(TIMER_MS_MAX, Math.max(1, waitMs)), () => {
-      // Ignores the error, because the log reports its failures itself.
-      this.apply().catch(() => undefined);
+  async #flush(history: History): Promise<void> {
+    const ports = this.#ports;
+    const { partition, position, kept } = history;
+    // A checkpoint may be added during the write. So the floor and the blobs are those of the record that is written.
+    let [floor, unneeded] = [kept.logFloor, kept.takeUnneeded()];
+    const outcome = await this.#save(history);
+    if (outcome === "conflict") return this.#reload(history, unneeded);
+    if (outcome === "no space") {
+      kept.dropOldest(Infinity);
+      [floor, unneeded] = [kept.logFloor, [...unneeded, ...kept.takeUnneeded()]];
+    }
+    if (floor > history.trimmedBelow) {
+      const below = Math.min(floor, await ports.keptFrom(partition));
+      await ports.storage.log.trim(partition, below);
+      history.trimmedBelow = Math.max(below, history.trimmedBelow);
+    }
+    if (unneeded.length === 0) return;
+    ports.faultPoint("blob.before-delete");
+    for (const sha256 of unneeded) await ports.storage.blobs.delete(sha256, position);
+    ports.faultPoint("blob.after-delete");
+  }
+
+  async #save(history: History): Promise<"saved" | "conflict" | "no space"> {
+    const { storage } = this.#ports;
+    const { partition, saved, kept } = history;
+    const { changes } = kept;
+    if (changes === saved.changes) return "saved";
+    const { keepMs, keepsStates } = this.#ports.policy();
+    const isNeeded = saved.revision > 0 || (keepMs > 0 && keepsStates);
+    try {
+      const revision = isNeeded
+        ? await historyRecord(partition).write(storage, kept.record, saved.revision)
+        : 0;
+      if (revision === undefined) return "conflict";
+      history.saved = { revision, changes };
+      return "saved";
+    } catch (error) {
+      // NATS servers with a small max_payload refuse a long record as an invalid argument.
+      if (hasCode(error, "STORAGE_FULL") || hasCode(error, "INVALID_ARGUMENT")) return "no space";
+      throw error;
+    }
+  }
+
+  /** Continues from the record that another owner has written, unless that owner is the later one. */
+  async #reload(history: History, unneeded: readonly string[]): Promise<void> {
+    const { partition, newest, kept: before } = history;
+    const { kept, saved, listedFrameNo } = await this.#load(partition, newest);
+    if (this.#histories.get(partition) !== history) return;
+    if (listedFrameNo > before.newest.stateFrameNo) {
+      this.close(partition);
+      return;
+    }
+    if (history.newest !== newest) return this.#reload(history, unneeded);
+    kept.offer([...unneeded, ...before.takeUnneeded(), ...before.blobs]);
+    Object.assign(history, { kept, saved });
+    this.#expire();
+    await this.#flush(history);
+  }
+
+  #applyLater(): void {
+    this.#cancelTimer();
+    const { clock, scheduler } = this.#ports;
+    const expiredMs = clock.wallMs() - this.#ports.policy().keepMs;
+    const waits = [...this.#histories.values()].map(({ kept, saved, trimmedBelow }) => {
+      if (trimmedBelow < kept.logFloor) return HELD_RETRY_MS;
+      const isSettled = kept.starts.length === 1 && kept.changes === saved.changes;
+      return isSettled ? Infinity : Math.min(CHECK_MS, kept.replacedAtMs - expiredMs);
+    });
+    const waitMs = Math.min(...waits);
+    if (waitMs === Infinity || this.#isStopped) return;
+    this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => {
+      // The storage reports its failures itself.
+      this.#apply().catch(() => this.#applyLater());
     });
   }
 }

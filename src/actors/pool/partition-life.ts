@@ -98,7 +98,7 @@ export interface PartitionLifePorts extends Pick<ReaderPorts, "storage" | "refre
   missedRelays(recovered: PartitionRecovered): () => void;
   /** Tells other partitions which of their messages this one has accepted. */
   acknowledgeRelays(recovered: PartitionRecovered): void;
-  opened(partition: number): void;
+  opened(recovered: PartitionRecovered): void;
   /** Called when the partition is no longer open. The next owner begins when the promise has resolved. */
   closing(partition: number): Promise<void>;
   /** Called when this node no longer owns the partition. Requests in flight get no answers. */
@@ -266,7 +266,7 @@ export class PartitionLife {
     // The log may have become full, or got space again, since the partition was told to open.
     this.post(this.#ports.isLogFull() ? "pause" : "resume");
     refetch();
-    this.#ports.opened(this.id);
+    this.#ports.opened(this.#tenure!.recovered!);
     this.#advance();
   }
 

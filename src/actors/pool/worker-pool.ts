@@ -8,6 +8,7 @@
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import type { LogRetention } from "../log/log-retention.ts";
 import type { LogSpace } from "../log/log-space.ts";
 import type { LogEnd } from "../log/lost-log-ends.ts";
 import type { FromWorker, PartitionRecovered, ToWorker } from "../worker/worker-protocol.ts";
@@ -29,8 +30,9 @@ export interface WorkerPoolOptions
   extends
     WorkerThreadsOptions,
     WorkerStorageOptions,
-    Pick<PartitionLifePorts, "refreshAgents" | "opened" | "closing"> {
+    Pick<PartitionLifePorts, "refreshAgents" | "closing"> {
   cluster(): Cluster;
+  opened(partition: number): void;
   /** Called when partitions have lost all messages in flight to them. */
   lost(partitions: readonly number[], error: CaxtonError): void;
 }
@@ -79,14 +81,16 @@ export class WorkerPool implements HostedPartitions {
           this.#forward({ kind: "acknowledged", source, destination, n });
         }
       },
-      opened: (partition) => {
+      opened: (recovered) => {
         this.#opened++;
-        options.opened(partition);
+        this.#storage.keepHistory(recovered);
+        options.opened(recovered.partition);
         this.#notify();
       },
       closing: (partition) => {
         // Stops the NATS gateway. If it went on reading, messages would be skipped when the partition is opened here again.
         this.#notify();
+        options.blobs.retention.close(partition);
         return options.closing(partition);
       },
       left: (partition) => this.#lose([partition], closedHere(partition)),
@@ -177,6 +181,10 @@ export class WorkerPool implements HostedPartitions {
   /** All partitions that this node owns, open or not. */
   get owned(): number[] {
     return this.#lives.filter(({ isOwned }) => isOwned).map(({ id }) => id);
+  }
+
+  get retention(): LogRetention {
+    return this.#options.blobs.retention;
   }
 
   get open(): number[] {

@@ -13,6 +13,7 @@
 import type { Relays } from "./relays.ts";
 import { sentOf } from "../partition/state/outbox.ts";
 import type { Actor } from "../partition/state/actor.ts";
+import type { CheckpointReport } from "../partition/checkpoint/durable-checkpoint.ts";
 import { ActorImages } from "../partition/checkpoint/actor-images.ts";
 import type { BlobPorts } from "../partition/checkpoint/actor-images.ts";
 import { Checkpointer } from "../partition/checkpoint/checkpointer.ts";
@@ -41,7 +42,7 @@ export interface HostPorts {
   readonly partition: PartitionPorts;
   readonly output: ShardOutput;
   readonly relays: Relays;
-  trim(partition: number, below: number, blobs: readonly string[]): void;
+  trim(partition: number, checkpoint: CheckpointReport, blobs: readonly string[]): void;
   warm(partition: HostedPartition, actor: Actor): void;
 }
 
@@ -91,8 +92,8 @@ export function hostPartition(
   const checkpointer = new Checkpointer(processor, images, snapshots, recovered, {
     ...blobs,
     nowMs: () => ports.partition.clock.monotonicMs(),
-    trim: (below, gone) => {
-      ports.trim(id, below, gone);
+    trim: (checkpoint, gone) => {
+      ports.trim(id, checkpoint, gone);
     },
     warm: (actor) => {
       ports.warm(hosted, actor);
@@ -112,7 +113,10 @@ export function hostPartition(
 }
 
 /** Returns the report to the main thread about a recovered partition. */
-export function recoveredOf({ processor, checkpointer }: HostedPartition): PartitionRecovered {
+export function recoveredOf(
+  { processor, checkpointer }: HostedPartition,
+  { base }: PartitionRecovery,
+): PartitionRecovered {
   const { state, frames } = processor;
   return {
     kind: "recovered",
@@ -122,6 +126,6 @@ export function recoveredOf({ processor, checkpointer }: HostedPartition): Parti
     cursors: [...state.cursors],
     sent: sentOf(state),
     blobs: checkpointer.blobs,
-    logFloor: state.logFloor,
+    ...base,
   };
 }

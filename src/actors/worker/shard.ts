@@ -384,15 +384,15 @@ export class Shard {
       partition: this.partitionPorts,
       output: this.output,
       relays: this.relays,
-      trim: (partition, below, blobs) => {
-        this.ports.post({ kind: "trim", partition, below, blobs }, []);
+      trim: (partition, checkpoint, blobs) => {
+        this.ports.post({ kind: "trim", partition, checkpoint, blobs }, []);
       },
       warm: (partition, actor) => {
         this.replayer.addBackground(partition, [actor]);
       },
     });
     this.partitions.set(id, hosted);
-    this.ports.post(recoveredOf(hosted), []);
+    this.ports.post(recoveredOf(hosted, recovery), []);
   }
 
   /** Starts this owner's epoch. The partition starts to work when its epoch frame is durable. */

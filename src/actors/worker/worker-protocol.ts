@@ -16,6 +16,10 @@
  *   → close                         the partition moves to another node, or its recovery starts again
  *   ← closed                        the worker has no data of the partition any more
  */
+import type {
+  CheckpointReport,
+  DurableCheckpoint,
+} from "../partition/checkpoint/durable-checkpoint.ts";
 import type { AgentRefusal } from "../message/agent-refusal.ts";
 import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
@@ -381,8 +385,9 @@ export interface PartitionRecovered {
   readonly sent: readonly SentTo[];
   /** SHA-256 hashes of the blobs that the partition needs. */
   readonly blobs: readonly string[];
-  /** Number of the oldest frame that a recovery from the newest checkpoint needs. */
-  readonly logFloor: number;
+  /** The newest checkpoint, and the size of the frames after it. */
+  readonly checkpoint?: DurableCheckpoint;
+  readonly logBytes: number;
 }
 
 /** Answer to a checkpoint or frames that can't be applied. The partition must be closed and recovered from scratch. */
@@ -478,11 +483,11 @@ interface FetchBlob extends Packed {
   readonly sha256: string;
 }
 
-/** Reports that a partition no longer needs the frames below the sequence `below`, nor the blobs in `blobs`. */
+/** Reports a durable checkpoint. The partition no longer needs the frames below its floor, nor the blobs in `blobs`. */
 interface TrimLog {
   readonly kind: "trim";
   readonly partition: number;
-  readonly below: number;
+  readonly checkpoint: CheckpointReport;
   readonly blobs: readonly string[];
 }
 

@@ -277,8 +277,8 @@ const retentionSchema = z
     logMs: count(
       0,
       365 * DAY_MS,
-      3_600_000,
-      "Time for which the log keeps frames that recovery no longer needs. Message traces, state histories and resumed subscriptions reach back this far, or less if the log is nearly full.",
+      DAY_MS,
+      "Default of `spec.history.keepMs`. Past turns, message traces, state histories and resumed subscriptions reach back for the longest time that an agent asks for, or less if space is short.",
       RELOADABLE,
     ),
     logBytesMax: z
@@ -287,7 +287,8 @@ const retentionSchema = z
       .max(Number.MAX_SAFE_INTEGER)
       .optional()
       .meta({
-        description: "Size of these frames. They are read at each start.",
+        description:
+          "Size of the history of this node's partitions: frames, checkpoints, images and replaced versions. The frames are read at each start.",
         ...RELOADABLE,
         defaultText: "536870912, or a quarter of storage.sizeBytesMax if that is less",
       }),

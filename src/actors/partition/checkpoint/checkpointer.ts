@@ -7,13 +7,14 @@
  * Owns the checkpoint in progress, and the references of the newest finished checkpoint.
  * 1. Only one checkpoint is in progress at a time. All blobs that its log entry references are durable before the entry
  *    is written.
- * 2. When the log entry is durable, the log is trimmed and unused blobs are deleted. The log keeps the turns that no
- *    image includes, and the messages that the receiving partitions have not committed.
+ * 2. When the log entry is durable, the checkpoint is reported. Older frames and blobs are then only history, except the
+ *    turns that no image includes, and the messages that the receiving partitions have not committed.
  */
 import type { SnapshotConfig } from "../../../base/config/config-schema.ts";
 import type { Actor } from "../state/actor.ts";
 import type { ActorImages, BlobPorts } from "./actor-images.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
+import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
 import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Pack } from "../state/image-packs.ts";
@@ -54,10 +55,8 @@ const IDLE: Phase = { kind: "idle" };
 
 export interface CheckpointPorts extends BlobPorts {
   nowMs(): number;
-  /**
-   * Called when a checkpoint is durable. The log frames below `belowSequence` and the given blobs may then be deleted.
-   */
-  trim(belowSequence: number, blobs: readonly string[]): void;
+  /** Called when a checkpoint is durable. The log frames below its floor and the given blobs may then be deleted. */
+  trim(checkpoint: CheckpointReport, blobs: readonly string[]): void;
   /** Restores the memory of an idle actor, so that a later checkpoint can take an image of the actor. */
   warm(actor: Actor): void;
 }
@@ -80,6 +79,8 @@ export class Checkpointer {
   private references: References;
   private turnsBefore: number;
   private bytesBefore = 0;
+  /** Size of the frames that were sealed when the last checkpoint was captured. */
+  private bytesCaptured = 0;
   private sinceMs: number;
   /**
    * Number of the newest frame whose changes the last checkpoint includes. If there are later frames, the state has
@@ -254,11 +255,20 @@ export class Checkpointer {
     state.logFloor = Math.max(state.logFloor, logFloor);
     state.actors.forgetTurns(oldestTurn);
     const unused = state.images.unused(packs);
+    const captured = { stateFrameNo: log.lastFrameNo, timeMs: this.clock.nowMs(), logFloor };
+    const logBytesBefore = frames.sealedBytes - this.bytesCaptured;
+    this.bytesCaptured = frames.sealedBytes;
     frames.resume();
     const copied = (bytes: Buffer): void => {
+      const { length } = bytes;
       this.ports.store(bytes, (sha256) => {
+        const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
         frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, () => {
-          this.done({ sha256, packs }, logFloor, unused);
+          this.done(
+            packs,
+            { ...stored, logBytesBefore, revisionsBefore: state.revisions.ids },
+            unused,
+          );
         });
       });
     };
@@ -271,15 +281,19 @@ export class Checkpointer {
     if (bytes !== undefined) phase.copied(bytes);
   }
 
-  private done(references: References, logFloor: number, unused: readonly Pack[]): void {
+  private done(
+    packs: References["packs"],
+    report: CheckpointReport,
+    unused: readonly Pack[],
+  ): void {
     const blobs = unused.map(({ sha256 }) => sha256!);
     if (this.references.sha256 !== undefined) blobs.push(this.references.sha256);
     for (const pack of unused) this.state.images.drop(pack);
     this.state.revisions.checkpointed();
-    this.references = references;
+    this.references = { sha256: report.sha256, packs };
     this.checkpoints++;
     this.frameBefore = Math.max(this.frameBefore, this.frames.committedFrameNo);
     this.phase = IDLE;
-    this.ports.trim(logFloor, blobs);
+    this.ports.trim(report, blobs);
   }
 }

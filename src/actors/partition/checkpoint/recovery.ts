@@ -40,6 +40,7 @@ import { IDLE, backOffMs } from "../state/actor.ts";
 import { overQuotaCode } from "../mail/over-quota.ts";
 import { applyControl } from "../apply-control.ts";
 import { readCheckpoint } from "./checkpoint-reader.ts";
+import { type DurableCheckpoint, durableCheckpoint } from "./durable-checkpoint.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { beginHandler, endHandler, failHandlers, abandonMessage } from "../turns/open-handlers.ts";
@@ -73,6 +74,8 @@ export class PartitionRecovery implements EntryVisitor {
   /** Hash of the newest checkpoint that recovery has found. */
   private checkpointSha256: string | undefined;
   private turnsBefore = 0;
+  /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
+  readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
 
   constructor(state: PartitionState, revision: (id: number) => AgentRevision) {
     this.state = state;
@@ -87,6 +90,16 @@ export class PartitionRecovery implements EntryVisitor {
     this.epoch = log.epoch;
     this.checkpointSha256 = sha256;
     this.turnsBefore = this.state.turns;
+    const { time, logFloor, images, revisions } = this.state;
+    const timeMs = Math.max(time.wallMs, time.lastNowMs);
+    const fields = {
+      sha256,
+      length: content.length,
+      stateFrameNo: log.lastFrameNo,
+      timeMs,
+      logFloor,
+    };
+    this.base.checkpoint = durableCheckpoint(fields, images.unused(new Map()), revisions.ids);
     for (const actor of this.state.actors) {
       for (const message of [...actor.inbox, ...actor.answers]) {
         this.located.set(message.seq, { actor, message });
@@ -104,6 +117,7 @@ export class PartitionRecovery implements EntryVisitor {
     const isValid = this.checkPlace(sequence, header);
     this.epoch = header.epoch;
     this.lastFrameNo = sequence;
+    this.base.logBytes += frame.length;
     if (!isValid) return;
     this.lastCrc = header.payloadCrc;
     this.checkpointFrameNo = header.checkpointFrameNo;

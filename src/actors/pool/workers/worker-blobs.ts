@@ -1,8 +1,8 @@
 /**
  * Stores and reads blobs for the workers, and trims the logs of their partitions.
  *
- * 1. A worker is notified that a blob is stored only when the blob is durable. While the storage is full, the blob
- *    waits.
+ * 1. A worker is notified that a blob is stored only when the blob is durable. While the storage is full, history
+ *    gives way and the blob waits.
  * 2. When a single node starts, it deletes blobs that nothing references, because a crash can leave such blobs behind. The
  *    node first takes over the logs, since until then another node could write references to these blobs. Blobs that
  *    workers store during the start are kept.
@@ -13,7 +13,7 @@ import type { Logger } from "../../../base/log/log.ts";
 import type { LogRetention } from "../../log/log-retention.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import type { Storage } from "../../../storage/index.ts";
-import type { FromWorker, ToWorker } from "../../worker/worker-protocol.ts";
+import type { FromWorker, PartitionRecovered, ToWorker } from "../../worker/worker-protocol.ts";
 
 const RETRY_MS = 1000;
 
@@ -31,7 +31,7 @@ export class WorkerBlobs {
   private readonly storage: Storage;
   private readonly log: Logger;
   private readonly ports: BlobStorePorts;
-  private readonly retention: LogRetention;
+  readonly retention: LogRetention;
   /** For each partition that this node has taken over, the position of the blobs at that time. */
   private readonly positions = new Map<number, number>();
   private stopped = false;
@@ -71,12 +71,7 @@ export class WorkerBlobs {
       }
       case "trim":
         this.ports.faultPoint("log.before-trim");
-        await this.retention.add(request.partition, request.below);
-        this.ports.faultPoint("blob.before-delete");
-        for (const sha256 of request.blobs) {
-          await this.storage.blobs.delete(sha256, this.positions.get(request.partition));
-        }
-        this.ports.faultPoint("blob.after-delete");
+        await this.retention.add(request.partition, request.checkpoint, request.blobs);
         this.ports.watcher.checkpointed();
         return undefined;
     }
@@ -97,18 +92,19 @@ export class WorkerBlobs {
         const isFull = hasCode(error, "STORAGE_FULL");
         if (!isFull || this.stopped) throw error;
       }
+      await this.retention.release();
       await wait(RETRY_MS, undefined, { ref: false });
     }
   }
 
   /**
-   * Trims the logs below the newest checkpoints. Called when the node starts, because earlier requests to trim are
-   * lost.
+   * Takes over the history of partitions, and deletes what has expired. Called when a partition is open, and by a node that
+   * runs alone before that, because its log may be full.
    */
-  async recovered(partitions: readonly { partition: number; logFloor: number }[]): Promise<void> {
-    for (const { partition, logFloor } of partitions) {
-      if (logFloor > 1) await this.retention.add(partition, logFloor);
-    }
+  async recovered(partitions: readonly PartitionRecovered[]): Promise<void> {
+    await Promise.all(
+      partitions.map((each) => this.retention.open(each, this.positions.get(each.partition))),
+    );
   }
 
   /** Trims the logs as far as possible now. Called when the storage is full. */
@@ -129,7 +125,7 @@ export class WorkerBlobs {
 
   /** Deletes the blobs that were found at the start, except those that are referenced or were stored again. */
   async removeOrphans(referenced: readonly string[]): Promise<void> {
-    for (const sha256 of referenced) this.orphans.delete(sha256);
+    for (const sha256 of [...referenced, ...this.retention.blobs]) this.orphans.delete(sha256);
     const blobs = this.orphans.size;
     for (const sha256 of this.orphans) await this.storage.blobs.delete(sha256);
     this.orphans.clear();

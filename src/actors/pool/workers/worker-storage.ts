@@ -15,6 +15,7 @@ import { LogSpace } from "../../log/log-space.ts";
 import type {
   AppendGroup,
   FromWorker,
+  PartitionRecovered,
   PostedFrame,
   ReadLog,
 } from "../../worker/worker-protocol.ts";
@@ -122,6 +123,11 @@ export class WorkerStorage {
     }
   }
 
+  /** Called when a partition was opened. */
+  keepHistory(recovered: PartitionRecovered): void {
+    this.#options.blobs.recovered([recovered]).catch(this.#failed);
+  }
+
   serveBlobs(worker: Worker, message: BlobRequest): void {
     const served = this.#options.blobs.serve(message).then((answer) => {
       if (message.kind === "trim") this.#trimmed();
@@ -159,7 +165,10 @@ export class WorkerStorage {
     // Requests checkpoints from the partitions that keep the log from being trimmed. If partitions share a log, an idle
     // partition keeps all frames that were written after its newest checkpoint.
     const { heldBackBy } = this.#options.storage.log.usage();
-    for (const { partition } of heldBackBy) this.#lives[partition]?.post("request-checkpoint");
+    for (const { partition } of heldBackBy) {
+      if (this.#options.blobs.retention.hasHistory(partition)) continue;
+      this.#lives[partition]?.post("request-checkpoint");
+    }
   }
 
   readonly #failed = (error: unknown): void => {

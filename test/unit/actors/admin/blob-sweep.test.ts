@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BlobSweep } from "../../../../src/actors/admin/blob-sweep.ts";
+import { historyRecord } from "../../../../src/actors/log/kept-starts.ts";
 import type { PartitionCalls } from "../../../../src/actors/pool/cluster-port.ts";
 import { PartitionAccess } from "../../../../src/actors/pool/calls/partition-access.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
@@ -26,18 +27,20 @@ test("a blob stays while a partition of another node references it, or may do so
     return found;
   };
   const sweep = new BlobSweep({
-    blobs: storage.blobs,
+    storage,
     partitions: new PartitionAccess({ query } as unknown as PartitionCalls, 2),
     log: createLogger({ level: "silent", format: "json" }),
     agentBlobs: () => Promise.resolve([module!]),
   });
+  const kept = await storage.blobs.put(Buffer.from("history"));
+  await historyRecord(1).write(storage, { starts: [], blobs: [[kept, 7, 0, 0]] }, 0);
   await sweep.run();
   references.delete(1);
   await expect(sweep.run()).rejects.toThrow(/PARTITION_UNAVAILABLE|recovered|available/);
-  expect(await storage.blobs.list()).toHaveLength(4);
+  expect(await storage.blobs.list()).toHaveLength(5);
   references.set(1, [other]);
   await sweep.run();
-  expect((await storage.blobs.list()).sort()).toEqual([own, other, module].sort());
+  expect((await storage.blobs.list()).sort()).toEqual([own, other, module, kept].sort());
   expect(unused).toBeDefined();
   await storage.close();
   rmSync(directory, { recursive: true });

@@ -6,6 +6,7 @@ import { pino } from "pino";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { startKernel } from "../../../../src/actors/index.ts";
 import type { RunningKernel } from "../../../../src/actors/index.ts";
+import { storedSource } from "../../../../src/actors/past/stored-source.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { openEmbeddedStorage } from "../../../../src/storage/index.ts";
 import type { Storage } from "../../../../src/storage/index.ts";
@@ -24,12 +25,17 @@ interface Node {
 }
 
 /** Runs a node that takes a checkpoint of every change after `intervalMs`. Returns the revisions it leaves. */
-async function withNode(intervalMs: number, use: (node: Node) => Promise<void>): Promise<number[]> {
+async function withNode(
+  intervalMs: number,
+  use: (node: Node) => Promise<void>,
+  logMs = 0,
+): Promise<number[]> {
   const config = loadConfig({
     sets: [
       `storage.directory=${directory}`,
       "workers.count=1",
       "partitions.count=1",
+      `retention.logMs=${logMs}`,
       `snapshots.intervalMs=${String(intervalMs)}`,
     ],
   });
@@ -128,5 +134,27 @@ test("keeps an earlier version for a rollback, although no partition needs it", 
     const request = { namespace: "default", name: "adder", to: undefined, restore: false };
     await kernel.releases.rollback(request);
     expect(await add(kernel)).toBe("1 1");
+  });
+});
+
+test("retires a version that only history needs, and deletes it with that history", async () => {
+  const sha256 = createHash("sha256").update(fixtureModule("asker")).digest("hex");
+  const isKept = async (storage: Storage): Promise<boolean> =>
+    (await storedSource(storage).revision(3)) !== undefined &&
+    (await storage.blobs.get(sha256)) !== undefined;
+  const retire = async ({ kernel, storage }: Node): Promise<void> => {
+    await deployThree(kernel);
+    await deploy(kernel, "echo", "newest");
+    await until(async () => !(await revisions(storage)).includes(3));
+  };
+  await withNode(SOON_MS, retire, NEVER_MS);
+  const check = async ({ storage }: Node): Promise<void> => {
+    expect(await isKept(storage)).toBe(true);
+    expect((await storedSource(storage).starts(0))[0]!.stateFrameNo).toBe(0);
+  };
+  await withNode(SOON_MS, check, NEVER_MS);
+  await withNode(SOON_MS, async ({ storage }) => {
+    await until(async () => (await storage.blobs.get(sha256)) === undefined);
+    expect(await storage.records.list("retired/")).toEqual([]);
   });
 });

@@ -1,102 +1,200 @@
-import { beforeEach, expect, test } from "vitest";
-import { LogRetention } from "../../../../src/actors/log/log-retention.ts";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { historyRecord } from "../../../../src/actors/log/kept-starts.ts";
+import { LogRetention, STARTS_MAX } from "../../../../src/actors/log/log-retention.ts";
+import type { CheckpointReport } from "../../../../src/actors/partition/checkpoint/durable-checkpoint.ts";
+import type { PartitionRecovered } from "../../../../src/actors/worker/worker-protocol.ts";
+import { CaxtonError } from "../../../../src/base/errors.ts";
 import { systemScheduler } from "../../../../src/base/scheduler.ts";
-import type { Log } from "../../../../src/storage/index.ts";
+import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
+import type { Storage } from "../../../../src/storage/index.ts";
+import { recordsInMemory } from "../../../support/records-in-memory.ts";
 
-let trims: [partition: number, below: number][];
-let usage: ReturnType<Log["usage"]>;
-let nowMs: number;
-/** Number of the first frame that the log must keep, even if partitions request its removal. */
-let keptFrom: number;
-
-beforeEach(() => {
-  trims = [];
+/** One partition on a storage in memory. Checkpoint `cN` follows frame N, and takes 10 bytes like each pack. */
+class Scene {
   nowMs = 0;
+  policy = { keepMs: 1e9, bytesMax: 1e9, keepsStates: true };
   keptFrom = Infinity;
-  const counts = { commits: 0, heldBackBy: [], fsyncs: 0, framesAppended: 0 };
-  usage = { bytes: 0, bytesMax: 1000, fullShare: 0, bytesAppended: 0, ...counts };
-});
+  bytesFree = Infinity;
+  /** The log is full with this many frames. */
+  framesMax = Infinity;
+  hasSpaceForRecords = true;
+  retiredBytes = 0;
+  firstFrame = 1;
+  newest: CheckpointReport | undefined;
+  readonly blobs = new Set<string>();
+  readonly nodes: LogRetention[] = [];
+  readonly records = recordsInMemory();
 
-function retention(logMs: number, logBytesMax: number): LogRetention {
-  const log: Pick<Log, "usage" | "trim"> = {
-    usage: () => usage,
-    trim: (partition, below) => {
-      trims.push([partition, below]);
-      return Promise.resolve();
-    },
-  };
-  const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs };
-  return new LogRetention({
-    log,
-    config: () => ({ logMs, logBytesMax }),
-    keptFrom: () => Promise.resolve(keptFrom),
-    clock,
-    scheduler: systemScheduler,
-  });
+  get storage(): Storage {
+    const header = { flags: 0, partition: 0, epoch: 1, incarnation: 1, previousCrc: 0 };
+    const times = { timeMs: 0, elapsedMs: 0, wallMs: 0, checkpointFrameNo: 0 };
+    const first = (): object => ({
+      sequence: this.firstFrame,
+      frame: new FrameWriter(256).seal({ ...header, ...times, frameNo: this.firstFrame }).frame,
+    });
+    const frames = (): number => (this.newest?.stateFrameNo ?? 0) - this.firstFrame;
+    const put: Storage["records"]["put"] = async (...write) => {
+      if (!this.hasSpaceForRecords) throw new CaxtonError("STORAGE_FULL");
+      return this.records.put(...write);
+    };
+    return {
+      records: { ...this.records, put },
+      bytesFree: async () => this.bytesFree,
+      log: {
+        scan: () => [first()],
+        trim: async (_: number, below: number) =>
+          (this.firstFrame = Math.max(this.firstFrame, below)),
+        usage: () => ({ fullShare: frames() / this.framesMax }),
+      },
+      blobs: {
+        readRange: async (name: string) => (this.blobs.has(name) ? new Uint8Array(1) : undefined),
+        delete: async (name: string) => this.blobs.delete(name),
+      },
+    } as unknown as Storage;
+  }
+
+  async start(): Promise<LogRetention> {
+    const retention = new LogRetention({
+      storage: this.storage,
+      policy: () => this.policy,
+      keptFrom: async () => this.keptFrom,
+      retiredBytes: () => this.retiredBytes,
+      faultPoint: () => undefined,
+      clock: { wallMs: () => this.nowMs, monotonicMs: () => 0 },
+      scheduler: systemScheduler,
+    });
+    this.nodes.push(retention);
+    const recovered = { partition: 0, checkpoint: this.newest, logBytes: 0 };
+    await retention.open(recovered as unknown as PartitionRecovered, 0);
+    return retention;
+  }
+
+  /** Reports a checkpoint after frame `n`, at the time `n`. */
+  async checkpoint(n: number, packs: string[] = [], logBytesBefore = 1): Promise<void> {
+    const names = [`c${n}`, ...packs];
+    const unused = (this.newest?.blobs ?? [])
+      .map(([name]) => name)
+      .filter((b) => !packs.includes(b));
+    for (const name of names) this.blobs.add(name);
+    this.nowMs = n;
+    this.newest = {
+      ...{ sha256: `c${n}`, stateFrameNo: n, timeMs: n, logFloor: n + 1, logBytesBefore },
+      ...{ blobs: names.map((name) => [name, 10]), revisions: [1], revisionsBefore: [1] },
+    };
+    await this.nodes.at(-1)!.add(0, this.newest, unused);
+  }
+
+  async listed(): Promise<number[] | undefined> {
+    const { value } = await historyRecord(0).read(this);
+    return value?.starts.map(({ stateFrameNo }) => stateFrameNo);
+  }
 }
 
-test("a floor takes effect when it is old enough, the oldest first", async () => {
-  const kept = retention(100, 1000);
-  await kept.add(1, 10);
-  nowMs = 60;
-  await kept.add(2, 20);
-  expect(trims).toEqual([]);
-  nowMs = 100;
-  await kept.add(1, 30);
-  expect(trims).toEqual([[1, 10]]);
-  nowMs = 160;
-  await kept.add(1, 40);
-  expect(trims.slice(1)).toEqual([[2, 20]]);
-  kept.stop();
+let scene: Scene;
+let retention: LogRetention;
+
+beforeEach(async () => {
+  scene = new Scene();
+  retention = await scene.start();
+});
+afterEach(() => scene.nodes.forEach((node) => node.stop()));
+
+test("keeps checkpoints, their packs and their frames for keepMs after they were replaced", async () => {
+  scene.policy.keepMs = 100;
+  await scene.checkpoint(10, ["a", "b"]);
+  await scene.checkpoint(60, ["b"]);
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[0, 10, 60], 1]);
+  await scene.checkpoint(110, ["c"]);
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[10, 60, 110], 11]);
+  expect([...scene.blobs].sort()).toEqual(["a", "b", "c", "c10", "c110", "c60"]);
+  expect(retention.usage).toMatchObject({ sinceMs: 10, bytes: 42 });
+  await scene.checkpoint(160, ["c"]);
+  expect([...scene.blobs].sort()).toEqual(["b", "c", "c110", "c160", "c60"]);
 });
 
-test("or when so many bytes were appended since", async () => {
-  const kept = retention(1e9, 100);
-  await kept.add(1, 10);
-  usage = { ...usage, bytesAppended: 100 };
-  await kept.add(1, 20);
-  expect(trims).toEqual([]);
-  usage = { ...usage, bytesAppended: 101 };
-  await kept.add(1, 30);
-  expect(trims).toEqual([[1, 10]]);
-  kept.stop();
+test("an idle node that has restarted deletes what expires", async () => {
+  scene.policy.keepMs = 30;
+  await scene.checkpoint(10, ["a"]);
+  await scene.checkpoint(20, ["b"]);
+  retention.stop();
+  scene.nowMs = 39;
+  expect((await scene.start()).blobs.sort()).toEqual(["a", "c10"]);
+  scene.nowMs = 50;
+  await expect.poll(() => [...scene.blobs]).toEqual(["c20", "b"]);
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[20], 21]);
 });
 
-test("or when the log is nearly full: then all do", async () => {
-  const kept = retention(1e9, 1e9);
-  await kept.add(1, 10);
-  usage = { ...usage, fullShare: 0.76 };
-  await kept.add(2, 20);
-  expect(trims).toEqual([
-    [1, 10],
-    [2, 20],
+test("thins out many starts evenly, and still expires the oldest one on time", async () => {
+  scene.policy.keepMs = 1000;
+  for (let n = 1; n <= 1000; n++) await scene.checkpoint(n);
+  const starts = (await scene.listed())!;
+  expect([starts.length, starts[0], scene.blobs.size]).toEqual([STARTS_MAX, 0, STARTS_MAX - 1]);
+  expect(Math.max(...starts.slice(1).map((n, i) => n - starts[i]!))).toBeLessThanOrEqual(32);
+  await scene.checkpoint(1001);
+  expect(scene.firstFrame).toBeGreaterThan(1);
+});
+
+test("thins out checkpoints that exceed the bound in bytes, and keeps the reach", async () => {
+  scene.policy.bytesMax = 100;
+  for (let n = 1; n <= 30; n++) await scene.checkpoint(n, [`p${n}`]);
+  expect(retention.usage.bytes).toBeLessThanOrEqual(100);
+  expect([scene.firstFrame, scene.blobs.size]).toEqual([1, 8]);
+});
+
+test.each<[string, Partial<Scene>]>([
+  ["the bound in bytes", { policy: { keepMs: 1e9, bytesMax: 2500, keepsStates: true } }],
+  [
+    "the bound with replaced versions",
+    { policy: { keepMs: 1e9, bytesMax: 9500, keepsStates: true }, retiredBytes: 7000 },
+  ],
+  ["the free space of the disk", { bytesFree: 2100 }],
+  ["three quarters of the log", { framesMax: 16 }],
+])("drops the oldest frames that exceed %s", async (_, limits) => {
+  Object.assign(scene, limits);
+  for (const n of [10, 17, 20, 24]) await scene.checkpoint(n, [], 1000);
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[17, 20, 24], 18]);
+});
+
+test("deletes all history when a write has found no space, even if the record can't be written", async () => {
+  await scene.checkpoint(10, ["a"]);
+  await scene.checkpoint(20, ["b"]);
+  scene.hasSpaceForRecords = false;
+  await retention.release();
+  expect([[...scene.blobs], scene.firstFrame]).toEqual([["c20", "b"], 21]);
+  scene.hasSpaceForRecords = true;
+  await scene.start();
+  expect(await scene.listed()).toEqual([20]);
+});
+
+test("a former owner deletes nothing that the next owner lists", async () => {
+  await scene.checkpoint(10, ["a"]);
+  await scene.checkpoint(20, ["b"]);
+  await scene.start();
+  await scene.checkpoint(30, ["c"]);
+  await retention.release();
+  expect([await scene.listed(), scene.blobs.size, scene.firstFrame]).toEqual([
+    [0, 10, 20, 30],
+    6,
+    1,
   ]);
 });
 
-test("or when there is no room, whatever the log's size says", async () => {
-  const kept = retention(1e9, 1e9);
-  await kept.add(1, 10);
-  expect(trims).toEqual([]);
-  await kept.release();
-  expect(trims).toEqual([[1, 10]]);
+test("keeps only frames, and writes no record, while older nodes may run", async () => {
+  scene.policy.keepsStates = false;
+  await scene.checkpoint(10, ["a"]);
+  await scene.checkpoint(20, ["b"]);
+  expect([await scene.listed(), [...scene.blobs], scene.firstFrame]).toEqual([
+    undefined,
+    ["c20", "b"],
+    1,
+  ]);
 });
 
-test("and without another floor, when its time has come", async () => {
-  const kept = retention(1, 1000);
-  await kept.add(1, 10);
-  nowMs = 1;
-  await expect.poll(() => trims).toEqual([[1, 10]]);
-});
-
-test("a floor below which something is kept is reached when it no longer is, without another one", async () => {
-  const kept = retention(0, 1000);
-  keptFrom = 5;
-  await kept.add(1, 10);
-  expect(trims).toEqual([[1, 5]]);
-  keptFrom = Infinity;
-  await expect.poll(() => trims.at(-1), { timeout: 10_000 }).toEqual([1, 10]);
-  const { length } = trims;
-  await kept.add(2, 20);
-  expect(trims.slice(length)).toEqual([[2, 20]]);
-  kept.stop();
+test("trims frames that events still needed as soon as they don't, without another checkpoint", async () => {
+  scene.policy.keepMs = 0;
+  scene.keptFrom = 5;
+  await scene.checkpoint(9);
+  expect(scene.firstFrame).toBe(5);
+  scene.keptFrom = Infinity;
+  await expect.poll(() => scene.firstFrame, { timeout: 10_000 }).toBe(10);
 });

@@ -23,7 +23,7 @@ const actorOf = (driver: ShardDriver, of: string): ActorFacts =>
 
 /** Nothing below the newest trim may be needed any more: it is overwritten. */
 function wipeTrimmed(driver: ShardDriver): number {
-  const below = driver.trims.at(-1)?.below ?? 1;
+  const below = driver.trims.at(-1)?.checkpoint.logFloor ?? 1;
   for (const frame of driver.log.get(0)!.slice(0, below - 1)) frame.fill(0);
   return below;
 }
@@ -194,6 +194,6 @@ describe("images", () => {
     const before = driver.log.get(0)!.length;
     driver.ask(address(1), "1");
     driver.checkpoint();
-    expect(driver.trims.at(-1)!.below).toBeLessThanOrEqual(before);
+    expect(driver.trims.at(-1)!.checkpoint.logFloor).toBeLessThanOrEqual(before);
   });
 });

@@ -1,0 +1,200 @@
+/**
+ * The checkpoints that one partition keeps for its history, with the blobs and frames that they need. Does no I/O.
+ *
+ * 1. The last start is the partition's newest checkpoint, or its empty state. It is never removed.
+ * 2. A pack is referenced by consecutive checkpoints, so a range of frame numbers says which starts need it.
+ */
+import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
+import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
+
+export const HISTORY_PREFIX = "history/";
+
+export interface KeptStart {
+  readonly stateFrameNo: number;
+  /** Hash of the checkpoint. Undefined for the empty state, and if only the frames are kept. */
+  readonly sha256: string | undefined;
+  /** False if only the frames are kept. They serve traces and subscribers, but no state can be rebuilt from them. */
+  readonly isWhole: boolean;
+  readonly timeMs: number;
+  readonly logFloor: number;
+  /** Time of the checkpoint that replaced this one. The start expires from then on, also if that checkpoint is thinned out. */
+  readonly replacedAtMs?: number;
+  /** Size of the frames up to the next start. */
+  readonly logBytes: number;
+  /** Revisions that the checkpoint and these frames reference. */
+  readonly revisions: readonly number[];
+}
+
+/** A blob, with the lowest and the highest `stateFrameNo` of the checkpoints that reference it. */
+type KeptBlob = readonly [sha256: string, bytes: number, from: number, to: number];
+
+export interface HistoryRecord {
+  readonly starts: readonly KeptStart[];
+  /** Blobs that only the older starts reference. The newest checkpoint lists its packs itself, and may have thousands. */
+  readonly blobs: readonly KeptBlob[];
+}
+
+export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
+  return new JsonRecord(HISTORY_PREFIX + String(partition).padStart(5, "0"));
+}
+
+/** Returns the blobs and the revisions that the kept starts of all partitions reference, also those of other nodes. */
+export async function referencesOfHistory({
+  records,
+}: Pick<Storage, "records">): Promise<{ blobs: string[]; revisions: number[] }> {
+  const stored = await records.list(HISTORY_PREFIX);
+  const all = stored.map(({ value }) => decodeJson<HistoryRecord>(value));
+  return {
+    blobs: all.flatMap(({ blobs }) => blobs.map(([sha256]) => sha256)),
+    revisions: all.flatMap(({ starts }) => starts.flatMap(({ revisions }) => revisions)),
+  };
+}
+
+export class KeptStarts {
+  #starts: KeptStart[];
+  #older: KeptBlob[];
+  /** Blobs of the newest start. */
+  #newest = new Map<string, { readonly bytes: number; readonly from: number }>();
+  /** Blobs that may be deleted when the record no longer lists them. A checkpoint comes before its packs. */
+  readonly #dropped = new Set<string>();
+  /** Rises with each change. */
+  changes = 0;
+
+  /** `newestBlobs` has the checkpoint and the packs of the record's last start. */
+  constructor({ starts, blobs }: HistoryRecord, newestBlobs: DurableCheckpoint["blobs"]) {
+    this.#starts = [...starts];
+    this.#older = [...blobs];
+    // The first checkpoint that referenced a pack is not stored, so all older starts count as needing it.
+    for (const [sha256, bytes] of newestBlobs) {
+      const { sha256: own, stateFrameNo } = this.newest;
+      this.#newest.set(sha256, { bytes, from: sha256 === own ? stateFrameNo : 0 });
+    }
+    this.#collect();
+  }
+
+  get starts(): readonly KeptStart[] {
+    return this.#starts;
+  }
+
+  get newest(): KeptStart {
+    return this.#starts.at(-1)!;
+  }
+
+  get record(): HistoryRecord {
+    return { starts: [...this.#starts], blobs: [...this.#older] };
+  }
+
+  /** Number of the oldest frame that a start needs. */
+  get logFloor(): number {
+    return Math.min(...this.#starts.map(({ logFloor }) => logFloor));
+  }
+
+  /** Hashes of the blobs that are kept only for history. */
+  get blobs(): string[] {
+    return this.#older.map(([sha256]) => sha256);
+  }
+
+  /** Size of the frames and blobs that are kept only for history. */
+  get bytes(): number {
+    const frames = this.#starts.slice(0, -1).map(({ logBytes }) => logBytes);
+    return sum(frames) + sum(this.#older.map(([, bytes]) => bytes));
+  }
+
+  /** Size of the blobs that `thin` can free. */
+  get thinnableBytes(): number {
+    const { stateFrameNo: oldest } = this.#starts[0]!;
+    return sum(this.#older.map(([, bytes, from]) => (from > oldest ? bytes : 0)));
+  }
+
+  /** Time from which the oldest start expires. Infinity if there is only the newest one. */
+  get replacedAtMs(): number {
+    return this.#starts[0]!.replacedAtMs ?? Infinity;
+  }
+
+  /** Adds the frames and revisions that have followed the newest start. */
+  extend(logBytes: number, revisions: readonly number[]): void {
+    const { newest } = this;
+    this.#starts[this.#starts.length - 1] = {
+      ...newest,
+      logBytes: newest.logBytes + logBytes,
+      revisions: [...new Set([...newest.revisions, ...revisions])],
+    };
+  }
+
+  /** Adds a newer checkpoint. Without `keepsStates`, only the frames of the older ones are kept. */
+  add(checkpoint: DurableCheckpoint, keepsStates: boolean): void {
+    const { stateFrameNo, sha256, timeMs, logFloor, revisions } = checkpoint;
+    const [before, blobsBefore] = [this.#starts.pop()!, this.#newest];
+    this.#newest = new Map(
+      checkpoint.blobs.map(([hash, bytes]) => [
+        hash,
+        blobsBefore.get(hash) ?? { bytes, from: stateFrameNo },
+      ]),
+    );
+    for (const [hash, { bytes, from }] of blobsBefore) {
+      if (!this.#newest.has(hash)) this.#older.push([hash, bytes, from, before.stateFrameNo]);
+    }
+    const state = keepsStates ? {} : { sha256: undefined, isWhole: false };
+    this.#starts.push(
+      { ...before, ...state, replacedAtMs: timeMs },
+      { stateFrameNo, sha256, isWhole: true, timeMs, logFloor, logBytes: 0, revisions },
+    );
+    this.#changed();
+  }
+
+  /** Removes this many of the oldest starts, but never the newest one. */
+  dropOldest(count = 1): void {
+    if (this.#starts.splice(0, Math.min(count, this.#starts.length - 1)).length > 0)
+      this.#changed();
+  }
+
+  /** Removes the start that leaves the shortest gap. Its moments can still be reached from the start before it. */
+  thin(): void {
+    const starts = this.#starts;
+    const gaps = starts.slice(2).map(({ timeMs }, i) => timeMs - starts[i]!.timeMs);
+    if (gaps.length === 0) return;
+    const at = gaps.indexOf(Math.min(...gaps));
+    const [before, removed] = [starts[at]!, starts[at + 1]!];
+    starts.splice(at, 2, {
+      ...before,
+      // Frames without a state have no use for a successor, so they expire with the frames that they take over.
+      ...(before.isWhole ? {} : { replacedAtMs: removed.replacedAtMs! }),
+      logBytes: before.logBytes + removed.logBytes,
+      revisions: [...new Set([...before.revisions, ...removed.revisions])],
+    });
+    this.#changed();
+  }
+
+  /** Marks blobs for deletion, unless a start needs them. */
+  offer(blobs: Iterable<string>): void {
+    for (const sha256 of blobs) this.#dropped.add(sha256);
+  }
+
+  /** Returns the blobs that no start needs any more, and forgets them. */
+  takeUnneeded(): string[] {
+    const older = new Set(this.blobs);
+    const unneeded = [...this.#dropped].filter(
+      (each) => !older.has(each) && !this.#newest.has(each),
+    );
+    this.#dropped.clear();
+    return unneeded;
+  }
+
+  #changed(): void {
+    this.changes++;
+    this.#collect();
+  }
+
+  #collect(): void {
+    const whole = this.#starts.filter(({ isWhole }) => isWhole);
+    this.#older = this.#older.filter(([sha256, , from, to]) => {
+      const isNeeded = whole.some(({ stateFrameNo: at }) => from <= at && at <= to);
+      if (!isNeeded) this.#dropped.add(sha256);
+      return isNeeded;
+    });
+  }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

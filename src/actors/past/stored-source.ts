@@ -1,0 +1,54 @@
+/** The past as a node's storage has it. Any node of a cluster can read all partitions, because the storage is shared. */
+import { asBuffer } from "../../base/bytes.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import type { Storage } from "../../storage/index.ts";
+import { readRevision } from "../deploy/agent-records.ts";
+import { revisionKey } from "../deploy/agent-registry.ts";
+import { retiredKey } from "../deploy/retired-revisions.ts";
+import { historyRecord } from "../log/kept-starts.ts";
+import { oldestFrame } from "../log/load-starts.ts";
+import { newestCheckpoint } from "../log/newest-checkpoint.ts";
+import type { HistoryStart, PastSource } from "./source.ts";
+
+type Stored = Pick<Storage, "log" | "blobs" | "records">;
+
+export function storedSource(storage: Stored): PastSource {
+  const { log, blobs, records } = storage;
+  const revision: PastSource["revision"] = async (id) => {
+    const record = (await records.get(revisionKey(id))) ?? (await records.get(retiredKey(id)));
+    return record && readRevision(record.value);
+  };
+  return { log, blobs, revision, starts: (partition) => startsOf(storage, partition) };
+}
+
+async function startsOf(storage: Stored, partition: number): Promise<HistoryStart[]> {
+  const { value: record } = await historyRecord(partition).read(storage);
+  const oldest = await oldestFrame(storage.log, partition);
+  // The record is behind the log while the storage has no space for it.
+  const kept = (record?.starts ?? []).filter(
+    ({ isWhole, logFloor }) => isWhole && logFloor >= (oldest?.sequence ?? 1),
+  );
+  if (kept.length > 0) {
+    return kept.map(({ stateFrameNo, sha256, timeMs }) => ({ stateFrameNo, sha256, timeMs }));
+  }
+  const empty = { stateFrameNo: 0, sha256: undefined, timeMs: oldest?.timeMs ?? 0 };
+  return [(await newestStart(storage, partition)) ?? empty];
+}
+
+async function newestStart(storage: Stored, partition: number): Promise<HistoryStart | undefined> {
+  const { log, blobs } = storage;
+  const end = await log.lastSequence(partition);
+  try {
+    const checkpoint = await newestCheckpoint(log, blobs, partition, end);
+    if (checkpoint === undefined) return undefined;
+    const { stateFrameNo, sha256 } = checkpoint;
+    for await (const { frame } of log.scan(partition, stateFrameNo + 1)) {
+      return { stateFrameNo, sha256, timeMs: readFrameHeader(asBuffer(frame)).timeMs };
+    }
+    return undefined;
+  } catch (error) {
+    // A later checkpoint may have replaced this one.
+    if ((await log.lastSequence(partition)) === end) throw error;
+    return newestStart(storage, partition);
+  }
+}

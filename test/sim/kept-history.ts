@@ -1,0 +1,56 @@
+/** Checks that a partition can be recovered from each start that its record of history lists. */
+import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
+import { historyRecord } from "../../src/actors/log/kept-starts.ts";
+import { packsOfCheckpoint } from "../../src/actors/partition/checkpoint/checkpoint-packs.ts";
+import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
+import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
+import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
+import type { Coverage } from "./coverage.ts";
+import { promise } from "./failure.ts";
+import type { SimLog } from "./sim-log.ts";
+import { difference } from "./state-dump.ts";
+
+interface KeptHistoryPorts {
+  readonly log: SimLog;
+  readonly coverage: Coverage;
+  readonly partitions: number;
+  readonly incarnation: number;
+  revision(id: number): AgentRevision;
+}
+
+/** Called at the end of a run, when the live state has no changes that the log lacks. */
+export async function checkKeptHistory(
+  { id, state: live }: PartitionProcessor,
+  ports: KeptHistoryPorts,
+): Promise<void> {
+  const { log, coverage, partitions, incarnation } = ports;
+  const { value: record } = await historyRecord(id).read(log);
+  const starts = record?.starts.filter(({ isWhole }) => isWhole) ?? [];
+  for (const [index, { sha256, stateFrameNo, logFloor }] of starts.entries()) {
+    const lacks = (what: string) => () => `start ${stateFrameNo} of partition ${id} lacks ${what}`;
+    const named = new Set(starts.slice(index).flatMap(({ revisions }) => revisions));
+    const state = new PartitionState({ id, partitions, incarnation }, live.limits);
+    const recovery = new PartitionRecovery(state, (revision) => {
+      const isKept = named.has(revision) || live.revisions.ids.includes(revision);
+      promise(isKept || log.hasLostTail, lacks(`revision ${revision}`));
+      return ports.revision(revision);
+    });
+    if (sha256 !== undefined) {
+      const content = log.blobs.get(sha256, "leader");
+      promise(content !== undefined, lacks("its checkpoint"));
+      recovery.begin(sha256, content);
+      const packs = recovery.base.checkpoint!.blobs.slice(1);
+      promise(packs.join() === packsOfCheckpoint(content).join(), lacks("its list of packs"));
+      for (const [pack] of packs) promise(log.blobs.get(pack, "leader") !== undefined, lacks(pack));
+    }
+    const frames = log.frames.records(id, logFloor, Infinity);
+    promise(frames[0]?.sequence === logFloor, lacks(`frame ${logFloor}`));
+    for (const { sequence, frame } of frames) {
+      if (sequence > stateFrameNo) recovery.apply(sequence, Buffer.from(frame));
+    }
+    recovery.finish();
+    const found = difference(live, state);
+    promise(found === undefined, () => `from start ${stateFrameNo} of partition ${id}: ${found}`);
+    if (index < starts.length - 1) coverage.hit("recovery from an older start");
+  }
+}
