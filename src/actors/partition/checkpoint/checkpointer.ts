@@ -264,11 +264,8 @@ export class Checkpointer {
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
         frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, () => {
-          this.done(
-            packs,
-            { ...stored, logBytesBefore, revisionsBefore: state.revisions.ids },
-            unused,
-          );
+          const revisionsBefore = state.revisions.ids;
+          this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
       });
     };
