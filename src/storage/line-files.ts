@@ -11,7 +11,16 @@
  * 4. A write that ended early damages only one line, because the next write starts a new line.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { appendFile, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
+import {
+  appendFile,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ensureError } from "../base/errors.ts";
@@ -78,6 +87,32 @@ export class LineFiles {
     for (const line of this.#pending.get(name) ?? []) this.#pendingBytes -= bytesOf(line);
     this.#pending.set(name, null);
     this.#startFlush();
+  }
+
+  /** Removes lines from all files. Resolves when the files are replaced. */
+  async filter(keeps: (line: string) => boolean): Promise<void> {
+    while (this.#flushing !== undefined) await this.#flushing;
+    const filtered = this.#filterAll(keeps);
+    // New lines wait meanwhile.
+    const flush = (): Promise<void> => this.#flush();
+    this.#flushing = filtered.then(flush, flush).finally(() => (this.#flushing = undefined));
+    await filtered;
+  }
+
+  async #filterAll(keeps: (line: string) => boolean): Promise<void> {
+    const temporary = join(this.#options.directory, "filtered.tmp");
+    for (const [name, files] of this.#files) {
+      for (const age of ["old", "current"] as const) {
+        const path = this.#path(name, age === "old" ? ".old" : "");
+        if (!existsSync(path)) continue;
+        const lines = (await readFile(path, "utf8")).split("\n").filter((line) => line !== "");
+        const kept = lines.filter(keeps).map((line) => `${line}\n`);
+        if (kept.length === lines.length) continue;
+        await writeFile(temporary, kept.join(""), { mode: 0o600, flush: true });
+        await rename(temporary, path);
+        files[age] = Buffer.byteLength(kept.join(""));
+      }
+    }
   }
 
   /** Resolves when the waiting lines are written. */

@@ -252,6 +252,20 @@ export interface Blobs {
   delete(sha256: string, position?: number): Promise<void>;
 }
 
+/**
+ * Removes from the disks the bytes that an engine has only marked as deleted. A call may take minutes. Both calls can be repeated,
+ * also on another node.
+ */
+export interface Scrubber {
+  /** Separates all data so far from later data. The caller passes the result to `finish`. */
+  begin(): Promise<number>;
+  /**
+   * Called when all frames from before `begin` are trimmed. Afterwards, no file has these frames, nor the blobs from before `begin`
+   * that are deleted by now. Rejects with STORAGE_FULL if there is no space for copies of the data that stays.
+   */
+  finish(begun: number): Promise<void>;
+}
+
 export interface Storage {
   readonly engine: "embedded" | "jetstream";
   readonly durability: Durability;
@@ -259,6 +273,8 @@ export interface Storage {
   readonly records: Records;
   readonly blobs: Blobs;
   readonly opening: StorageOpening;
+  /** Only engines that keep files have it. */
+  readonly scrubber?: Scrubber | undefined;
   /** Free bytes of the file system that holds the data. Infinity if the engine can't tell. */
   bytesFree(): Promise<number>;
   /**

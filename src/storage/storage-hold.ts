@@ -44,6 +44,7 @@ export class StorageHold {
       durability: inner.durability,
       opening: inner.opening,
       records: inner.records,
+      scrubber: inner.scrubber,
       log: {
         frameBytesMax: log.frameBytesMax,
         append: (...frame) => log.append(...frame),

@@ -63,6 +63,8 @@ export interface Subjects {
   readonly dataId: string;
   readonly logStreams: (partitions: number) => LogStreamName[];
   readonly log: (partition: number) => string;
+  /** Subject that a log stream gets when it is first scrubbed. Its messages are no frames. */
+  readonly padding: (logStream: string) => string;
   readonly record: (key: string) => string;
   readonly keyOfRecord: (subject: string) => string;
   readonly blobHead: (sha256: string) => string;
@@ -94,6 +96,7 @@ export function subjectsOf(cluster: string, hasSeveralNodes = false): Subjects {
     logStreams: (partitions) =>
       logStreamsOf(name("LOG"), partitions, hasSeveralNodes ? 1 : PARTITIONS_PER_STREAM),
     log: (partition) => `${root}.log.${partition}`,
+    padding: (logStream) => `${root}.padding.${logStream}`,
     record: (key) => `${root}.record.${encodeKey(key)}`,
     keyOfRecord: (subject) => decodeKey(subject.split(".").at(-1) ?? ""),
     blobHead: (sha256) => `${root}.blob.${sha256}.head`,

@@ -79,6 +79,8 @@ interface EmbeddedLogOptions {
 const SMALL_FRAME_BYTES = 256 * 1024;
 /** Size of the buffer through which commits are written. */
 const STAGING_BYTES = 4 * 1024 * 1024;
+/** A scrub does not begin in a log that is fuller, because its copies could use up the reserve. */
+const SCRUB_FULL_SHARE_MAX = 0.8;
 
 export class EmbeddedLog implements Log {
   readonly frameBytesMax: number;
@@ -95,6 +97,8 @@ export class EmbeddedLog implements Log {
   #queue: PendingFrame[] = [];
   #running: Promise<void> | undefined;
   #hasPassedLarge = false;
+  /** Number of the newest segment that takes no more commits, although it has space. */
+  #closedUpTo = 0;
 
   constructor(options: EmbeddedLogOptions) {
     const { files, index, segments, gate } = options;
@@ -147,6 +151,19 @@ export class EmbeddedLog implements Log {
   trim(partition: number, belowSequence: number): Promise<void> {
     this.#options.index.dropBelow(partition, belowSequence);
     return this.#cleaner.run();
+  }
+
+  /** Moves all needed frames to files that never had other data, and empties the old files. */
+  async scrub(): Promise<void> {
+    const { segments, gate } = this.#options;
+    if (this.usage().fullShare > SCRUB_FULL_SHARE_MAX) {
+      throw new CaxtonError("STORAGE_FULL", "The log has no space for copies of its frames.");
+    }
+    const dirty = await segments.stopReuse();
+    // Ends the present segment. An append that finds no space there takes the next one.
+    this.#closedUpTo = dirty;
+    await this.#cleaner.removeUpTo(dirty);
+    if (gate.refusal !== undefined) throw gate.refusal;
   }
 
   usage(): LogUsage {
@@ -236,6 +253,7 @@ export class EmbeddedLog implements Log {
 
   /** Returns true if the current segment has space for the frame in a commit that has `bytes` bytes so far. */
   #fits({ frame, reserve }: PendingFrame, bytes: number): boolean {
+    if (this.#segment.number <= this.#closedUpTo) return false;
     const end = this.#position + alignCommit(bytes + COMMIT_RECORD_BYTES + frame.length);
     return end <= this.#options.segments.endFor(reserve);
   }
@@ -340,7 +358,9 @@ export class EmbeddedLog implements Log {
       this.#position = SEGMENT_HEADER_BYTES;
       return;
     }
-    this.#queue.shift()?.reject(this.#options.segments.fullError);
+    // A scrub gives way: its segment takes commits again.
+    if (this.#segment.number <= this.#closedUpTo) this.#closedUpTo = 0;
+    else this.#queue.shift()?.reject(this.#options.segments.fullError);
   }
 
   #rejectAll(frames: readonly PendingFrame[]): void {

@@ -6,10 +6,11 @@
  * are still needed, they are copied to the end of the log, and the segment is removed. Copies delay new frames, and busy
  * partitions soon trim their old frames themselves. So larger copies wait until the space is needed.
  */
+import { setTimeout as wait } from "node:timers/promises";
 import { CaxtonError } from "../../base/errors.ts";
 import type { WriteGate } from "../write-gate.ts";
 import type { EmbeddedLog } from "./embedded-log.ts";
-import type { LogIndex } from "./log-index.ts";
+import type { FrameKey, LogIndex } from "./log-index.ts";
 import type { LogReader } from "./log-reader.ts";
 import type { SegmentStore } from "./segment-store.ts";
 
@@ -25,6 +26,9 @@ const FULL_SHARE = 1 / 2;
 /** They are also made if less than this share of all segments is needed, because a start reads all segments. */
 const NEEDED_SHARE = 1 / 3;
 const COPY_BATCH_FRAMES = 64;
+/** A scrub copies about so many bytes with each commit, and then pauses, so that new frames hardly wait for it. */
+const SCRUB_BATCH_BYTES = 256 * 1024;
+const SCRUB_PAUSE_MS = 5;
 
 interface LogCleanerPorts {
   readonly index: LogIndex;
@@ -46,6 +50,39 @@ export class LogCleaner {
   run(): Promise<void> {
     this.#running = this.#running.then(() => this.#removeSegments());
     return this.#running;
+  }
+
+  /** Removes the segments up to this number, however many of their frames are needed. The log must have closed them. */
+  async removeUpTo(last: number): Promise<void> {
+    const { segments, gate } = this.#ports;
+    while (segments.oldest.number <= last && gate.refusal === undefined) {
+      // Each segment is a run of its own, so that trims don't wait for all of them.
+      const removed = this.#running.then(() => this.#scrubOldest(last));
+      this.#running = removed.catch(() => undefined);
+      await removed;
+    }
+  }
+
+  async #scrubOldest(last: number): Promise<void> {
+    const { index, segments, gate } = this.#ports;
+    const { number } = segments.oldest;
+    if (number > last) return;
+    let [batch, bytes]: [FrameKey[], number] = [[], 0];
+    for (const key of [...index.framesIn(number)]) {
+      batch.push(key);
+      bytes += index.location(key.partition, key.sequence)?.length ?? 0;
+      if (bytes < SCRUB_BATCH_BYTES) continue;
+      await this.#copy(batch);
+      [batch, bytes] = [[], 0];
+      await wait(SCRUB_PAUSE_MS);
+    }
+    await this.#copy(batch);
+    if (segments.oldest === segments.newest || index.live(number).frames > 0)
+      throw segments.fullError;
+    index.forgetSegment(number);
+    await segments.dropOldest().catch((error: unknown) => {
+      throw gate.fail(error);
+    });
   }
 
   /** Resolves when all runs so far have ended. */
@@ -84,17 +121,20 @@ export class LogCleaner {
   }
 
   async #copyFramesOf(segment: number): Promise<void> {
-    const { index, reader, log } = this.#ports;
-    const keys = [...index.framesIn(segment)];
+    const keys = [...this.#ports.index.framesIn(segment)];
     for (let from = 0; from < keys.length; from += COPY_BATCH_FRAMES) {
-      const batch = keys.slice(from, from + COPY_BATCH_FRAMES);
-      // Skips frames that were trimmed meanwhile, because they need no copy.
-      const needed = batch.filter((key) => index.has(key.partition, key.sequence));
-      const frames = await reader.readFrames(needed);
-      const copies = needed.map(({ partition, sequence }, i) =>
-        log.copyToEnd(partition, sequence, frames[i] as Uint8Array),
-      );
-      await Promise.all(copies);
+      await this.#copy(keys.slice(from, from + COPY_BATCH_FRAMES));
     }
+  }
+
+  async #copy(batch: readonly FrameKey[]): Promise<void> {
+    const { index, reader, log } = this.#ports;
+    // Skips frames that were trimmed meanwhile, because they need no copy.
+    const needed = batch.filter((key) => index.has(key.partition, key.sequence));
+    const frames = await reader.readFrames(needed);
+    const copies = needed.map(({ partition, sequence }, i) =>
+      log.copyToEnd(partition, sequence, frames[i] as Uint8Array),
+    );
+    await Promise.all(copies);
   }
 }

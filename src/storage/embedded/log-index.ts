@@ -108,7 +108,7 @@ export class LogIndex {
    */
   finishRebuild(): void {
     for (const [partition, copies] of this.#copies) {
-      const newest = Math.max(...copies.keys());
+      const newest = copies.keys().reduce((a, b) => Math.max(a, b));
       let run = this.#runs.get(partition);
       if (run === undefined) {
         run = new FrameRun(newest, locationOf(copies, newest));

@@ -183,6 +183,10 @@ async function openData(
       records,
       blobs,
       opening: { clean, created, tornBytesCut: torn === undefined ? 0 : torn.to - torn.from },
+      scrubber: {
+        begin: () => Promise.resolve(0),
+        finish: () => log.scrub().then(() => records.scrub()),
+      },
       incompleteCopies: () => Promise.resolve([]),
       bytesFree: async () => {
         const { bavail, bsize } = await statfs(directory);

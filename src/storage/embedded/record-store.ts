@@ -47,7 +47,7 @@ export class EmbeddedRecords implements Records {
       // Without exclusive locking, SQLite would create a file for shared memory, which fails on a full disk.
       this.#database.exec("PRAGMA locking_mode = EXCLUSIVE");
       this.#database.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
-      this.#database.exec("PRAGMA wal_autocheckpoint = 1");
+      this.#database.exec("PRAGMA wal_autocheckpoint = 1; PRAGMA secure_delete = ON");
       this.#database.exec(SCHEMA);
       this.#select = this.#database.prepare("SELECT * FROM records WHERE key = ?");
       this.#range = this.#database.prepare(
@@ -91,6 +91,11 @@ export class EmbeddedRecords implements Records {
   /** True if no key was ever written. */
   isEmpty(): boolean {
     return this.#database.prepare("SELECT 1 FROM records LIMIT 1").get() === undefined;
+  }
+
+  /** Empties the write-ahead log, which has earlier versions of pages. SQLite overwrites deleted rows by itself. */
+  scrub(): void {
+    this.#database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   }
 
   close(): void {

@@ -83,6 +83,11 @@ export class SegmentStore {
     return this.#supply.fullError;
   }
 
+  /** Makes later segments free of old bytes. Returns the number of the newest segment that may have some. */
+  stopReuse(): Promise<number> {
+    return this.#supply.stopReuse();
+  }
+
   async dropOldest(): Promise<void> {
     const segment = this.oldest;
     invariant(this.#segments.length > 1, "the newest segment is never dropped");

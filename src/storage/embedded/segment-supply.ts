@@ -19,6 +19,7 @@ import {
   createSegmentName,
   openSegmentFile,
   type Segment,
+  SEGMENT_HEADER_BYTES,
   segmentName,
   writeSegmentHeader,
   writeZeros,
@@ -53,6 +54,8 @@ export class SegmentSupply {
   #preparing: Promise<void> | undefined;
   #spaceRetryAtMs = 0;
   #stopping = false;
+  /** Lowest number of a segment whose file may be reused. */
+  #reusedFrom = 0;
 
   constructor(
     options: SegmentSupplyOptions,
@@ -106,7 +109,7 @@ export class SegmentSupply {
   /** Returns the next segment. Returns undefined if there is no space for another segment. */
   async take(reserve: AppendReserve): Promise<Segment | undefined> {
     this.prepare();
-    await this.#preparing;
+    while (this.#preparing !== undefined) await this.#preparing;
     if (reserve === "none" && !this.#canPrepare()) return undefined;
     const segment = this.#ready.shift();
     if (segment !== undefined) this.prepare();
@@ -117,13 +120,44 @@ export class SegmentSupply {
   async recycle(segment: Segment): Promise<void> {
     const { segmentBytes, bytesMax } = this.#options;
     const reusableMax = Math.ceil((bytesMax / segmentBytes) * REUSABLE_FRACTION_MAX);
-    if (segment.bytes === segmentBytes && this.#reusable.length < reusableMax) {
+    if (
+      segment.number >= this.#reusedFrom &&
+      segment.bytes === segmentBytes &&
+      this.#reusable.length < reusableMax
+    ) {
       this.#reusable.push(segment);
     } else {
       await this.#freeFile(segment);
     }
     this.#spaceRetryAtMs = 0;
     this.prepare();
+  }
+
+  /**
+   * Frees the files that wait for reuse, and fills the prepared segments with zeros. Returns the number of the newest segment in
+   * use. Neither its file nor an older one is reused from now on.
+   */
+  async stopReuse(): Promise<number> {
+    const { files, gate } = this.#options;
+    this.#reusedFrom = Infinity;
+    for (const segment of this.#reusable.splice(0)) await this.#freeFile(segment);
+    while (this.#preparing !== undefined) await this.#preparing;
+    // Counts as a preparation, so that `take` waits for it.
+    const clear = async (): Promise<void> => {
+      for (const { writeFd, bytes } of this.#ready) {
+        await writeZeros(files, writeFd, { from: SEGMENT_HEADER_BYTES, to: bytes }, () =>
+          this.#stopped(),
+        );
+      }
+    };
+    const dirty = (this.#ready[0]?.number ?? this.#nextNumber) - 1;
+    this.#preparing = clear()
+      .catch((error: unknown) => void gate.fail(error))
+      .finally(() => (this.#preparing = undefined));
+    await this.#preparing;
+    this.#reusedFrom = dirty + 1;
+    this.prepare();
+    return dirty;
   }
 
   async close(): Promise<void> {

@@ -47,10 +47,10 @@ const RECORD_SHARE = 1 / 8;
  */
 export async function setUpLayout(api: JetStreamApi, options: LayoutOptions): Promise<boolean> {
   const wanted = wantedStreams(options);
-  let found = await findStreams(api, wanted, options.hasOwnServers);
+  let found = await findStreams(api, wanted, options);
   // Another node may have created the streams during the search. It has created all of them before it stores data, so
   // a second search finds them.
-  if (found.lost.length > 0) found = await findStreams(api, wanted, options.hasOwnServers);
+  if (found.lost.length > 0) found = await findStreams(api, wanted, options);
   if (found.lost.length > 0) throw isLost(found.lost);
   for (const config of found.missing) {
     const isNew = await create(api, config, options);
@@ -84,7 +84,7 @@ interface FoundStreams {
 async function findStreams(
   api: JetStreamApi,
   wanted: readonly StreamConfig[],
-  hasOwnServers: boolean,
+  { hasOwnServers, subjects }: LayoutOptions,
 ): Promise<FoundStreams> {
   const infos = await Promise.all(wanted.map(({ name }) => api.streamInfoIfAny(name)));
   const existing = wanted.flatMap((config, i) => {
@@ -93,7 +93,8 @@ async function findStreams(
   });
   for (const { info, config } of existing) {
     const { num_replicas } = hasOwnServers ? info.config : config;
-    compare(info, { ...config, num_replicas });
+    const own = info.config.subjects.filter((each) => each !== subjects.padding(config.name));
+    compare({ ...info, config: { ...info.config, subjects: own } }, { ...config, num_replicas });
   }
   const missing = wanted.filter((_, i) => infos[i] === undefined);
   const wasComplete =

@@ -16,6 +16,7 @@ import { NatsLink } from "./client/nats-link.ts";
 import { type LogOptions, openLog } from "./log/open-log.ts";
 import { JetStreamRecords } from "./records/record-store.ts";
 import type { DiskSpace } from "./client/disk-space.ts";
+import { jetStreamScrubber } from "./scrubber.ts";
 import { readStopMark, writeStopMark } from "./stop-mark.ts";
 import { watchLogEnds } from "./log/log-end-watch.ts";
 
@@ -147,6 +148,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     records,
     blobs,
     opening: { clean, created, tornBytesCut: 0 },
+    scrubber: jetStreamScrubber({ api, subjects, logStreams: logs, blobs }),
     bytesFree: () => Promise.resolve(api.link.space.bytesFree()),
     incompleteCopies: async () => {
       if (adding === undefined) return incompleteCopies(api, streams);

@@ -24,9 +24,15 @@ export async function loadIndexes(
   stream: string,
   partitions: readonly LogPartition[],
 ): Promise<void> {
-  const { state } = await api.streamInfo(stream);
+  const { state, config } = await api.streamInfo(stream);
   if (state.messages === 0) return;
-  await loadRange(api.link, stream, partitions, { from: state.first_seq, to: state.last_seq });
+  let to = state.last_seq;
+  // The newest message may be padding (see ../scrubber.ts).
+  if (config.subjects.length > partitions.length) {
+    const newest = partitions.map(({ subject }) => api.message(stream, { last_by_subj: subject }));
+    to = Math.max(...(await Promise.all(newest)).map((each) => each?.streamSequence ?? 0));
+  }
+  await loadRange(api.link, stream, partitions, { from: Math.max(1, state.first_seq), to });
 }
 
 /**

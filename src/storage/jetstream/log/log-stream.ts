@@ -18,6 +18,8 @@ import type { StreamSpace } from "./stream-space.ts";
 
 /** Minimum number of bytes to delete at once, because each deletion makes the server rewrite files. */
 const PURGE_BYTES_MIN = 8 * 1024 * 1024;
+/** Time after which fewer bytes are deleted too, so that an idle stream does not keep trimmed frames. */
+const SMALL_PURGE_MS = 10_000;
 /** Minimum to delete at once in a small stream, as a share of the stream's maximum size. */
 const PURGE_FRACTION = 1 / 16;
 /** Used share of the space for ordinary frames. Above this share, even the smallest deletion is made. */
@@ -48,6 +50,7 @@ export class LogStream {
   readonly #floors = new Map<number, number>();
   #purging: Promise<void> | undefined;
   #isPurgeRequested = false;
+  #smallPurge: NodeJS.Timeout | "due" | undefined;
 
   constructor({ api, name, bytesMax, partitions, gate, space }: LogStreamOptions) {
     this.name = name;
@@ -66,6 +69,10 @@ export class LogStream {
     const { index } = partition;
     const floor = Math.max(this.#floors.get(index.partition) ?? 0, belowSequence);
     this.#floors.set(index.partition, floor);
+    return this.#requestPurge();
+  }
+
+  #requestPurge(): Promise<void> {
     this.#isPurgeRequested = true;
     this.#purging ??= this.#purgeWhileRequested().finally(() => (this.#purging = undefined));
     return this.#purging;
@@ -97,8 +104,16 @@ export class LogStream {
   }
 
   async #purge(): Promise<void> {
+    const isDue = this.#smallPurge === "due";
+    if (isDue) this.#smallPurge = undefined;
+    const bytes = this.#bytesBelow(this.#floor());
+    if (bytes === 0) return;
+    this.#smallPurge ??= setTimeout(() => {
+      this.#smallPurge = "due";
+      if (this.#gate.refusal === undefined) this.#requestPurge().catch(() => undefined);
+    }, SMALL_PURGE_MS).unref();
+    if (bytes < this.#purgeBytesMin && !isDue) return;
     try {
-      if (this.#bytesBelow(this.#floor()) < this.#purgeBytesMin) return;
       await Promise.all(this.partitions.map((partition) => partition.newest()));
       const floor = this.#floor();
       if (this.#gate.refusal !== undefined || floor === 0) return;
@@ -106,7 +121,7 @@ export class LogStream {
       for (const { index } of this.partitions) index.dropBelow(floor);
       await this.space.refresh();
     } catch (error) {
-      // Ignores the error, because the next trim tries again.
+      // Ignores the error, because the timer tries again.
       if (error instanceof JetStreamRefusal) return;
       if (hasCode(error, "STORAGE_UNAVAILABLE")) return;
       throw error;
