@@ -26,8 +26,8 @@ export const OWN_FILES = [
   "sdk/{assemblyscript,c,go,wit}/**",
   "sdk/browser/*",
   "sdk/client-*/README.md",
-  "sdk/python/{caxton.pyi,script.py}",
-  "sdk/python/runtime/**/*.py",
+  "sdk/python/caxton.pyi",
+  "sdk/python/{runtime,script}/**/*.py",
   "sdk/rust/*.*",
   // The runtime of agents imports these.
   "src/actors/message/{envelope-codes,http-parts,large-bodies,socket-headers,web-headers}.ts",

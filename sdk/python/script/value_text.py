@@ -1,26 +1,15 @@
-"""Answers the requests of src/actors/past/scripts/script-run.ts in a throwaway copy of an actor.
+"""Writes a value as JSON for people. docs/debugging.md lists the forms, and sdk/agent/runtime/script writes the same ones."""
 
-This file is no part of any program: the host loads it in place of caxton/upgrade/export.py. So it must work with the stored
-runtimes of all releases. docs/debugging.md lists the forms of values, and sdk/agent/runtime/script writes the same ones.
-"""
-
-import builtins
-import gc
 import json
-import sys
 from asyncio import Future
-from collections import Counter, OrderedDict, deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable
 from enum import Enum
 from itertools import islice
 from json.encoder import encode_basestring
-from types import BuiltinFunctionType, FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
+from types import BuiltinFunctionType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 
-import _caxton
-
-# The number of the function for exports, as in src/actors/wasm/python/python-guest.ts.
-_EXPORT_STATE = 5
 _DEPTH_MAX = 50
 _SAFE_INTEGER_MAX = 2**53 - 1
 # Python refuses to write integers of more than 4,300 decimal digits.
@@ -30,88 +19,13 @@ _TEXTUAL = ("datetime", "decimal", "fractions", "ipaddress", "pathlib", "re", "u
 
 Member = tuple[str, Any]
 
-_kept: list[Any] = []
-
-
-def export_variables(_migrations: object) -> bytes:
-    """Takes the place of the program's function for exports."""
-    # A collection would be repeated in each copy, and would run finalizers of the author.
-    gc.disable()
-    _caxton.serve(_EXPORT_STATE, _answer)
-    return b"connected"
-
-
-def _answer(data: bytes) -> bytes:
-    request = json.loads(data)
-    if request["kind"] == "show":
-        text = _ValueText(request["lengthMax"])
-        shown = text.of(_kept[request["index"]])
-        return f"{text.is_cut:d}{shown}".encode("utf-8", "backslashreplace")
-    return json.dumps(_list() if request["kind"] == "list" else _evaluate(request)).encode()
-
-
-def _list() -> list[tuple[str, str]]:
-    """Leaves out imported names, and functions and classes that are as the top level has made them."""
-    initial = sys.modules["caxton.upgrade.initial"]
-    found = []
-    for variable in initial.current_variables():
-        value = variable.get()
-        is_code = issubclass(type(value), (type, FunctionType)) or type(value).__module__ in ("typing", "types", "functools")
-        is_code &= type(value) is not SimpleNamespace
-        is_declaration = value is variable.initial and (is_code or variable.origin is not None)
-        if value is not initial.ABSENT and not is_declaration and variable not in initial.parked:
-            found.append((variable.name, variable.file, value))
-    _kept[:] = [value for _, _, value in found]
-    counts = Counter(name for name, _, _ in found)
-    return [(name if counts[name] == 1 else f"{file}:{name}", file) for name, file, _ in found]
-
-
-class _Actor:
-    def __init__(self, request: dict[str, str], files: dict[str, dict[str, Any]]) -> None:
-        self.address = request["address"]
-        self.key = request["key"]
-        # The host refuses changes.
-        self.state = sys.modules["caxton.context"].State(SimpleNamespace(failed=False))
-        self._files = files
-
-    @property
-    def variables(self) -> dict[str, Any]:
-        files = self._files.items()
-        return {f"{path}:{name}": value for path, values in files for name, value in values.items() if name[:2] != "__"}
-
-
-def _evaluate(request: dict[str, str]) -> bool | str:
-    """Returns whether the value is true, or a text if the expression is not valid."""
-    try:
-        code = compile(request["expression"].strip(), "<expression>", "eval", dont_inherit=True)
-    except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
-        return f"{type(error).__name__}: {getattr(error, 'msg', error)}"
-    files = {path: vars(file.module) for path, file in sys.modules["caxton.upgrade.files"].files.items()}
-    scope: dict[str, Any] = {}
-    ambiguous = set()
-    for values in files.values():
-        for name, value in values.items():
-            if name not in vars(builtins) and scope.setdefault(name, value) is not value:
-                ambiguous.add(name)
-    for name in ambiguous:
-        del scope[name]
-    scope.update(vars(sys.modules["caxton.runtime"]._agent), __actor__=_Actor(request, files))
-    try:
-        _kept[:] = [eval(code, scope)]
-    except NameError as error:
-        if error.name in ambiguous:
-            choices = [f'__actor__.variables["{path}:{error.name}"]' for path, values in files.items() if error.name in values]
-            error.add_note(f"(Several files have {error.name}: write {' or '.join(choices)})")
-        raise
-    return bool(_kept[0])
-
 
 class _Written(str):
     """JSON that is complete already."""
 
 
-class _ValueText:
-    """Writes a value as JSON. Uses the methods of built-in classes, so that no property, iterator or repr of the author runs."""
+class ValueText:
+    """Uses the methods of built-in classes, so that no property, iterator or repr of the author runs."""
 
     def __init__(self, length_max: int) -> None:
         self.is_cut = False
