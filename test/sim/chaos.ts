@@ -3,6 +3,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { Operator } from "./operator.ts";
+import type { Reverter } from "./reverter.ts";
 import type { SendStream } from "./send-stream.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import type { SimLog } from "./sim-log.ts";
@@ -26,6 +27,7 @@ export interface ChaosPorts {
   readonly sends: SendStream;
   readonly cluster: SimCluster;
   readonly operator: Operator;
+  readonly reverter: Reverter;
   /** Called when the servers have lost acknowledged frames. */
   tailLost(): void;
 }
@@ -45,6 +47,17 @@ export class Chaos {
     this.scheduleFault();
     this.scheduleRelease();
     this.scheduleDeclaration();
+    this.scheduleRevert();
+  }
+
+  private scheduleRevert(): void {
+    const { swarm, timeline, reverter } = this.ports;
+    if (!swarm.hasReverts) return;
+    timeline.after(swarm.loadMs / 60, () => {
+      if (this.hasEnded) return;
+      reverter.step();
+      this.scheduleRevert();
+    });
   }
 
   private scheduleRelease(): void {

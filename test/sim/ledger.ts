@@ -24,16 +24,13 @@ import {
 import { visitEntries } from "../../src/storage/frame-entries.ts";
 import type { FrameHeader, TurnFields } from "../../src/storage/frame-codec.ts";
 import type { EntryVisitor } from "../../src/storage/frame-entries.ts";
-import { hashAddress, partitionOf } from "../../src/actors/message/address.ts";
+import { agentOf, hashAddress, partitionOf } from "../../src/actors/message/address.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import { offsetOf, sequenceOf } from "../../src/actors/partition/state/turn-index.ts";
 import {
   EFFECT_AT_KIND,
-  EFFECT_AT_NUMBER,
-  EFFECT_AT_SHORT,
   EFFECT_EMIT,
-  EFFECT_KEYED_HEADER_BYTES,
   EFFECT_SHORT_REQUEST,
   EFFECT_TIMER_AT_DELAY,
   EFFECT_TIMER_AT_ID,
@@ -48,8 +45,9 @@ import { servedByNode } from "../../src/actors/message/served-by-node.ts";
 import type { Coverage } from "./coverage.ts";
 import { Doors } from "./doors.ts";
 import { promise } from "./failure.ts";
+import { type Noted, noteIn } from "./notes.ts";
 import { CANCEL, tokenOf } from "./plan.ts";
-import { NOTE_TOPIC } from "./script.ts";
+import { ReplacementBook } from "./replacement-book.ts";
 import type { Note } from "./script.ts";
 import { TimeBook } from "./time-book.ts";
 
@@ -65,6 +63,7 @@ interface Book {
   readonly actors: Map<string, ActorBook>;
   readonly times: TimeBook;
   readonly doors: Doors;
+  readonly replacements: ReplacementBook;
 }
 
 /** Numbers of turns, as the actor has counted them in its memory and in its key-value state. */
@@ -132,16 +131,20 @@ export class Ledger {
 
   constructor(ports: LedgerPorts) {
     this.ports = ports;
-    this.books = Array.from({ length: ports.partitions }, () => ({
-      frames: 0,
-      epoch: 0,
-      crc: 0,
-      sent: new Map(),
-      taken: new Map(),
-      actors: new Map(),
-      times: new TimeBook(),
-      doors: new Doors((id) => ports.revision(id)),
-    }));
+    this.books = Array.from({ length: ports.partitions }, () => {
+      const times = new TimeBook();
+      return {
+        frames: 0,
+        epoch: 0,
+        crc: 0,
+        sent: new Map(),
+        taken: new Map(),
+        actors: new Map(),
+        times,
+        doors: new Doors((id) => ports.revision(id)),
+        replacements: new ReplacementBook(times, ports.coverage),
+      };
+    });
   }
 
   /** Returns an empty ledger. The caller rebuilds it after the log end was lost. */
@@ -220,7 +223,16 @@ export class Ledger {
       moved: () => {
         coverage.hit("message moved");
       },
-      upgrade: ({ bytesLeft }, address) => {
+      upgrade: (fields, address, frame, _entry, from, to) => {
+        const { bytesLeft } = fields;
+        if (fields.isReplacement === true) {
+          const memory = book.replacements.add(fields, address, frame.subarray(from, to));
+          if (memory === undefined) return;
+          actorBook(book, address).possible = [memory];
+          // The actor numbers its messages from an earlier number again, as after a removal.
+          this.removed.add(agentOf(address));
+          return;
+        }
         coverage.hit(
           bytesLeft > 0 ? "exported state written in parts" : "actor went over to another version",
         );
@@ -402,6 +414,7 @@ export class Ledger {
     if (token.startsWith(CANCEL)) return true;
     if (this.retries > 0 && this.opened.has(token)) return true;
     if (this.repeated.has(token)) return true;
+    if (this.books.some(({ replacements }) => replacements.mayRecur(token))) return true;
     return this.repeated.has(rootOf(token)) && this.removed.has(agentOf(sender));
   }
 
@@ -553,23 +566,7 @@ function forgetMemory(
   }
 }
 
-interface Noted {
-  readonly note: Note;
-  readonly address: string;
-}
-
-function noteIn(frame: Buffer, at: number): string | undefined {
-  const topic = at + EFFECT_KEYED_HEADER_BYTES;
-  const value = topic + frame.readUInt16LE(at + EFFECT_AT_SHORT);
-  if (frame.toString("latin1", topic, value) !== NOTE_TOPIC) return undefined;
-  return frame.toString("utf8", value, value + frame.readUInt32LE(at + EFFECT_AT_NUMBER));
-}
-
 /** Returns the token of the client message that caused this message. */
 function rootOf(token: string): string {
   return token.split("+", 1)[0]!;
-}
-
-function agentOf(address: string): string {
-  return address.slice(0, address.lastIndexOf("/"));
 }

@@ -15,6 +15,7 @@ import { EXIT_LIVENESS, SimFailure, promise } from "./failure.ts";
 import { describe, isIdle } from "./idle.ts";
 import { Operator } from "./operator.ts";
 import { Outside } from "./outside.ts";
+import { Reverter } from "./reverter.ts";
 import type { ReadsAt } from "./sim-blobs.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import { SimLog } from "./sim-log.ts";
@@ -101,6 +102,7 @@ export class World {
     const { cluster } = this;
     this.chaos = new Chaos({
       ...{ ...parts("chaos"), log, sends, cluster, operator },
+      reverter: new Reverter({ ...parts("reverter"), at }),
       tailLost: () => {
         clients.tailLost(this.checks.tailLost());
       },
