@@ -85,6 +85,7 @@ def _handle(message: Message, ctx: Context) -> object:
 
 
 def _deliver(data):
+    standard.forget_seed()
     flags = data[4]
     if flags & (codes.REPLY | codes.FAILURE | codes.TIMER | codes.CANCEL):
         number = int.from_bytes(data[24:32], "little")

@@ -55,15 +55,17 @@ class _Handler(logging.Handler):
 
 
 class _Random(random.Random):
-    """Gets its seed with the first number that an actor draws. All actors start with a copy of one memory, so a seed from
-    the start would give them the same numbers.
+    """Gets a seed with the first number that it draws in each turn, until the program sets or reads its state. New actors,
+    forks and reverted actors start with a copy of a memory, so a seed in that memory would repeat its numbers.
     """
 
     _is_seeded = False
+    _keeps_seed = False
 
-    def seed(self, *arguments, **options):
+    def seed(self, a=None, version=2):
         self._is_seeded = True
-        super().seed(*arguments, **options)
+        self._keeps_seed = a is not None
+        super().seed(a, version)
 
     def random(self):
         note_draw()
@@ -80,18 +82,24 @@ class _Random(random.Random):
     def getstate(self):
         if not self._is_seeded:
             self.seed()
+        self._keeps_seed = True
         return super().getstate()
 
     def setstate(self, state):
-        self._is_seeded = True
+        self._is_seeded = self._keeps_seed = True
         super().setstate(state)
 
 
+def forget_seed() -> None:
+    """Called before each turn."""
+    _generator._is_seeded = _generator._keeps_seed
+
+
 def _replace_generator():
+    global _generator
     before = random._inst
-    generator = _Random()
-    generator._is_seeded = False
-    random._inst = generator
+    random._inst = _generator = generator = _Random()
+    forget_seed()
     for name, value in [*vars(random).items()]:
         if getattr(value, "__self__", None) is before:
             setattr(random, name, getattr(generator, name))
