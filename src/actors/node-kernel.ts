@@ -29,6 +29,8 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { positionIdentityOf } from "./log/node-identity.ts";
 import { type KernelData, NodeRuntime } from "./node-runtime.ts";
 import { Outputs } from "./outputs/outputs.ts";
+import type { Inspector } from "./past/inspector.ts";
+import { openInspector } from "./past/node-inspector.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
 
@@ -58,6 +60,7 @@ export class LocalKernel implements RunningKernel {
   readonly #upkeep: AgentUpkeep;
   readonly #rolloutDriver: RolloutDriver;
   readonly #subscriptions: Subscriptions;
+  readonly #inspector: Inspector;
   readonly #slowTurns: SlowTurns;
 
   constructor(options: KernelOptions, data: KernelData, agentLogs: AgentLog) {
@@ -105,6 +108,7 @@ export class LocalKernel implements RunningKernel {
     this.secrets = this.#runtime.secrets;
     this.actors = new ActorAdmin(registry, partitions, announcer);
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
+    this.#inspector = openInspector(options, data);
     this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
@@ -168,7 +172,7 @@ export class LocalKernel implements RunningKernel {
     this.#subscriptions.close();
     this.outputs.close();
     this.agentLogs.close();
-    await Promise.all([this.#builds.stop(), stopped]);
+    await Promise.all([this.#builds.stop(), this.#inspector.stop(), stopped]);
     await this.agentLogs.flush();
   }
 

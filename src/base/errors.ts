@@ -1,5 +1,6 @@
 import { AGENT_ERRORS } from "./error-codes/agent.ts";
 import { ARCHIVE_ERRORS } from "./error-codes/archive.ts";
+import { HISTORY_ERRORS } from "./error-codes/history.ts";
 import { NAMESPACE_ERRORS } from "./error-codes/namespace.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
 import { RELEASE_ERRORS } from "./error-codes/release.ts";
@@ -13,6 +14,7 @@ export const ERRORS = {
   ...AGENT_ERRORS,
   ...SCRIPT_ERRORS,
   ...RELEASE_ERRORS,
+  ...HISTORY_ERRORS,
   ...NAMESPACE_ERRORS,
   ...NODE_ERRORS,
   ...STORAGE_ERRORS,

@@ -70,6 +70,9 @@ export const UPGRADE_REPLACEMENT = 1;
 export const ACCEPTED_FIXED_BYTES = 16;
 export const TURN_FIXED_BYTES = 60;
 export const FAILURE_FIXED_BYTES = 28;
+/** Flag of a failed turn whose fixed part is followed by its `inputs`. */
+export const FAILURE_HAS_INPUTS = 1;
+export const FAILURE_INPUTS_BYTES = 20;
 export const MOVED_FIXED_BYTES = 8;
 export const SHA256_BYTES = 32;
 
@@ -158,6 +161,8 @@ export interface FailureFields {
   readonly atMs: number;
   readonly code: string;
   readonly reason: string;
+  /** The values with which a failed turn can be run again. Written from cluster version 6 on. */
+  readonly inputs?: { readonly nowMs: number; readonly sendNo: number; readonly seed: number };
 }
 
 const utf8 = new TextEncoder();
@@ -284,16 +289,23 @@ export class FrameWriter {
 
   private failure(
     kind: number,
-    { seq, messagePosition, attempts, atMs, code, reason }: FailureFields,
+    { seq, messagePosition, attempts, atMs, code, reason, inputs }: FailureFields,
   ): number {
     const text = utf8.encode(reason);
-    const at = this.entry(kind, 0, code.length, FAILURE_FIXED_BYTES + code.length + text.length);
+    const fixed = FAILURE_FIXED_BYTES + (inputs ? FAILURE_INPUTS_BYTES : 0);
+    const flags = inputs ? FAILURE_HAS_INPUTS : 0;
+    const at = this.entry(kind, flags, code.length, fixed + code.length + text.length);
     this.view.setFloat64(at, seq, true);
     this.view.setFloat64(at + 8, atMs, true);
     this.view.setUint32(at + 16, attempts, true);
     this.view.setFloat64(at + 20, messagePosition, true);
-    this.bytes.write(code, at + FAILURE_FIXED_BYTES, "latin1");
-    this.bytes.set(text, at + FAILURE_FIXED_BYTES + code.length);
+    if (inputs) {
+      this.view.setFloat64(at + 28, inputs.nowMs, true);
+      this.view.setFloat64(at + 36, inputs.sendNo, true);
+      this.view.setUint32(at + 44, inputs.seed, true);
+    }
+    this.bytes.write(code, at + fixed, "latin1");
+    this.bytes.set(text, at + fixed + code.length);
     return at - ENTRY_HEADER_BYTES;
   }
 

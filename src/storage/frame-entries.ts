@@ -14,6 +14,8 @@ import {
   ENTRY_TURN_FAILED,
   ENTRY_UPGRADE,
   FAILURE_FIXED_BYTES,
+  FAILURE_HAS_INPUTS,
+  FAILURE_INPUTS_BYTES,
   MOVED_FIXED_BYTES,
   SHA256_BYTES,
   TURN_FIXED_BYTES,
@@ -94,19 +96,43 @@ export const IGNORED_ENTRIES: EntryVisitor = {
 
 /** Calls the visitor for each entry, in order. The caller has checked the frame with `readFrameHeader`. */
 export function visitEntries(frame: Buffer, header: FrameHeader, visitor: EntryVisitor): void {
-  const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
-  let at = headerBytesOf(frame);
-  for (let i = 0; i < header.entryCount; i++) {
-    if (at + ENTRY_HEADER_BYTES > frame.length) throw corruptFrame("an entry is cut off");
-    const head = view.getUint32(at, true);
-    const bytes = view.getUint32(at + 4, true);
-    const body = at + ENTRY_HEADER_BYTES;
-    const end = body + bytes;
-    if (end > frame.length) throw corruptFrame("an entry is cut off");
-    visitEntry(frame, view, head, body, end, visitor);
-    at = end;
+  const entries = new EntryCursor(frame, header);
+  while (entries.next(visitor));
+}
+
+/** Visits the entries of a frame one at a time. The caller has checked the frame with `readFrameHeader`. */
+export class EntryCursor {
+  /** Offset of the next entry. */
+  offset: number;
+  readonly #frame: Buffer;
+  readonly #view: DataView;
+  #left: number;
+
+  constructor(frame: Buffer, { entryCount }: FrameHeader) {
+    this.offset = headerBytesOf(frame);
+    this.#frame = frame;
+    this.#view = new DataView(frame.buffer, frame.byteOffset, frame.length);
+    this.#left = entryCount;
   }
-  if (at !== frame.length) throw corruptFrame("bytes are left after its last entry");
+
+  /** Calls the visitor for the next entry. Returns false if there is none. */
+  next(visitor: EntryVisitor): boolean {
+    const at = this.offset;
+    const frame = this.#frame;
+    const view = this.#view;
+    if (this.#left === 0) {
+      if (at !== frame.length) throw corruptFrame("bytes are left after its last entry");
+      return false;
+    }
+    if (at + ENTRY_HEADER_BYTES > frame.length) throw corruptFrame("an entry is cut off");
+    const body = at + ENTRY_HEADER_BYTES;
+    const end = body + view.getUint32(at + 4, true);
+    if (end > frame.length) throw corruptFrame("an entry is cut off");
+    this.#left--;
+    this.offset = end;
+    visitEntry(frame, view, view.getUint32(at, true), body, end, visitor);
+    return true;
+  }
 }
 
 function visitEntry(
@@ -141,10 +167,10 @@ function visitEntry(
       );
       return;
     case ENTRY_TURN_FAILED:
-      visitor.turnFailed(readFailure(view, body, aux, end));
+      visitor.turnFailed(readFailure(view, body, head, end));
       return;
     case ENTRY_DEAD_LETTER:
-      visitor.deadLetter(readFailure(view, body, aux, end), body - ENTRY_HEADER_BYTES);
+      visitor.deadLetter(readFailure(view, body, head, end), body - ENTRY_HEADER_BYTES);
       return;
     case ENTRY_CRASH_MARKER:
       visitor.crashMarker(view.getFloat64(body, true), view.getUint32(body + 8, true));
@@ -198,8 +224,10 @@ function readTurn(view: DataView, body: number, flags: number, hasElapsed: boole
   };
 }
 
-function readFailure(view: DataView, body: number, codeBytes: number, end: number): FailureFields {
-  const codeAt = body + FAILURE_FIXED_BYTES;
+function readFailure(view: DataView, body: number, head: number, end: number): FailureFields {
+  const hasInputs = ((head >>> 8) & FAILURE_HAS_INPUTS) !== 0;
+  const codeBytes = head >>> 16;
+  const codeAt = body + FAILURE_FIXED_BYTES + (hasInputs ? FAILURE_INPUTS_BYTES : 0);
   const text = (from: number, to: number): string =>
     utf8Decoder.decode(new Uint8Array(view.buffer, view.byteOffset + from, to - from));
   return {
@@ -209,6 +237,13 @@ function readFailure(view: DataView, body: number, codeBytes: number, end: numbe
     messagePosition: view.getFloat64(body + 20, true),
     code: text(codeAt, codeAt + codeBytes),
     reason: text(codeAt + codeBytes, end),
+    ...(hasInputs && {
+      inputs: {
+        nowMs: view.getFloat64(body + 28, true),
+        sendNo: view.getFloat64(body + 36, true),
+        seed: view.getUint32(body + 44, true),
+      },
+    }),
   };
 }
 

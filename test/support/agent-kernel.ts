@@ -10,14 +10,17 @@ import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 
 export class AgentKernel {
   private readonly directory = mkdtempSync(join(tmpdir(), "caxton-agents-"));
-  private readonly config = loadConfig({
-    sets: [`storage.directory=${this.directory}`, "workers.count=1", "partitions.count=4"],
-  });
-  private storage!: Storage;
+  readonly config;
+  storage!: Storage;
   kernel!: RunningKernel;
 
-  static async start(): Promise<AgentKernel> {
-    const started = new AgentKernel();
+  private constructor(sets: readonly string[]) {
+    const own = [`storage.directory=${this.directory}`, "workers.count=1", "partitions.count=4"];
+    this.config = loadConfig({ sets: [...own, ...sets] });
+  }
+
+  static async start(sets: readonly string[] = []): Promise<AgentKernel> {
+    const started = new AgentKernel(sets);
     await started.up();
     return started;
   }
@@ -72,13 +75,14 @@ export class AgentKernel {
   }
 
   /** Resolves with the text of the reply, or with the code of the failure. */
-  async ask(actor: string, text = ""): Promise<string> {
+  async ask(actor: string, text = "", id?: string): Promise<string> {
     try {
       const { reply } = await this.kernel.messages.ask({
         receiver: `default/${actor}`,
         content: Buffer.from(text),
         contentType: "text/plain",
         timeoutMs: 20_000,
+        ...(id !== undefined && { id }),
       });
       return Buffer.from(reply.content).toString();
     } catch (error) {

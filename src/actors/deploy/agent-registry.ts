@@ -10,7 +10,6 @@
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
-import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { Control } from "../partition/control.ts";
@@ -27,7 +26,7 @@ import {
 } from "./agent-records.ts";
 import type { BuiltCode } from "./pipeline/build.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
-import { decodeDelta } from "../wasm/memory-delta.ts";
+import { ModuleCache } from "./module-cache.ts";
 import { blobsOfRevision, codeOf, RetiredRevisions } from "./retired-revisions.ts";
 import { templateKeyOfCode } from "./same-source.ts";
 
@@ -44,8 +43,6 @@ interface StoredAgent {
   readonly revision: number;
 }
 
-type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
-
 export interface NewVersion
   extends BuiltCode, Pick<AgentRevision, "version" | "manifest" | "lineage" | "sendsOutside"> {}
 
@@ -53,9 +50,7 @@ export class AgentRegistry {
   private readonly storage: Storage;
   private readonly agents = new Map<string, StoredAgent>();
   private readonly revisions = new Map<number, RevisionRecord>();
-  private readonly compiled = new Map<string, CompiledModule>();
-  /** Loaded modules. The key is the result of templateKeyOf. */
-  private readonly modules = new Map<string, LoadedModule>();
+  private readonly modules = new ModuleCache((sha256) => this.blob(sha256));
 
   readonly isShared: boolean;
   readonly retired: RetiredRevisions;
@@ -96,48 +91,13 @@ export class AgentRegistry {
   /** Loads the module of a revision. Returns false if another node has deleted the revision meanwhile. */
   private async tryLoad(record: RevisionRecord): Promise<boolean> {
     try {
-      await this.loadModule(record);
+      await this.modules.load(record);
       return true;
     } catch (error) {
       const stored = await this.storage.records.get(revisionKey(record.id));
       if (stored !== undefined) throw error;
       return false;
     }
-  }
-
-  private async loadModule(record: RevisionRecord): Promise<void> {
-    const { moduleSha256, templateSha256, sourceMapSha256, guestKind, globals, replayOnly } =
-      record;
-    const key = templateKeyOf(record);
-    if (this.modules.has(key)) return;
-    const { module, bytes } = await this.compiledModule(moduleSha256);
-    const template =
-      templateSha256 === undefined
-        ? undefined
-        : decodeDelta(await this.blob(templateSha256), moduleSha256);
-    const sourceMap =
-      sourceMapSha256 === undefined
-        ? undefined
-        : Buffer.from(await this.blob(sourceMapSha256)).toString();
-    const library = record.library && shared(await this.blob(record.library.sha256));
-    const loaded = { module, bytes, guestKind, globals, replayOnly, template, sourceMap, library };
-    this.modules.set(key, loaded);
-  }
-
-  /**
-   * Returns the compiled module with this hash, from a cache if possible. Several agents can share a module: agents in
-   * TypeScript run in the same interpreter and differ only in their initial memory.
-   */
-  private async compiledModule(sha256: string): Promise<CompiledModule> {
-    let compiled = this.compiled.get(sha256);
-    if (compiled === undefined) {
-      const stored = await this.blob(sha256);
-      const bytes = shared(stored);
-      // Compiles the module on other threads, because a large module takes seconds.
-      compiled = { module: await WebAssembly.compile(Uint8Array.from(stored)), bytes };
-      this.compiled.set(sha256, compiled);
-    }
-    return compiled;
   }
 
   async blob(sha256: string): Promise<Uint8Array> {
@@ -189,7 +149,7 @@ export class AgentRegistry {
   }
 
   allModules(): ReadonlyMap<string, LoadedModule> {
-    return this.modules;
+    return this.modules.all;
   }
 
   /**
@@ -238,10 +198,7 @@ export class AgentRegistry {
       this.revisions.delete(id);
       await this.endDeployment(id);
     }
-    const templates = new Set(this.allRevisions().map(templateKeyOf));
-    const modules = new Set(this.allRevisions().map(({ moduleSha256 }) => moduleSha256));
-    for (const key of this.modules.keys()) if (!templates.has(key)) this.modules.delete(key);
-    for (const key of this.compiled.keys()) if (!modules.has(key)) this.compiled.delete(key);
+    this.modules.keepOnly(this.allRevisions());
     for (const sha256 of this.blobs()) blobs.delete(sha256);
     // Another node may have stored the same blob for its next revision. A cluster leaves the blobs to BlobSweep.
     for (const sha256 of this.isShared ? [] : blobs) await this.storage.blobs.delete(sha256);
@@ -273,9 +230,7 @@ export class AgentRegistry {
 
   /** Returns the loaded module with this key, which is a result of templateKeyOf. */
   module(key: string): LoadedModule {
-    const module = this.modules.get(key);
-    invariant(module !== undefined, `module ${key} is loaded`);
-    return module;
+    return this.modules.get(key);
   }
 
   /** Returns the names of agents whose turns are not logged. */
@@ -330,7 +285,7 @@ export class AgentRegistry {
       // Nodes of earlier releases take ids without a reservation.
       const written = await records.put(revisionKey(record.id), writeRevision(record), 0);
       if (written.kind === "written") {
-        await this.loadModule(record);
+        await this.modules.load(record);
         this.revisions.set(record.id, record);
         return record;
       }
@@ -387,11 +342,4 @@ export function revisionKey(id: number): string {
 
 export function conflict(name: string): CaxtonError {
   return new CaxtonError("AGENT_CONFLICT", `${name} was changed by somebody else meanwhile.`);
-}
-
-/** Returns a copy that all threads share. */
-function shared(bytes: Uint8Array): Uint8Array {
-  const copy = new Uint8Array(new SharedArrayBuffer(bytes.length));
-  copy.set(bytes);
-  return copy;
 }

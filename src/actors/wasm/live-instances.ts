@@ -107,6 +107,15 @@ export class LiveInstances {
     this.garbageBytes += instance.countedBytes;
   }
 
+  /** Drops the actor's memory, and keeps its instance for another actor. */
+  recycle(actor: Actor): void {
+    const instance = actor.live as WasmInstance | undefined;
+    this.drop(actor);
+    if (instance !== undefined && this.pool.give(instance.loaded, instance)) {
+      this.garbageBytes -= instance.countedBytes;
+    }
+  }
+
   /** Called after buffers of this size were dropped. */
   dropped(bytes: number): void {
     this.garbageBytes += bytes;
@@ -185,11 +194,8 @@ export class LiveInstances {
       return false;
     }
     this.ports.leaving(actor);
-    this.drop(actor);
-    const { loaded } = instance;
-    if (isPooled(loaded) && this.pool.give(loaded, instance)) {
-      this.garbageBytes -= instance.countedBytes;
-    }
+    if (isPooled(instance.loaded)) this.recycle(actor);
+    else this.drop(actor);
     return true;
   }
 }

@@ -95,10 +95,10 @@ export interface ExecutorOptions {
 }
 
 export class WasmExecutor implements TurnExecutor {
-  private readonly batch: TurnBatch;
+  readonly batch: TurnBatch;
   private readonly clock: Clock;
   private readonly host: ExecutorHost;
-  private readonly turn: TurnContext;
+  readonly turn: TurnContext;
   private readonly imports = new Map<GuestKind, WebAssembly.Imports>();
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
@@ -283,7 +283,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   /** Returns the actor's instance for a turn of this revision. */
-  private instanceOf(actor: Actor, revision: AgentRevision): WasmInstance {
+  instanceOf(actor: Actor, revision: AgentRevision): WasmInstance {
     const live = actor.live as WasmInstance | undefined;
     if (live === undefined) return this.create(actor, revision);
     if (live.checkedRevision === revision.id || revision.replayOnly) return live;
@@ -515,6 +515,12 @@ export class WasmExecutor implements TurnExecutor {
 
   drop(actor: Actor): void {
     this.liveInstances.drop(actor);
+  }
+
+  /** Ends the replay of an actor, and keeps its instance for another one. No turn may have failed in it. */
+  recycle(actor: Actor): void {
+    this.replays.delete(actor);
+    this.liveInstances.recycle(actor);
   }
 
   sweep(): void {

@@ -4,25 +4,14 @@
  * as the original turns.
  */
 import type { FrameRange } from "../../storage/index.ts";
-import {
-  isDeadLetter,
-  readTurnEntry,
-  readUpgradeEntry,
-  REPLAYED_ENTRY_BYTES,
-} from "../../storage/frame-entries.ts";
 import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
-import { logPosition, offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
-import { replayReplacement } from "../partition/replacement/replacement.ts";
+import { logPosition, sequenceOf } from "../partition/state/turn-index.ts";
+import { EntryReplay, rangesOfTurn } from "./entry-replay.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
-import type {
-  ReplayResult,
-  ReplayTurn,
-  TurnExecutor,
-  ReplayBase,
-} from "../partition/turns/turn-batch.ts";
+import type { ReplayResult, TurnExecutor, ReplayBase } from "../partition/turns/turn-batch.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 
 /** Maximum number of turns of one actor that are read at once, and the approximate maximum of their total size. */
@@ -58,8 +47,7 @@ export interface ReplayPorts {
 
 interface RunningJob extends ReplayJob {
   readonly startMs: number;
-  /** Parts of an exported state that were read, until the last one follows. */
-  stateParts: Buffer[];
+  readonly entries: EntryReplay;
 }
 
 interface Restored {
@@ -176,8 +164,9 @@ export class Replayer {
       if (parked === undefined && job === undefined) break;
       this.running++;
       parked?.goOn();
-      if (job !== undefined)
-        this.start({ ...job, startMs: this.ports.monotonicMs(), stateParts: [] });
+      if (job === undefined) continue;
+      const entries = new EntryReplay(this.ports.executor, job.actor, job.processor.state.idPrefix);
+      this.start({ ...job, startMs: this.ports.monotonicMs(), entries });
     }
     this.isStarting = false;
   }
@@ -258,9 +247,8 @@ export class Replayer {
     const { job, pieces, numbers, to } = chunk;
     while (chunk.at < pieces.length) {
       const { sequence, offset } = chunk.ranges[chunk.at]!;
-      const { flags } = job.actor;
-      if (flags !== undefined) flags.replayedPosition = logPosition(sequence, offset);
-      const result = this.runEntry(job, pieces[chunk.at]!, pieces[chunk.at + 1]!);
+      const position = logPosition(sequence, offset);
+      const result = job.entries.run(position, pieces[chunk.at]!, pieces[chunk.at + 1]!);
       if (result.kind !== "ok") {
         this.finish(job, result);
         return;
@@ -275,25 +263,6 @@ export class Replayer {
       }
     }
     this.readChunk(job, numbers, to);
-  }
-
-  private runEntry(job: RunningJob, entry: Buffer, content: Buffer): ReplayResult {
-    const { actor } = job;
-    const { executor } = this.ports;
-    if (isDeadLetter(entry)) {
-      executor.replayCancel(actor, content);
-      return { kind: "ok" };
-    }
-    const upgrade = readUpgradeEntry(entry);
-    if (upgrade === undefined) return executor.replay(actor, turnOf(entry, content));
-    if (upgrade.offset === 0) job.stateParts = [];
-    // Copies the part, because its frame may be dropped before the next part is read.
-    job.stateParts.push(Buffer.from(content));
-    if (upgrade.bytesLeft > 0) return OK;
-    const logged = { ...upgrade, state: Buffer.concat(job.stateParts.splice(0)) };
-    return upgrade.isReplacement === true
-      ? replayReplacement(executor, actor, job.processor.state.idPrefix, logged)
-      : executor.replayImport(actor, logged);
   }
 
   /**
@@ -346,11 +315,11 @@ function rangesOf(
   let side: number | undefined;
   let to = from;
   for (let bytes = 0; to < most && bytes < CHUNK_BYTES; to++) {
-    const { turn, message, messageBytes } = turns.turn(numbers[to]!);
-    const own = sideOf(sequenceOf(turn), sequenceOf(message), window);
+    const turn = turns.turn(numbers[to]!);
+    const own = sideOf(sequenceOf(turn.turn), sequenceOf(turn.message), window);
     if (own !== (side ??= own)) break;
-    ranges.push(rangeAt(turn, REPLAYED_ENTRY_BYTES), rangeAt(message, messageBytes));
-    bytes += messageBytes;
+    ranges.push(...rangesOfTurn(turn));
+    bytes += turn.messageBytes;
   }
   return { ranges, to };
 }
@@ -362,13 +331,4 @@ function rangesOf(
 function sideOf(turn: number, message: number, { first, end }: FrameSpan): -1 | 0 | 1 {
   if (turn >= end) return 1;
   return message < first ? -1 : 0;
-}
-
-function rangeAt(position: number, length: number): FrameRange {
-  return { sequence: sequenceOf(position), offset: offsetOf(position), length };
-}
-
-function turnOf(entry: Buffer, message: Buffer): ReplayTurn {
-  const fields = readTurnEntry(entry);
-  return { ...fields, seq: fields.consumedSeq, message };
 }

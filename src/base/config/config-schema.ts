@@ -8,6 +8,7 @@ import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
 import { type NatsConfig, natsSchema, type StorageEngine } from "./config-nats.ts";
 import { type RatesConfig, ratesSchema } from "./config-rates.ts";
+import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { count, filePath } from "./setting-types.ts";
 
@@ -229,82 +230,13 @@ const limitsSchema = z
       16_000,
       "Live actors in the process. Beyond it idle actors are unloaded, and restored when needed. Stay well below half of the system's vm.max_map_count.",
     ),
+    historyJobsMax: count(1, 64, 4, "Requests that rebuild past moments of actors at once."),
     askChainMax: count(1, 1000, 32, "Depth of nested asks."),
     crashesPerMessageMax: count(
       1,
       100,
       3,
       "Crashes of the process during a message's turn before the message becomes a dead letter.",
-    ),
-  })
-  .prefault({});
-
-const snapshotsSchema = z
-  .strictObject({
-    turnsMax: count(
-      100,
-      1_000_000_000,
-      100_000,
-      "Turns of a partition before its next checkpoint.",
-    ),
-    logBytesMax: z
-      .int()
-      .min(64 * KIB)
-      .max(1024 * GIB)
-      .optional()
-      .meta({
-        description: "Bytes of a partition's log before its next checkpoint.",
-        defaultText:
-          "67108864, or a quarter of the partition's share of storage.sizeBytesMax if that is less",
-      }),
-    intervalMs: count(
-      100,
-      86_400_000,
-      60_000,
-      "Time between checkpoints of a partition that has changed.",
-    ),
-    idleMs: count(
-      1000,
-      86_400_000,
-      300_000,
-      "Time without messages after which an actor is unloaded. It is restored from its image when needed.",
-    ),
-  })
-  .prefault({});
-
-const retentionSchema = z
-  .strictObject({
-    logMs: count(
-      0,
-      365 * DAY_MS,
-      DAY_MS,
-      "Default of `spec.history.keepMs`. Past turns, message traces, state histories and resumed subscriptions reach back for the longest time that an agent asks for, or less if space is short.",
-      RELOADABLE,
-    ),
-    logBytesMax: z
-      .int()
-      .min(0)
-      .max(Number.MAX_SAFE_INTEGER)
-      .optional()
-      .meta({
-        description:
-          "Size of the history of this node's partitions: frames, checkpoints, images and replaced versions. The frames are read at each start.",
-        ...RELOADABLE,
-        defaultText: "536870912, or a quarter of storage.sizeBytesMax if that is less",
-      }),
-    agentLogFileBytesMax: count(
-      0,
-      GIB,
-      512 * KIB,
-      "Size of one agent's log lines on disk. After a restart the newest limits.agentLogBytesMax of them are available again. 0 keeps none; otherwise at least 131072.",
-    ).refine((bytes) => bytes === 0 || bytes >= 128 * KIB, {
-      error: "must be 0 or at least 131072",
-    }),
-    agentLogFilesBytesMax: count(
-      MIB,
-      1024 * GIB,
-      256 * MIB,
-      "Size of all agents' log lines on disk. Beyond it the lines of the agent with the oldest last line are deleted.",
     ),
   })
   .prefault({});

@@ -113,12 +113,19 @@ export class PartitionRecovery implements EntryVisitor {
   /** Applies the next frame. The caller may reuse the frame's buffer afterwards. */
   apply(sequence: number, frame: Buffer): void {
     const header = readFrameHeader(frame);
+    if (!this.beginFrame(sequence, frame, header)) return;
+    visitEntries(frame, header, this);
+    this.endFrame();
+  }
+
+  /** Returns false if the frame is superseded. Otherwise the caller applies its entries, and then calls `endFrame`. */
+  beginFrame(sequence: number, frame: Buffer, header: FrameHeader): boolean {
     refuseFrame2(frame);
     const isValid = this.checkPlace(sequence, header);
     this.epoch = header.epoch;
     this.lastFrameNo = sequence;
     this.base.logBytes += frame.length;
-    if (!isValid) return;
+    if (!isValid) return false;
     this.lastCrc = header.payloadCrc;
     this.checkpointFrameNo = header.checkpointFrameNo;
     const { time } = this.state;
@@ -126,7 +133,10 @@ export class PartitionRecovery implements EntryVisitor {
     if ((header.flags & FRAME_FLAG_EPOCH) !== 0) time.pausedMs += elapsedMs - time.elapsedMs;
     // Log entries without a time of their own get the time of their frame, which is slightly later.
     Object.assign(time, { elapsedMs, wallMs, entryMs: elapsedMs });
-    visitEntries(frame, header, this);
+    return true;
+  }
+
+  endFrame(): void {
     // Most of these messages are consumed in the next frame. `finish` gives the others buffers of their own.
     for (const message of this.ofFrame) if (!message.consumed) message.evacuate(copyOf);
     this.ofFrame = [];
@@ -195,7 +205,7 @@ export class PartitionRecovery implements EntryVisitor {
     return logPosition(this.lastFrameNo, offset);
   }
 
-  private take(seq: number): Located {
+  protected take(seq: number): Located {
     const located = this.located.get(seq);
     invariant(located !== undefined, `message ${String(seq)} of the log was accepted`);
     return located;

@@ -137,6 +137,16 @@ export class TurnIndex {
     return numbers.subarray(first);
   }
 
+  /** Returns those of `numbers()` that follow the turn `after`. Takes time only for these. */
+  since(after: number): number[] {
+    const numbers: number[] = [];
+    const end = Math.max(after, this.base);
+    for (let number = this.newest; number > end; number = this.log.previousOf(number)) {
+      numbers.push(number);
+    }
+    return numbers.toReversed();
+  }
+
   turn(number: number): IndexedTurn {
     const { log } = this;
     return {

@@ -1,4 +1,6 @@
-/** Describes failed turns for the agent's log. */
+/** Describes failed turns for the agent's log and for the partition's. */
+import { HISTORY_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import type { FailureFields } from "../../../storage/frame-codec.ts";
 import type { TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
@@ -6,6 +8,21 @@ import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 interface FailedAttempt extends TurnFailure {
   readonly attempts: number;
   readonly isLast: boolean;
+}
+
+/** Returns the values that the turn has read, if the cluster version allows to log them. */
+export function inputsOfTurn(
+  batch: TurnBatch,
+  i: number,
+  clusterVersion: number,
+): Pick<FailureFields, "inputs"> {
+  if (clusterVersion < HISTORY_CLUSTER_VERSION) return {};
+  const {
+    nowMs = batch.nowMs,
+    sendNo = batch.sendNoBase[i]!,
+    seed = batch.seeds[i]!,
+  } = batch.long[i] ?? {};
+  return { inputs: { nowMs, sendNo, seed } };
 }
 
 export function describeFailedTurn(batch: TurnBatch, i: number, failed: FailedAttempt): string {

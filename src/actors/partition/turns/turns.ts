@@ -11,8 +11,9 @@
 import { copyOf } from "../../../base/bytes.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MOVED_OVERHEAD_BYTES, TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
+import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
-import type { SendCounter, TurnBatch } from "./turn-batch.ts";
+import type { SendCounter, TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
@@ -20,7 +21,7 @@ import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
 import { shortReason } from "../state/availability.ts";
 import { IDLE, READY, RECOVERING, backOffMs } from "../state/actor.ts";
 import type { Actor, Handler } from "../state/actor.ts";
-import { describeFailedTurn } from "./failed-turn.ts";
+import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { LongTurns } from "./long-turns.ts";
@@ -435,7 +436,8 @@ export class Turns {
     const text = describeFailedTurn(batch, i, { ...failure, attempts, isLast });
     const level = code === "AGENT_REFUSED" ? LOG_WARN : LOG_ERROR;
     batch.logs.push({ actor, level, text, turn: i });
-    this.fail(actor, message, code, shortReason(reason), isLast);
+    const inputs = inputsOfTurn(batch, i, this.state.clusterVersion);
+    this.fail(actor, message, { code, reason: shortReason(reason), ...inputs }, isLast);
     if (!hasFlags(actor.agent)) return;
     const usage = { kind: "flag-usage", address: actor.address, fuel: batch.fuel[i]! } as const;
     if (actor.agent.isEphemeral) countUsage(actor, usage);
@@ -446,10 +448,10 @@ export class Turns {
   private fail(
     actor: Actor,
     message: PendingMessage,
-    code: ErrorCode,
-    reason: string,
+    turn: TurnFailure & Pick<FailureFields, "inputs">,
     isLast: boolean,
   ): void {
+    const { code, reason } = turn;
     const { clock } = this.host;
     const attempts = message.attempts + 1;
     const delayMs = backOffMs(actor, attempts);
@@ -458,7 +460,7 @@ export class Turns {
     this.whenWritable(actor, () => {
       if (!actor.agent.isEphemeral) {
         const { seq, logPosition } = message;
-        const failure = { seq, messagePosition: logPosition, attempts, code, reason };
+        const failure = { seq, messagePosition: logPosition, attempts, ...turn };
         this.frames.writer.turnFailed({ ...failure, atMs: clock.nowMs() + delayMs });
       }
       this.state.turnFailed(actor, message, attempts);

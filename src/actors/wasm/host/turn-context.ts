@@ -118,6 +118,10 @@ export class TurnContext {
    * skips limits that depend on data which is not replayed.
    */
   replayState: Map<string, Buffer> | undefined;
+  /** True if replays are shown to people. They then keep their log lines, and count the fuel of host calls. */
+  isInspecting = false;
+  /** Fuel of host calls that the original turn was charged, and its replay is not. Only counted while inspecting. */
+  unchargedFuel = 0;
   /** The part of an exported state that the importing runtime has not read yet. Undefined outside of an import. */
   carried: Buffer | undefined;
   /** False while a module is initialised. The module then belongs to no actor and can't use state or effects. */
@@ -165,7 +169,7 @@ export class TurnContext {
     handlers: ReadonlyMap<number, Handler> = actor.handlers,
   ): void {
     this.hasMessage = true;
-    this.debt = 0;
+    this.debt = this.unchargedFuel = 0;
     this.openHandlers = handlers;
     this.acting = undefined;
     if (this.repliers.size > 0) this.repliers.clear();
@@ -269,12 +273,18 @@ export class TurnContext {
 
   /** Charges the guest fuel for work of the host, so that a turn's fuel also limits the time of its host calls. */
   charge(fuel: number): void {
-    if (this.replayState !== undefined) return;
+    if (this.isSilent) return;
     this.debt += fuel;
     if (this.debt < DEBT_MAX) return;
     const { debt } = this;
     this.debt = 0;
-    this.memory.spend?.(debt);
+    if (this.replayState === undefined) this.memory.spend?.(debt);
+    else this.unchargedFuel += debt;
+  }
+
+  /** Whether the turn is replayed only for the actor's memory. */
+  private get isSilent(): boolean {
+    return this.replayState !== undefined && !this.isInspecting;
   }
 
   /** Checks that the bytes [ptr, ptr+len) are inside guest memory, and returns `ptr` as an unsigned number. Traps otherwise. */
@@ -366,7 +376,7 @@ export class TurnContext {
   /** Returns undefined if the turn's log lines are not kept. */
   private logText(ptr: number, len: number, what: string): string | undefined {
     const start = this.range(ptr, len, what);
-    if (!this.hasMessage || this.replayState !== undefined || this.logLinesLeft < 0) return;
+    if (!this.hasMessage || this.isSilent || this.logLinesLeft < 0) return;
     const end = start + Math.min(len >>> 0, LOG_BYTES_MAX);
     this.charge((end - start) * HOST_FUEL.logByte);
     return this.memory.bytes.toString("utf8", start, end);

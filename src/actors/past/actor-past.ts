@@ -1,0 +1,131 @@
+/** One actor at a past moment. It can move forward through the actor's history, but not back. */
+import { invariant } from "../../base/assert.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { plainAddress } from "../message/address.ts";
+import type { Actor, PendingTimer } from "../partition/state/actor.ts";
+import type { PartitionState } from "../partition/state/partition-state.ts";
+import type { WasmInstance } from "../wasm/instance.ts";
+import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
+import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
+import type { LoggedStep } from "./steps.ts";
+
+export interface HistoryReach {
+  /** Time of the oldest moment that can be shown. */
+  readonly timeMs: number;
+}
+
+/** An actor between two turns, as plain data. */
+export interface ActorSnapshot {
+  readonly address: string;
+  readonly turn: number;
+  readonly timeMs: number;
+  readonly revision: number;
+  /** Bytes of `TurnExecutor.image`. Undefined if only a replay can restore the memory. */
+  readonly memory: Uint8Array | undefined;
+  readonly state: ReadonlyMap<string, Uint8Array>;
+  /** `leftMs` is Infinity for an interval whose tick is not handled yet. */
+  readonly timers: readonly (Pick<PendingTimer, "id" | "rootSeq" | "everyMs"> & {
+    readonly leftMs: number;
+    readonly payload: Uint8Array;
+  })[];
+  /** Whether the actor has open handlers, or other work that the snapshot lacks. */
+  readonly isBusy: boolean;
+}
+
+export class ActorPast {
+  /** The escaped address. */
+  readonly address: string;
+  readonly reach: HistoryReach;
+  /** The entry that has just been applied. Undefined if the moment was not chosen by an entry of the actor. */
+  step: LoggedStep | undefined;
+  readonly #cursor: PartitionCursor;
+  readonly #ports: MemoryPorts;
+  readonly #memory: PastMemory;
+
+  constructor(address: string, reach: HistoryReach, cursor: PartitionCursor, ports: MemoryPorts) {
+    this.address = address;
+    this.reach = reach;
+    this.#cursor = cursor;
+    this.#ports = ports;
+    this.#memory = new PastMemory(ports, cursor);
+  }
+
+  /** The state of the whole partition at this moment. The caller must not change it. */
+  get partition(): PartitionState {
+    return this.#cursor.state;
+  }
+
+  /** Undefined if the actor does not exist at this moment. May be another object after `next`. */
+  get actor(): Actor | undefined {
+    return this.partition.actorByAddress(this.address);
+  }
+
+  /** Number of the actor's newest turn. Turns are numbered from 1; resets and upgrades don't change the count. */
+  get turn(): number {
+    return this.actor?.turnsTotal ?? 0;
+  }
+
+  get timeMs(): number {
+    return this.#cursor.timeMs;
+  }
+
+  /** Place in the partition's log. `Past.open` can return to it. */
+  get position(): number {
+    return this.#cursor.position;
+  }
+
+  /**
+   * Moves to the actor's next step, or to the next one that `isWanted` accepts. Runs no guest code. Returns undefined at the
+   * limit or at the end of the log.
+   */
+  async next(
+    limit: CursorLimit = {},
+    isWanted?: (step: LoggedStep) => boolean,
+  ): Promise<LoggedStep | undefined> {
+    return (this.step = await this.#cursor.advance(limit, this.address, isWanted));
+  }
+
+  /** Runs the present step again, which must be a turn or a failed turn. */
+  rerun(): Promise<Rerun> {
+    const { step } = this;
+    if (step?.kind === "failed") return this.#memory.rerunFailed(this.existing(), step);
+    invariant(step?.kind === "turn", "the step is a turn");
+    return this.#memory.rerunNewest(this.existing());
+  }
+
+  /** Returns the actor's instance at this moment. Later turns run in it, so the caller must not change it. */
+  memory(): Promise<WasmInstance> {
+    return this.#memory.load(this.existing());
+  }
+
+  async snapshot(): Promise<ActorSnapshot> {
+    await this.memory();
+    const actor = this.existing();
+    const { address, turn, timeMs, partition } = this;
+    const memory = this.#ports.executor.image(actor);
+    return {
+      ...{ address, turn, timeMs, revision: actor.revision.id, isBusy: actor.isBusy },
+      memory: memory && Uint8Array.from(memory),
+      // Copies the bytes, because a view would be sent to another thread with its whole frame.
+      state: new Map([...actor.state].map(([key, value]) => [key, Uint8Array.from(value)])),
+      timers: [...actor.timers.values()].map(({ id, rootSeq, everyMs, dueMs, payload }) => ({
+        ...{ id, rootSeq, everyMs, payload: Uint8Array.from(payload) },
+        leftMs: Math.max(0, dueMs - partition.time.elapsedMs),
+      })),
+    };
+  }
+
+  /** Returns the actor, or throws ACTOR_NOT_FOUND. */
+  existing(): Actor {
+    const { actor, address } = this;
+    if (actor !== undefined) return actor;
+    const text = `There is no actor ${plainAddress(address)} at that point.`;
+    throw new CaxtonError("ACTOR_NOT_FOUND", text);
+  }
+
+  /** Frees the memory, and ends the scan of the log. */
+  async close(): Promise<void> {
+    this.#memory.release();
+    await this.#cursor.close();
+  }
+}

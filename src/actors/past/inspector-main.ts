@@ -1,0 +1,34 @@
+/** Entry point of the thread on which past moments are rebuilt. */
+import { setPriority } from "node:os";
+import { platform } from "node:process";
+import { parentPort, workerData } from "node:worker_threads";
+import { invariant } from "../../base/assert.ts";
+import type { InspectorStart } from "./inspector.ts";
+import { type JobName, JOBS } from "./jobs.ts";
+import { PastCode } from "./past-code.ts";
+import { Past } from "./past.ts";
+import { remoteSource } from "./remote-source.ts";
+import type { HistoryBounds } from "./seek.ts";
+import { ThreadCalls } from "./thread-calls.ts";
+
+/** Number of modules from which the next job loads its own, so that old ones are freed. */
+const MODULES_MAX = 8;
+
+invariant(parentPort !== null, "this file runs in a worker thread");
+// Requests, turns and writes to the disk run first. On Linux, this sets the priority of this thread alone.
+if (platform === "linux") setPriority(15);
+const start = workerData as InspectorStart;
+const main = new ThreadCalls(parentPort, { run });
+const source = remoteSource(main);
+const bounds = (address: string): Promise<HistoryBounds> => main.call("bounds", address);
+let code = new PastCode(source);
+
+async function* run(name: JobName, request: never, signal: AbortSignal): AsyncGenerator {
+  if (code.modules.all.size >= MODULES_MAX) code = new PastCode(source);
+  const past = new Past({ ...start, source, code, bounds, signal });
+  try {
+    yield* JOBS[name](past, request);
+  } finally {
+    await past.close();
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * The main thread's side of the thread on which past moments are rebuilt. The thread starts with the first job, and ends when
+ * it has been idle for a while. If it crashes, its jobs fail and the node continues.
+ */
+import { Worker } from "node:worker_threads";
+import { entryFile } from "../../base/assets.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/scheduler.ts";
+import { GUEST_STACK_MEGABYTES } from "../wasm/rewrite/bounds.ts";
+import type { JobItem, JobName, JobRequest } from "./jobs.ts";
+import type { PastPorts } from "./past.ts";
+import { servedSource } from "./remote-source.ts";
+import { ThreadCalls } from "./thread-calls.ts";
+
+const IDLE_MS = 60_000;
+const RETRY_AFTER_MS = 1000;
+
+export type InspectorStart = Pick<PastPorts, "partitions" | "incarnation" | "eventKey" | "limits">;
+
+export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
+  readonly start: InspectorStart;
+  readonly scheduler: Scheduler;
+}
+
+export class Inspector {
+  readonly #ports: InspectorPorts;
+  #thread: { readonly worker: Worker; readonly calls: ThreadCalls } | undefined;
+  #jobs = 0;
+  #cancelEnd = (): void => undefined;
+
+  constructor(ports: InspectorPorts) {
+    this.#ports = ports;
+  }
+
+  /** Runs a job of jobs.ts. It ends when the caller stops reading, or when the signal aborts. */
+  async *run<N extends JobName>(
+    name: N,
+    request: JobRequest<N>,
+    signal?: AbortSignal,
+  ): AsyncGenerator<JobItem<N>, undefined> {
+    const { historyJobsMax } = this.#ports.start.limits;
+    if (this.#jobs >= historyJobsMax) {
+      const text = `${historyJobsMax} requests read the history already (limits.historyJobsMax).`;
+      throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
+    }
+    const { calls } = (this.#thread ??= this.#startThread());
+    this.#cancelEnd();
+    this.#jobs++;
+    try {
+      yield* calls.iterate<JobItem<N>>("run", [name, request], signal);
+    } finally {
+      if (--this.#jobs === 0) this.#endLater();
+    }
+  }
+
+  #endLater(): void {
+    if (this.#thread === undefined) return;
+    this.#cancelEnd = this.#ports.scheduler.after(IDLE_MS, () => void this.stop());
+  }
+
+  /** Returns the first item of a job. */
+  async first<N extends JobName>(
+    name: N,
+    request: JobRequest<N>,
+    signal?: AbortSignal,
+  ): Promise<JobItem<N>> {
+    for await (const item of this.run(name, request, signal)) return item;
+    throw new Error(`The job ${name} has ended without an item.`);
+  }
+
+  async stop(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = undefined;
+    this.#cancelEnd();
+    thread?.calls.fail(new CaxtonError("NOT_READY", "The node is stopping."));
+    await thread?.worker.terminate();
+  }
+
+  #startThread(): { worker: Worker; calls: ThreadCalls } {
+    const { start, source } = this.#ports;
+    const worker = new Worker(entryFile("inspector"), {
+      workerData: start,
+      name: "caxton-inspector",
+      resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },
+    });
+    const bounds = (address: string): Promise<unknown> => this.#ports.bounds(address);
+    const calls = new ThreadCalls(worker, { ...servedSource(source), bounds });
+    worker.on("error", (cause) => {
+      if (this.#thread?.worker === worker) this.#thread = undefined;
+      calls.fail(new CaxtonError("INTERNAL", undefined, { cause }));
+    });
+    return { worker, calls };
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * The work that runs on the inspector's thread. A job gets a `Past` and a request, and yields items. Requests and items are plain
+ * data; a Buffer arrives as a Uint8Array.
+ */
+import type { ActorSnapshot } from "./actor-past.ts";
+import type { Past } from "./past.ts";
+import type { PastMoment } from "./seek.ts";
+
+async function* snapshot(
+  past: Past,
+  { address, point }: { readonly address: string; readonly point: PastMoment },
+): AsyncGenerator<ActorSnapshot> {
+  yield (await past.open(address, point)).snapshot();
+}
+
+export const JOBS = {
+  snapshot,
+} satisfies Record<string, (past: Past, request: never) => AsyncIterable<unknown>>;
+
+export type JobName = keyof typeof JOBS;
+export type JobRequest<N extends JobName> = Parameters<(typeof JOBS)[N]>[1];
+export type JobItem<N extends JobName> =
+  ReturnType<(typeof JOBS)[N]> extends AsyncIterable<infer Item> ? Item : never;

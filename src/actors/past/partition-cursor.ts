@@ -1,0 +1,159 @@
+/**
+ * A copy of a partition's state that moves forward through the log, entry by entry. It uses the code of recovery, and runs no
+ * guest code.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import {
+  EntryCursor,
+  IGNORED_ENTRIES,
+  namesRevision,
+  visitEntries,
+} from "../../storage/frame-entries.ts";
+import { decodeControl } from "../partition/control.ts";
+import { PartitionState } from "../partition/state/partition-state.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
+import { noLongerKept, type PastCode } from "./past-code.ts";
+import { PastFrames } from "./past-frames.ts";
+import type { HistoryStart, PastSource } from "./source.ts";
+import { type LoggedStep, StepRecovery } from "./steps.ts";
+
+/** Number of bytes after which a cursor begins again at the next start. Only checkpoints free what a state has collected. */
+const WALKED_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface CursorPorts {
+  readonly source: PastSource;
+  readonly code: PastCode;
+  readonly partitions: number;
+  readonly incarnation: number;
+  readonly limits: NodeLimits;
+  /** Ends the job between two pieces of work. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The cursor stops before the first entry that is beyond one of these. */
+export interface CursorLimit {
+  readonly timeMs?: number;
+  readonly position?: number;
+}
+
+export class PartitionCursor {
+  readonly partition: number;
+  /** Time of the frame with the newest applied entry. */
+  timeMs = 0;
+  frames!: PastFrames;
+  readonly #ports: CursorPorts;
+  readonly #starts: readonly HistoryStart[];
+  #recovery!: StepRecovery;
+  #frameNo = 0;
+  #walkedBytes = 0;
+  /** The entries of the frame `#frameNo`, until all are applied. */
+  #entries: EntryCursor | undefined;
+  /** The next frame, if a limit has kept it from being applied. */
+  #ahead: Buffer | undefined;
+
+  constructor(ports: CursorPorts, partition: number, starts: readonly HistoryStart[]) {
+    this.#ports = ports;
+    this.partition = partition;
+    this.#starts = starts;
+  }
+
+  /** The state is another object after the cursor has passed a start. */
+  get state(): PartitionState {
+    return this.#recovery.state;
+  }
+
+  /** Position in the log before which all entries are applied. */
+  get position(): number {
+    const entries = this.#entries;
+    return entries ? logPosition(this.#frameNo, entries.offset) : logPosition(this.#frameNo + 1, 0);
+  }
+
+  /** Moves to a start. Called first. */
+  async begin({ sha256, stateFrameNo, timeMs }: HistoryStart): Promise<void> {
+    const { source, code, partitions, incarnation, limits } = this.#ports;
+    const content = sha256 === undefined ? undefined : await source.blobs.get(sha256);
+    if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
+    this.#recovery = await code.withRevisions(() => {
+      const state = new PartitionState({ id: this.partition, partitions, incarnation }, limits);
+      const recovery = new StepRecovery(state, code.revision);
+      if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
+      return recovery;
+    });
+    await this.close();
+    this.frames = new PastFrames(source.log, this.partition, stateFrameNo + 1);
+    this.timeMs = timeMs;
+    this.#frameNo = stateFrameNo;
+    this.#walkedBytes = 0;
+    this.#entries = this.#ahead = undefined;
+  }
+
+  /**
+   * Applies entries up to one that concerns the actor `watched` and that `isWanted` accepts, and returns it. Returns undefined
+   * at the limit, or at the end of the log.
+   */
+  async advance(
+    limit: CursorLimit,
+    watched?: string,
+    isWanted: (step: LoggedStep) => boolean = () => true,
+  ): Promise<LoggedStep | undefined> {
+    const { timeMs = Infinity, position = Infinity } = limit;
+    while (this.position < position) {
+      if (this.#entries === undefined && !(await this.#beginFrame(timeMs))) return undefined;
+      const recovery = this.#recovery;
+      const entries = this.#entries;
+      if (entries === undefined) continue;
+      recovery.watched = watched;
+      const end = position - logPosition(this.#frameNo, 0);
+      while (entries.offset < end && entries.next(recovery)) {
+        const { step } = recovery;
+        recovery.step = undefined;
+        if (step !== undefined && isWanted(step)) return step;
+      }
+      if (entries.offset >= end) return undefined;
+      recovery.endFrame();
+      this.#entries = undefined;
+    }
+    return undefined;
+  }
+
+  /** Returns false if the log has no further frame up to this time. */
+  async #beginFrame(untilMs: number): Promise<boolean> {
+    this.#ports.signal?.throwIfAborted();
+    if (this.#walkedBytes > WALKED_BYTES_MAX) {
+      const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo === this.#frameNo);
+      if (start !== undefined) await this.begin({ ...start, timeMs: this.timeMs });
+    }
+    const frame = (this.#ahead ??= await this.frames.next());
+    if (frame === undefined) return false;
+    const header = readFrameHeader(frame);
+    if (header.timeMs > untilMs) return false;
+    if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
+    this.#ahead = undefined;
+    this.#walkedBytes += frame.length;
+    if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;
+    this.#entries = new EntryCursor(frame, header);
+    this.timeMs = header.timeMs;
+    return true;
+  }
+
+  /** Ends the scan of the log. The state and the frames stay readable. */
+  async close(): Promise<void> {
+    await (this.frames as PastFrames | undefined)?.close();
+  }
+}
+
+function revisionsIn(frame: Buffer): number[] {
+  const ids: number[] = [];
+  visitEntries(frame, readFrameHeader(frame), {
+    ...IGNORED_ENTRIES,
+    upgrade: ({ revision }) => ids.push(revision),
+    control: (json) => {
+      const control = decodeControl(json);
+      if ("revision" in control && control.revision !== undefined) ids.push(control.revision);
+      if (control.kind === "deploy" && control.canary) ids.push(control.canary.revision);
+    },
+  });
+  return ids;
+}

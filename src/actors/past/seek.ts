@@ -1,0 +1,153 @@
+/** Finds a point of an actor's history in the log of its partition. */
+import { CaxtonError } from "../../base/errors.ts";
+import { plainAddress } from "../message/address.ts";
+import { envelopeParts } from "../message/envelope.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
+import type { PartitionCursor } from "./partition-cursor.ts";
+import type { HistoryStart } from "./source.ts";
+import type { LoggedStep } from "./steps.ts";
+
+export type PastMoment =
+  | { readonly kind: "now" }
+  | { readonly kind: "earliest" }
+  /** Just after this turn. Turn 0 is the earliest moment of an actor whose whole history is kept. */
+  | { readonly kind: "turn"; readonly turn: number }
+  | { readonly kind: "time"; readonly timeMs: number }
+  /** Just after the last turn or failure of the handler of the message with this id. */
+  | { readonly kind: "message"; readonly id: string }
+  /** A `position` that an `ActorPast` has had. */
+  | { readonly kind: "position"; readonly position: number };
+
+/** The part of the log that must not be shown for an actor: all before this position, and all before this time. */
+export interface HistoryBounds {
+  readonly position: number;
+  readonly timeMs: number;
+}
+
+const positionOf = ({ stateFrameNo }: HistoryStart): number => logPosition(stateFrameNo + 1, 0);
+
+export class Seek {
+  /** Time of the oldest moment that can be shown. */
+  readonly earliestMs: number;
+  readonly #cursor: PartitionCursor;
+  readonly #address: string;
+  readonly #bounds: HistoryBounds;
+  /** Only the first one can be before the bounds. */
+  readonly #starts: readonly HistoryStart[];
+
+  constructor(
+    cursor: PartitionCursor,
+    starts: readonly HistoryStart[],
+    address: string,
+    bounds: HistoryBounds,
+  ) {
+    const first = starts.findLastIndex(
+      (start) => positionOf(start) <= bounds.position || start.timeMs < bounds.timeMs,
+    );
+    this.#starts = starts.slice(Math.max(0, first));
+    this.earliestMs = Math.max(starts[0]!.timeMs, bounds.timeMs);
+    this.#cursor = cursor;
+    this.#address = address;
+    this.#bounds = bounds;
+  }
+
+  /** Moves the cursor. Returns the actor's step at the point, if one has chosen the point. */
+  async to(point: PastMoment): Promise<LoggedStep | undefined> {
+    const starts = this.#starts;
+    switch (point.kind) {
+      case "now":
+        await this.#cursor.begin(starts.at(-1)!);
+        return this.#cursor.advance({});
+      case "earliest":
+        await this.#begin(0);
+        return undefined;
+      case "time":
+        if (point.timeMs < this.earliestMs)
+          throw this.#tooOld(new Date(point.timeMs).toISOString());
+        await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
+        return this.#cursor.advance(point);
+      case "position":
+        return this.#toPosition(point.position);
+      case "turn":
+        return this.#toTurn(point.turn);
+      case "message":
+        return this.#toMessage(point.id);
+    }
+  }
+
+  /** Moves the cursor to a start, and from there to the bounds. */
+  async #begin(index: number): Promise<void> {
+    const { position, timeMs } = this.#bounds;
+    await this.#cursor.begin(this.#starts[Math.max(0, index)]!);
+    if (index > 0) return;
+    await this.#cursor.advance({ position });
+    if (timeMs > this.#cursor.timeMs) await this.#cursor.advance({ timeMs: timeMs - 1 });
+  }
+
+  get #turn(): number {
+    return this.#cursor.state.actorByAddress(this.#address)?.turnsTotal ?? 0;
+  }
+
+  async #toPosition(position: number): Promise<LoggedStep | undefined> {
+    const cursor = this.#cursor;
+    await this.#begin(this.#starts.findLastIndex((start) => positionOf(start) <= position));
+    if (cursor.position > position) throw this.#tooOld("That point");
+    return cursor.advance({ position }, this.#address, () => cursor.position === position);
+  }
+
+  async #toTurn(turn: number): Promise<LoggedStep | undefined> {
+    // Looks for the newest start before the turn. Most questions are about recent turns, so the newest is tried first.
+    let [low, high] = [0, this.#starts.length - 1];
+    let begun = -1;
+    for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
+      await this.#begin((begun = middle));
+      if (this.#turn < turn) low = middle;
+      else high = middle - 1;
+    }
+    if (begun !== low) await this.#begin(low);
+    const reached = this.#turn;
+    if (reached > turn) throw this.#tooOld(`Turn ${turn}`, `, after turn ${reached}`);
+    if (reached === turn) return undefined;
+    const step = await this.#cursor.advance({}, this.#address, () => this.#turn === turn);
+    if (step !== undefined) return step;
+    throw this.#notFound(`has no turn ${turn}. Its newest one is turn ${this.#turn}`);
+  }
+
+  async #toMessage(id: string): Promise<LoggedStep | undefined> {
+    const cursor = this.#cursor;
+    for (let index = this.#starts.length - 1; index >= 0; index--) {
+      await this.#begin(index);
+      const next = this.#starts[index + 1];
+      let last: number | undefined;
+      await cursor.advance(
+        { position: next ? positionOf(next) : Infinity },
+        this.#address,
+        (step) => {
+          if ("root" in step && idOf(step.root) === id) last = cursor.position;
+          return false;
+        },
+      );
+      if (last !== undefined) return this.#toPosition(last);
+    }
+    throw this.#notFound(`has handled no message with the id ${id} since ${this.#earliest}`);
+  }
+
+  get #earliest(): string {
+    return new Date(this.earliestMs).toISOString();
+  }
+
+  #tooOld(point: string, detail = ""): CaxtonError {
+    const history = `the history of ${plainAddress(this.#address)}`;
+    const text = `${point} is older than ${history}, which begins at ${this.#earliest}${detail}.`;
+    return new CaxtonError("HISTORY_UNAVAILABLE", text);
+  }
+
+  #notFound(text: string): CaxtonError {
+    return new CaxtonError("POINT_NOT_FOUND", `${plainAddress(this.#address)} ${text}.`);
+  }
+}
+
+function idOf(envelope: Buffer): string {
+  const { id, sender } = envelopeParts(envelope, 0);
+  return envelope.toString("utf8", id, sender);
+}

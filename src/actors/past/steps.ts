@@ -1,0 +1,88 @@
+/** The entries of the log that concern one actor, and the recovery that picks them out. */
+import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
+import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import { type Control, decodeControl } from "../partition/control.ts";
+import type { Actor } from "../partition/state/actor.ts";
+import type { PendingMessage } from "../partition/state/pending-message.ts";
+
+interface Handling {
+  /** Envelope of the message. */
+  readonly message: Buffer;
+  /** Envelope of the message that began the handler. It is `message` unless an open handler continues. */
+  readonly root: Buffer;
+}
+
+export type LoggedStep =
+  | (Handling & {
+      readonly kind: "turn";
+      readonly fields: TurnFields;
+      /** The effects as the log has them. Long HTTP requests are cut. */
+      readonly effects: Buffer;
+    })
+  /** A failed turn changes nothing, and has no number of its own. */
+  | (Handling & {
+      readonly kind: "failed";
+      readonly failure: FailureFields;
+      readonly pending: PendingMessage;
+    })
+  | (Handling & { readonly kind: "dead-letter"; readonly failure: FailureFields })
+  /** With `fields.isReplacement`, a revert or a fork. It counts as a turn. */
+  | { readonly kind: "upgrade"; readonly fields: UpgradeFields }
+  /** Names the actor, or has changed its revision or removed it. */
+  | { readonly kind: "control"; readonly control: Control };
+
+export class StepRecovery extends PartitionRecovery {
+  /** Address of the actor whose entries are picked out. Undefined for none, which is faster. */
+  watched: string | undefined;
+  /** Set when an entry has concerned the watched actor. The caller clears it. */
+  step: LoggedStep | undefined;
+
+  /** Returns undefined if the message is not for the watched actor. */
+  #handling(seq: number): Handling | undefined {
+    if (this.watched === undefined) return undefined;
+    const { actor, message: pending } = this.take(seq);
+    if (actor?.address !== this.watched) return undefined;
+    const message = pending.bytes.subarray(pending.offset, pending.offset + pending.length);
+    return { message, root: actor.handlers.get(pending.rootSeq)?.root.envelope ?? message };
+  }
+
+  #actor(): Actor | undefined {
+    return this.watched === undefined ? undefined : this.state.actorByAddress(this.watched);
+  }
+
+  override turn(fields: TurnFields, frame: Buffer, from: number, to: number): void {
+    const handling = this.#handling(fields.consumedSeq);
+    super.turn(fields, frame, from, to);
+    if (handling === undefined) return;
+    const { message, root } = handling;
+    this.step = { kind: "turn", message, root, fields, effects: frame.subarray(from, to) };
+  }
+
+  override turnFailed(failure: FailureFields): void {
+    const handling = this.#handling(failure.seq);
+    super.turnFailed(failure);
+    if (handling === undefined) return;
+    this.step = { kind: "failed", ...handling, failure, pending: this.take(failure.seq).message };
+  }
+
+  override deadLetter(failure: FailureFields, entry: number): void {
+    const handling = this.#handling(failure.seq);
+    super.deadLetter(failure, entry);
+    if (handling !== undefined) this.step = { kind: "dead-letter", ...handling, failure };
+  }
+
+  override upgrade(...entry: Parameters<PartitionRecovery["upgrade"]>): void {
+    super.upgrade(...entry);
+    const [fields, address] = entry;
+    if (address === this.watched && fields.bytesLeft === 0) this.step = { kind: "upgrade", fields };
+  }
+
+  override control(json: string): void {
+    const before = this.#actor()?.revision;
+    super.control(json);
+    if (before === undefined) return;
+    const control = decodeControl(json);
+    const isNamed = "actor" in control && control.actor === this.watched;
+    if (isNamed || this.#actor()?.revision !== before) this.step = { kind: "control", control };
+  }
+}

@@ -1,0 +1,19 @@
+import { define } from "./definition.ts";
+
+/** Errors of looking into the past of actors, and of changing it. */
+export const HISTORY_ERRORS = define({
+  HISTORY_UNAVAILABLE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 410,
+    retryable: false,
+    text: "The history does not reach back that far.",
+    hint: "Choose a later point. To keep more, raise spec.history.keepMs of the agent and retention.logBytesMax, or set backup.url.",
+  },
+  POINT_NOT_FOUND: {
+    grpc: "NOT_FOUND",
+    http: 404,
+    retryable: false,
+    text: "The history of the actor has no such turn or message.",
+    hint: "List its turns with 'caxton actor history'.",
+  },
+});

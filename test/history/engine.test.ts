@@ -1,0 +1,133 @@
+/** The rebuilding of past moments from a node's storage, below the API. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
+import type { ActorPast } from "../../src/actors/past/actor-past.ts";
+import { Inspector } from "../../src/actors/past/inspector.ts";
+import { PastCode } from "../../src/actors/past/past-code.ts";
+import { Past } from "../../src/actors/past/past.ts";
+import { storedSource } from "../../src/actors/past/stored-source.ts";
+import { systemScheduler } from "../../src/base/scheduler.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+
+const source = (version: number) => `let total = 0;
+  export async function onMessage(message, ctx) {
+    if (message.text === "fail") {
+      total = -1;
+      console.log("drew " + Math.random() + " at " + Date.now());
+      throw new Error("failed with " + Math.random());
+    }
+    if (message.text === "wait") await ctx.sleep(1);
+    total++;
+    ctx.state.put("total", String(total));
+    console.log("v${version} has " + total);
+    return total;
+  }`;
+const ADDRESS = "default/counter/a";
+const NO_BOUNDS = { position: 0, timeMs: 0 };
+let node: AgentKernel;
+
+async function ports(bounds = NO_BOUNDS) {
+  const start = { ...(await nodeIdentity(node.storage, 4)), limits: node.config.limits };
+  return { start, source: storedSource(node.storage), bounds: () => Promise.resolve(bounds) };
+}
+
+async function openPast(bounds = NO_BOUNDS) {
+  const { start, ...others } = await ports(bounds);
+  const past = new Past({ ...start, ...others, code: new PastCode(others.source) });
+  onTestFinished(() => past.close());
+  return past;
+}
+
+const lines = async (copy: ActorPast) => (await copy.rerun()).logs.map(({ text }) => text);
+const totalOf = (copy: ActorPast) => copy.actor?.state.get("total")?.toString();
+
+beforeAll(async () => {
+  node = await AgentKernel.start(["snapshots.turnsMax=100"]);
+  await node.deploy("counter", source(1), { attemptsMax: 1 });
+  for (let i = 1; i <= 450; i++) {
+    if (i === 200) await node.deploy("counter", source(2), { attemptsMax: 1 });
+    if (i === 300) await node.restart();
+    if (i === 350) await node.ask("counter/a", "fail", "failing");
+    await node.ask("counter/a", i === 420 ? "wait" : "", `m${i}`);
+  }
+  await Promise.all(["b", "c", "d", "e"].map((key) => node.ask(`counter/${key}`)));
+});
+afterAll(() => node.stop());
+
+test("runs every past turn again, over checkpoints, an upgrade, a failure and a restart", async () => {
+  const copy = await (await openPast()).open(ADDRESS, { kind: "earliest" });
+  const logged: string[] = [];
+  const others: string[] = [];
+  for (let step = await copy.next(); step !== undefined; step = await copy.next()) {
+    if (step.kind === "turn") logged.push(...(await lines(copy)));
+    else others.push(step.kind);
+    if (step.kind === "failed") await copy.rerun();
+  }
+  const totals = Array.from({ length: 450 }, (_, i) => `v${i < 199 ? 1 : 2} has ${i + 1}`);
+  expect(logged).toEqual(totals);
+  expect(others).toEqual(["upgrade", "failed", "dead-letter"]);
+});
+
+test.for([1, 99, 100, 101, 199, 200, 301, 419])("finds turn %i", async (turn) => {
+  const past = await openPast();
+  const copy = await past.open(ADDRESS, { kind: "turn", turn });
+  expect(await lines(copy)).toEqual([`v${turn < 200 ? 1 : 2} has ${turn}`]);
+  const again = await past.open(ADDRESS, { kind: "position", position: copy.position });
+  expect([again.turn, again.step?.kind]).toEqual([turn, "turn"]);
+  const then = await past.open(ADDRESS, { kind: "time", timeMs: copy.timeMs });
+  expect(then.turn).toBeGreaterThanOrEqual(turn);
+  expect(await then.next()).toBeDefined();
+  expect(then.timeMs).toBeGreaterThan(copy.timeMs);
+});
+
+test("finds the end of the handler of a message", async () => {
+  const past = await openPast();
+  expect(totalOf(await past.open(ADDRESS, { kind: "message", id: "m7" }))).toBe("7");
+  const waited = await past.open(ADDRESS, { kind: "message", id: "m420" });
+  expect([waited.turn, totalOf(waited)]).toEqual([421, "420"]);
+});
+
+test("runs a failed turn with its own clock and random numbers", async () => {
+  const copy = await (await openPast()).open(ADDRESS, { kind: "turn", turn: 349 });
+  const step = await copy.next();
+  if (step?.kind !== "failed") throw new Error("The next step is not the failure.");
+  const { failure, logs, isExact } = await copy.rerun();
+  expect(isExact).toBe(true);
+  expect(failure!.reason).toContain(/failed with [\d.]+/.exec(step.failure.reason)![0]);
+  expect(logs[0]!.text).toContain(`at ${step.failure.inputs!.nowMs}`);
+});
+
+test("shows nothing before the bounds", async () => {
+  const { position } = await (await openPast()).open(ADDRESS, { kind: "turn", turn: 250 });
+  const past = await openPast({ position, timeMs: 0 });
+  expect((await past.open(ADDRESS, { kind: "earliest" })).turn).toBe(250);
+  const codeAt = (point: Parameters<Past["open"]>[1]) =>
+    past.open(ADDRESS, point).catch(({ code }) => code);
+  expect(await codeAt({ kind: "turn", turn: 249 })).toBe("HISTORY_UNAVAILABLE");
+  expect(await codeAt({ kind: "time", timeMs: 1 })).toBe("HISTORY_UNAVAILABLE");
+  expect(await codeAt({ kind: "position", position: position - 1 })).toBe("HISTORY_UNAVAILABLE");
+  expect(await codeAt({ kind: "message", id: "m249" })).toBe("POINT_NOT_FOUND");
+  expect(await codeAt({ kind: "turn", turn: 452 })).toBe("POINT_NOT_FOUND");
+});
+
+test("yields all actors of an agent with their memory", async () => {
+  const found: Record<string, string | undefined> = {};
+  for await (const copy of (await openPast()).present("default/counter")) {
+    await copy.memory();
+    found[copy.address.at(-1)!] = totalOf(copy);
+  }
+  expect(found).toEqual({ a: "450", b: "1", c: "1", d: "1", e: "1" });
+});
+
+test("runs jobs on another thread, and refuses more than limits.historyJobsMax", async () => {
+  const inspector = new Inspector({ ...(await ports()), scheduler: systemScheduler });
+  onTestFinished(() => inspector.stop());
+  const at = (turn: number) =>
+    inspector.first("snapshot", { address: ADDRESS, point: { kind: "turn", turn } }).then(
+      ({ state }) => Buffer.from(state.get("total")!).toString(),
+      ({ code }) => code,
+    );
+  const answers = await Promise.all([10, 210, 310, 999, 11].map(at));
+  expect(answers).toEqual(["10", "210", "310", "POINT_NOT_FOUND", "OVERLOADED"]);
+  expect(await at(11)).toBe("11");
+});
