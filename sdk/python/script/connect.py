@@ -12,7 +12,7 @@ from collections import Counter
 from types import FunctionType, SimpleNamespace
 from typing import Any
 
-import _caxton
+import _caxton  # type: ignore[import-not-found]
 
 # The number of the function for exports, as in src/actors/wasm/python/python-guest.ts.
 _EXPORT_STATE = 5

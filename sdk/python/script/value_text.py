@@ -155,7 +155,9 @@ def _outcome_of(future: "Future[Any]") -> list[Member]:
     if future.cancelled():
         return [("$promise", "cancelled")]
     error = future.exception()
-    return [("$promise", "fulfilled"), ("value", future.result())] if error is None else [("$promise", "rejected"), ("value", error)]
+    return (
+        [("$promise", "fulfilled"), ("value", future.result())] if error is None else [("$promise", "rejected"), ("value", error)]
+    )
 
 
 def _attributes_of(value: object) -> list[Member]:

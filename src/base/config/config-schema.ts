@@ -9,6 +9,7 @@ import { type EgressConfig, egressSchema } from "./config-egress.ts";
 import { type NatsConfig, natsSchema, type StorageEngine } from "./config-nats.ts";
 import { type RatesConfig, ratesSchema } from "./config-rates.ts";
 import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
+import { scriptLimits } from "./config-scripts.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { count, filePath } from "./setting-types.ts";
 
@@ -129,6 +130,7 @@ const limitsSchema = z
       48 * MIB,
       "Size of a program in TypeScript or Python, with its packages. In TypeScript, every actor has it in memory.",
     ),
+    ...scriptLimits,
     buildsMax: count(1, 64, 2, "Deployments that are built at the same time. Others wait."),
     buildCpuMsMax: count(
       1000,

@@ -1,0 +1,86 @@
+/**
+ * The host of scripts. Its functions only read: each one that is not listed here ends the script, also one that is added later.
+ * It has no key for events, and reaches no secret, because only the node's HTTP client fills those in.
+ */
+import { EffectRing } from "../../message/effects.ts";
+import { encodeEnvelope } from "../../message/envelope.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import { PendingMessage } from "../../partition/state/pending-message.ts";
+import { trap, TurnContext } from "../../wasm/host/turn-context.ts";
+import type { WasmInstance } from "../../wasm/instance.ts";
+import { pythonAdapter } from "../../wasm/python/python-adapter.ts";
+import { HOST_FUNCTION_NAMES, indexOf } from "../../wasm/quickjs/host-function-names.ts";
+import { quickJsAdapter } from "../../wasm/quickjs/quickjs-adapter.ts";
+import type { QuickJsGuest } from "../../wasm/quickjs/quickjs-guest.ts";
+
+const READING = new Set([
+  ...[
+    "stateGet",
+    "stateList",
+    "state_get",
+    "state_list",
+    "config",
+    "config_get",
+    "flag",
+    "flag_get",
+  ],
+  ...["self", "now", "random", "log", "fail", "refuse", "serve", "promiseState", "promiseResult"],
+  ...["encode", "decode", "parseUrl", "changeUrl", "digest", "compare"],
+]);
+
+const FIELDS = { flags: 0, id: "", sender: "", receiver: "", content: Buffer.alloc(0) };
+const ENVELOPE = encodeEnvelope(FIELDS);
+const NO_MESSAGE = new PendingMessage(0, 0, ENVELOPE, 0, ENVELOPE.length, -1, 0);
+
+function refuse(call: string): never {
+  const what = /^state/.test(call)
+    ? "change the key-value state"
+    : call.startsWith("timer")
+      ? "set or clear a timer"
+      : "send, fetch, reply or emit";
+  return trap("SCRIPT_FAILED", `an expression can't ${what}: it only reads`);
+}
+
+export class ScriptHost {
+  readonly turn = new TurnContext(new EffectRing(0), [], 0);
+  readonly imports = { quickjs: this.quickJsImports(), python: this.pythonImports() };
+  /** The bytecode that a QuickJS guest gets when it next asks for a part of its runtime. Undefined when it has got it. */
+  bytecode: Uint8Array | undefined;
+
+  /** Lets the instance read the actor. The clock stands at `nowMs`, and random numbers are the same each time. */
+  begin(instance: WasmInstance, actor: Actor, nowMs: number): void {
+    const { turn } = this;
+    turn.begin(actor, NO_MESSAGE, undefined, actor.revision);
+    turn.memory = instance;
+    turn.nowMs = nowMs;
+    turn.random.reseed(0);
+    turn.logs.length = 0;
+  }
+
+  private quickJsImports(): WebAssembly.Imports {
+    const imports = quickJsAdapter.imports(this.turn);
+    const call: typeof imports.env.host_call = (nameAt, bytes, self, count, at) => {
+      const guest = this.turn.memory.adapter as QuickJsGuest;
+      const name = HOST_FUNCTION_NAMES[indexOf(guest.bytes()[nameAt]!)]!;
+      if (READING.has(name)) return imports.env.host_call(nameAt, bytes, self, count, at);
+      const { bytecode } = this;
+      if (name !== "evaluate" || bytecode === undefined) return refuse(name);
+      this.bytecode = undefined;
+      // The compiler has wrapped the code in a function.
+      return guest.calls.qjs_call(guest.evaluate(bytecode), guest.calls.qjs_get_undefined(), 0, 0);
+    };
+    return { ...imports, env: { ...imports.env, host_call: call } };
+  }
+
+  private pythonImports(): WebAssembly.Imports {
+    const { caxton, caxton_handlers, ...others } = pythonAdapter.imports(this.turn);
+    const reading = (calls: object): WebAssembly.Imports[string] =>
+      Object.fromEntries(
+        Object.entries(calls).map(([name, call]) => [
+          name,
+          READING.has(name) ? call : () => refuse(name),
+        ]),
+      );
+    return { ...others, caxton: reading(caxton), caxton_handlers: reading(caxton_handlers) };
+  }
+}

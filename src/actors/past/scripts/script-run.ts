@@ -1,0 +1,108 @@
+/**
+ * One run of a script in a scratch instance. The code that was loaded into the instance takes requests as JSON through the
+ * function for exports: `evaluate` and `list` keep values, and `show` returns one of them.
+ */
+import * as z from "zod";
+import type { NodeLimits } from "../../../base/config/config-schema.ts";
+import type { AgentManifest } from "../../agent/manifest.ts";
+import type { ScriptResult, ShownValue, Variable } from "../../contract/scripts.ts";
+import { explainFailure } from "../../wasm/explain-failure.ts";
+import { mapTrace } from "../../wasm/guest-adapters.ts";
+import { trap } from "../../wasm/host/turn-context.ts";
+import type { WasmInstance } from "../../wasm/instance.ts";
+
+export type ScriptFailure = Extract<ScriptResult, { kind: "failed" }>;
+
+/** Fuel of the node's own steps, such as writing a value. They are bounded by the length of the result. */
+export const OWN_FUEL = 50_000_000_000;
+/** Length up to which each variable is shown, however many there are. */
+const SHARE_MIN = 100;
+/** Allowance for the closing brackets and the marks of cuts. */
+const OVERRUN_MAX = 10_000;
+
+const OUT_OF_MEMORY = /^(InternalError: )?out of memory|^null \(or out of memory|^MemoryError\b/m;
+const TOO_DEEP = /^RangeError: Maximum call stack|^RecursionError\b/m;
+
+const listSchema = z.array(z.tuple([z.string(), z.string()]));
+
+export class ScriptRun {
+  readonly instance: WasmInstance;
+  private readonly limits: NodeLimits;
+  private fuel = OWN_FUEL;
+
+  constructor(instance: WasmInstance, limits: NodeLimits) {
+    this.instance = instance;
+    this.limits = limits;
+  }
+
+  evaluate(request: { expression?: string; address: string; key: string }): ScriptResult {
+    const answer = this.ask({ kind: "evaluate", ...request }, this.limits.scriptFuelMax);
+    if (answer.startsWith('"'))
+      trap("SCRIPT_INVALID", `this is no expression in Python: ${JSON.parse(answer) as string}`);
+    const shown = this.show(0, this.limits.scriptResultLengthMax);
+    return { kind: "value", isTruthy: answer === "true", ...shown };
+  }
+
+  /** Shares the length among the variables, so that a large one does not hide the others. */
+  variables(): Variable[] {
+    const { scriptResultLengthMax } = this.limits;
+    const names = listSchema.parse(JSON.parse(this.ask({ kind: "list" })));
+    const share = Math.max(SHARE_MIN, Math.floor(scriptResultLengthMax / names.length));
+    const first = names.map(([name, file], i) => ({ name, file, ...this.show(i, share) }));
+    const whole = first.filter(({ isCut }) => !isCut);
+    const left = whole.reduce((length, { json }) => length - json.length, scriptResultLengthMax);
+    const larger = Math.floor(left / (first.length - whole.length));
+    return first.map((variable, i) =>
+      variable.isCut && larger > share ? { ...variable, ...this.show(i, larger) } : variable,
+    );
+  }
+
+  /** Converts what a call into the instance has just thrown. */
+  failure(thrown: unknown, agentLimits: AgentManifest["limits"]): ScriptFailure {
+    const { code, reason } = explainFailure(thrown, agentLimits, this.instance, "");
+    if (code.startsWith("SCRIPT_")) return { kind: "failed", code, reason };
+    const limit =
+      code === "FUEL_EXHAUSTED"
+        ? `used all of its ${this.fuel} fuel (limits.scriptFuelMax)`
+        : OUT_OF_MEMORY.test(reason)
+          ? `needs more than ${this.limits.scriptMemoryBytesMax} bytes beyond the actor's limit (limits.scriptMemoryBytesMax)`
+          : code === "CALL_DEPTH_EXCEEDED" || TOO_DEEP.test(reason)
+            ? "nests too many calls"
+            : undefined;
+    if (limit !== undefined)
+      return { kind: "failed", code: "SCRIPT_LIMIT_EXCEEDED", reason: `the script ${limit}` };
+    const { guestKind, sourceMap = NO_SOURCES } = this.instance.loaded;
+    return {
+      kind: "failed",
+      code: "SCRIPT_FAILED",
+      reason: mapTrace(guestKind, reason, sourceMap),
+    };
+  }
+
+  private show(index: number, lengthMax: number): ShownValue {
+    const answer = this.ask({ kind: "show", index, lengthMax });
+    const json = answer.slice(1);
+    // The program and the expression can replace the functions that write the answer. Python counts a surrogate pair once.
+    if (json.length > 6 * lengthMax + OVERRUN_MAX || !isJson(json))
+      trap("SCRIPT_FAILED", "the value can't be shown, because built-in functions were replaced");
+    return { json, isCut: answer.startsWith("1") };
+  }
+
+  private ask(request: object, fuel = OWN_FUEL): string {
+    const { instance } = this;
+    instance.begin(BigInt((this.fuel = fuel)));
+    return instance.adapter.exportState(Buffer.from(JSON.stringify(request)))?.toString() ?? "";
+  }
+}
+
+/** The source map for compiled agents. It removes all frames from a stack trace. */
+const NO_SOURCES = '{"version":3,"sources":[],"names":[],"mappings":""}';
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
