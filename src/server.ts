@@ -91,6 +91,7 @@ export async function startServer(
   const spans = await startTracing(config, log, metrics, lifecycle);
   const watchers = { log, watcher: metrics, spans, onRefusal: auditRefusal.bind(null, audit) };
   const { kernel, cluster, rates } = await startKernelAndCluster(live, opened, watchers, lifecycle);
+  metrics.archive.source = kernel.archive;
   pipeline.rates = new MessageRates({ rates, kernel, config: live, metrics: metrics.rates });
   const receiving = new Receiving(live);
   const shared = { config: live, log, recentLog, metrics, receiving, openCalls, spans };

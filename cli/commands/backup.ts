@@ -8,6 +8,7 @@ import { ensureError } from "../../src/base/errors.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { inSession } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
+import { backupStatusCommand } from "./backup-status.ts";
 
 /**
  * Program that restores a backup. It runs in its own process, because the command line imports no code of the server.
@@ -44,7 +45,7 @@ export function backupCommand(): Command {
   command.command("restore", "create a data directory from a backup", {
     executableFile: RESTORE_FILE,
   });
-  return command;
+  return command.addCommand(backupStatusCommand());
 }
 
 /**

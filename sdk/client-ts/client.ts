@@ -8,6 +8,7 @@ import {
   type DeployAgentResponse,
 } from "../../src/gen/caxton/v1/agent.ts";
 import { AuditServiceService } from "../../src/gen/caxton/v1/audit.ts";
+import { BackupServiceService } from "../../src/gen/caxton/v1/backup.ts";
 import { ClusterServiceService } from "../../src/gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../src/gen/caxton/v1/dead_letter.ts";
 import {
@@ -125,6 +126,7 @@ export class CaxtonClient {
   readonly logins;
   readonly access;
   readonly audit;
+  readonly backups;
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
@@ -156,6 +158,7 @@ export class CaxtonClient {
     this.tokens = callsOf(channel, TokenServiceService);
     this.access = callsOf(channel, AccessServiceService);
     this.audit = callsOf(channel, AuditServiceService);
+    this.backups = callsOf(channel, BackupServiceService);
     this.logins = callsOf(channel, LoginServiceService);
     this.secrets = callsOf(channel, SecretServiceService);
     this.namespaces = callsOf(channel, NamespaceServiceService);

@@ -26,6 +26,8 @@ export const ENTRIES = {
   inspector: "src/actors/past/inspector-main.ts",
   build: "src/actors/deploy/pipeline/build-main.ts",
   egress: "src/actors/egress/sender/gateway-main.ts",
+  archive: "src/actors/archive/upload/archive-main.ts",
+  "archive-status": "src/commands/archive-status-main.ts",
   "test-register": "sdk/agent/testing/register.ts",
   "test-kit": "sdk/agent/testing/index.ts",
 } as const;

@@ -222,6 +222,8 @@ export interface Records {
   delete(key: string, expectedRevision: number | null): Promise<RecordWrite>;
   /** Returns the records whose keys start with the prefix, in byte order of the keys. The caller must not change their values. */
   list(prefix: string): Promise<StoredRecord[]>;
+  /** Reports the key of each write, until the returned function is called. Only engines with one writer have it. */
+  readonly watch?: (written: (key: string) => void) => () => void;
 }
 
 /** Immutable content, addressed by its hash. */

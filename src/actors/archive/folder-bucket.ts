@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { systemClock } from "../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Bucket } from "./bucket.ts";
 import { PARTIAL_FOLDER, stamp } from "./layout.ts";
@@ -80,7 +81,11 @@ export class FolderBucket implements Bucket {
     content: readonly Uint8Array[],
     publish: (from: string, to: string) => Promise<void>,
   ): Promise<void> {
-    const partial = join(this.#root, PARTIAL_FOLDER, `${stamp(Date.now())}-${randomUUID()}`);
+    const partial = join(
+      this.#root,
+      PARTIAL_FOLDER,
+      `${stamp(systemClock.wallMs())}-${randomUUID()}`,
+    );
     const path = join(this.#root, name);
     await makeFolder(dirname(partial));
     try {

@@ -37,6 +37,7 @@ export interface Timeline extends ServerHead {
 }
 
 export interface ClaimHead {
+  readonly number: number;
   readonly token: string;
   /** The writer's `backup.keepMs`. Servers on other timelines apply it to this one. */
   readonly keepMs: number;

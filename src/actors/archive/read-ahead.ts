@@ -11,7 +11,7 @@ export async function* readAhead<T, R>(
     try {
       for await (const item of items) yield { result: work(item) };
     } catch (error) {
-      yield { result: Promise.reject(error as Error) };
+      yield { result: Promise.reject(error) };
     }
   })();
   for await (const { result } of results) {
@@ -21,9 +21,11 @@ export async function* readAhead<T, R>(
   yield* inFlight;
 }
 
-export function mapAhead<T, R>(
+export async function mapAhead<T, R>(
   items: Iterable<T> | AsyncIterable<T>,
   work: (item: T) => Promise<R>,
 ): Promise<R[]> {
-  return Array.fromAsync(readAhead(items, work));
+  const results: R[] = [];
+  for await (const result of readAhead(items, work)) results.push(result);
+  return results;
 }

@@ -1,6 +1,7 @@
 /** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
+import { buffer } from "node:stream/consumers";
 import {
   DeleteObjectCommand,
   GetObjectCommand,
@@ -9,6 +10,7 @@ import {
   S3Client,
   S3ServiceException,
 } from "@aws-sdk/client-s3";
+import { systemClock } from "../../base/clock.ts";
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Bucket } from "./bucket.ts";
@@ -35,7 +37,7 @@ export class S3Bucket implements Bucket {
         credentials: async () => ({
           accessKeyId,
           secretAccessKey: (await readFile(secretAccessKeyFile!, "utf8")).trim(),
-          expiration: new Date(Date.now() + CREDENTIALS_VALID_MS),
+          expiration: new Date(systemClock.wallMs() + CREDENTIALS_VALID_MS),
         }),
       }),
       // Objects have checksums of their own, and many services don't know the newer ones of S3.
@@ -64,17 +66,9 @@ export class S3Bucket implements Bucket {
     try {
       const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
       // The client's timeout may end with the head of the response.
-      const stalled = setTimeout(() => body.destroy(new Error("timed out")), this.#timeoutMs);
-      const pieces: Buffer[] = [];
-      try {
-        for await (const piece of body) {
-          pieces.push(piece as Buffer);
-          stalled.refresh();
-        }
-      } finally {
-        clearTimeout(stalled);
-      }
-      return Buffer.concat(pieces);
+      if (!body.complete)
+        body.setTimeout(this.#timeoutMs, () => body.destroy(new Error("timed out")));
+      return await buffer(body);
     } catch (error) {
       if (ensureError(error).name === "NoSuchKey") return undefined;
       return statusOf(error) === 416 ? Buffer.alloc(0) : this.#failed(error);

@@ -3,11 +3,13 @@
  * was when it was first asked. The number of requests does not depend on the number of batches.
  */
 import { hasCode } from "../../base/errors.ts";
+import type { ArchiveGap } from "../contract/archive.ts";
 import type { ArchiveObjects, OpenObject } from "./archive-objects.ts";
 import {
   baseFolder,
   type BaseHead,
   type BatchHead,
+  type ClaimHead,
   hourOf,
   type ListedBase,
   type ListedBatch,
@@ -22,13 +24,6 @@ import { RecentlyUsed } from "./recently-used.ts";
 
 const HEADS_MAX = 2048;
 const LISTED_NAMES_MAX = 100_000;
-
-/** The times between `fromMs` and `toMs` can't be restored, because frames of the partitions were never archived. */
-export interface ArchiveGap {
-  readonly fromMs: number;
-  readonly toMs: number;
-  readonly partitions: readonly number[];
-}
 
 /** Each time from `fromMs` to `toMs` can be restored, except those in gaps. */
 export interface ArchiveSpan {
@@ -76,6 +71,18 @@ export class TimelineIndex {
 
   async batches(hour: string): Promise<ListedBatch[]> {
     return (await this.list(`log/${hour}`)).flatMap((file) => parseBatch(hour, file) ?? []);
+  }
+
+  /** Returns the claim of the server that has started last on this timeline. */
+  async newestClaim(): Promise<ClaimHead | undefined> {
+    const { bucket, unencrypted } = this.objects;
+    for (;;) {
+      const file = (await bucket.list(this.path("claims"))).at(-1);
+      if (file === undefined) return undefined;
+      // A newer claim may replace this one meanwhile.
+      const claim = await unencrypted.find<ClaimHead>(this.path(`claims/${file}`));
+      if (claim !== undefined) return claim.head;
+    }
   }
 
   /** Returns the newest time in the name of a batch. 0 if there is none. */
@@ -135,10 +142,12 @@ export class TimelineIndex {
       const add = (batch: ListedBatch) => this.#addEnds(ends, batch).then(() => batch.atMs);
       for await (const atMs of readAhead(batches, add)) if (!isMissing(atMs)) break;
     }
-    const found = await mapAhead(bases, async ({ track, name, upTo, atMs }) => {
+    const found = await mapAhead(bases, async ({ track, name, upTo, atMs, timeMs }) => {
       if ((ends.get(track)?.frameNo ?? 0) < upTo) {
         const { crc } = (await this.open<BaseHead>(name)).head;
-        raise(ends, track, { frameNo: upTo, crc, untilMs: atMs });
+        // The changes of the records that follow their base may be older than its name.
+        const untilMs = track === RECORDS_TRACK ? timeMs : atMs;
+        raise(ends, track, { frameNo: upTo, crc, untilMs });
       }
       return [track, ends.get(track)!] as const;
     });

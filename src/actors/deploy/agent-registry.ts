@@ -33,7 +33,7 @@ import { templateKeyOfCode } from "./same-source.ts";
 export type { AgentRecord };
 
 const AGENT_PREFIX = "agents/";
-const REVISION_PREFIX = "environments/";
+export const REVISION_PREFIX = "environments/";
 const NEWEST_ID_KEY = "newest-revision";
 const DEPLOYING_PREFIX = "deploying/";
 

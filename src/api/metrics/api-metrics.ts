@@ -13,6 +13,7 @@ import {
 import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
 import { registerCgroupMetrics } from "./cgroup-metrics.ts";
+import { ArchiveMetrics } from "./archive-metrics.ts";
 import { AuditMetrics } from "./audit-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
@@ -33,6 +34,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly rates = new RateMetrics(this.#registry);
   readonly sockets = new SocketMetrics(this.#registry);
   readonly audit = new AuditMetrics(this.#registry);
+  readonly archive = new ArchiveMetrics(this.#registry);
   readonly #requests = new Histogram({
     name: "caxton_request_duration_seconds",
     help: "Time from a request's arrival to its answer. For a send this includes the commit.",

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { webSettings } from "./config-rest.ts";
 import { type CgroupConfig, cgroupSchema } from "./config-cgroup.ts";
 import { type AuditConfig, auditSchema } from "./config-audit.ts";
+import { type BackupConfig, backupSchema } from "./config-backup.ts";
 import { type AuthConfig, authSchema } from "./config-auth.ts";
 import { type ClusterConfig, clusterSchema } from "./config-cluster.ts";
 import { type EgressConfig, egressSchema } from "./config-egress.ts";
@@ -319,6 +320,7 @@ export const configSchema = z.strictObject({
   cluster: clusterSchema,
   egress: egressSchema,
   rates: ratesSchema,
+  backup: backupSchema,
   workers: z
     .strictObject({
       count: z.int().min(1).max(256).optional().meta({
@@ -461,6 +463,7 @@ export interface Config {
   readonly cluster: ClusterConfig;
   readonly egress: EgressConfig;
   readonly rates: RatesConfig;
+  readonly backup: BackupConfig;
   readonly workers: { readonly count: number };
   readonly partitions: { readonly count: number };
   readonly limits: NodeLimits;

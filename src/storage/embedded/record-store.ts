@@ -36,6 +36,7 @@ export class EmbeddedRecords implements Records {
   readonly #range: StatementSync;
   readonly #upsert: StatementSync;
   readonly #gate: WriteGate;
+  readonly #watchers = new Set<(key: string) => void>();
   readonly #faultPoint: (name: string) => void;
 
   constructor(path: string, gate: WriteGate, faultPoint: (name: string) => void) {
@@ -88,6 +89,11 @@ export class EmbeddedRecords implements Records {
     });
   }
 
+  watch(written: (key: string) => void): () => void {
+    this.#watchers.add(written);
+    return () => this.#watchers.delete(written);
+  }
+
   /** True if no key was ever written. */
   isEmpty(): boolean {
     return this.#database.prepare("SELECT 1 FROM records LIMIT 1").get() === undefined;
@@ -125,6 +131,7 @@ export class EmbeddedRecords implements Records {
       throw this.#gate.fail(cause);
     }
     this.#faultPoint("records.after-put");
+    for (const written of this.#watchers) written(key);
     return { kind: "written", revision: next.revision };
   }
 

@@ -19,3 +19,9 @@ export function packsOfCheckpoint(content: Buffer): [sha256: string, bytes: numb
   });
   return reader.list(() => [reader.latin1(), reader.u32()]);
 }
+
+/** Returns the number of the lowest frame that is needed together with the checkpoint. */
+export function logFloorOfCheckpoint(content: Buffer): number {
+  const hasClusterVersion = content.readUInt32LE(4) >= 8;
+  return content.readDoubleLE(hasClusterVersion ? 32 : 28);
+}

@@ -1,0 +1,58 @@
+/** Says what can be restored from an archive, and how large it is. */
+import { CaxtonError } from "../../base/errors.ts";
+import type { TimelineStatus } from "../contract/archive.ts";
+import type { Archive } from "./archive.ts";
+import { mapAhead } from "./read-ahead.ts";
+import { TimelineIndex } from "./timeline-index.ts";
+
+/** Number of hours whose batches are listed. A month has millions of batches. */
+const SAMPLED_HOURS_MAX = 24;
+
+export async function describeArchive(archive: Archive): Promise<TimelineStatus[]> {
+  return mapAhead(await archive.timelines(), async (timeline) => {
+    const { id, createdAtMs, parent } = timeline;
+    const index = new TimelineIndex(archive.objects, timeline);
+    const status = {
+      id,
+      createdAtMs,
+      parent: parent?.timeline ?? "",
+      parentAtMs: Math.floor(parent?.atMs ?? 0),
+      fromMs: 0,
+      toMs: 0,
+      gaps: [],
+      problem: undefined,
+      ...(await sizeOf(index)),
+    };
+    try {
+      return { ...status, ...(await index.span()) };
+    } catch (error) {
+      if (!(error instanceof CaxtonError) || error.code === "ARCHIVE_UNAVAILABLE") throw error;
+      const { code, message } = error;
+      return { ...status, problem: { code, message, atMs: 0, resolved: false } };
+    }
+  });
+}
+
+async function sizeOf(index: TimelineIndex): Promise<{ bytes: number; bytesEstimated: boolean }> {
+  const sum = async (folders: readonly string[]): Promise<number> => {
+    const sizes = await mapAhead(folders, async (folder) => {
+      let total = 0;
+      for await (const { bytes } of index.objects.bucket.walk(index.path(folder))) total += bytes;
+      return total;
+    });
+    return sizes.reduce((a, b) => a + b, 0);
+  };
+  const hours = await index.list("log");
+  const count = Math.min(hours.length, SAMPLED_HOURS_MAX);
+  // Steps by the golden ratio, because even steps could meet the same time of each day.
+  const sample =
+    count === hours.length
+      ? hours
+      : Array.from(
+          { length: count },
+          (_, i) => hours[Math.floor(((i * 0.618034) % 1) * hours.length)],
+        );
+  const logBytes = (await sum(sample.map((hour) => `log/${hour}`))) * (hours.length / count || 0);
+  const bytes = Math.round(logBytes) + (await sum(["bases", "base-frames", "blobs"]));
+  return { bytes, bytesEstimated: count < hours.length };
+}

@@ -1,0 +1,167 @@
+/**
+ * Deletes the objects that no time within `keepMs` needs, in all timelines.
+ *
+ * 1. The **anchor** of a track is its newest base that is older than `keepMs`. It stays, with everything after it.
+ * 2. A base stops being listed as complete before its parts are deleted, and the list of its blobs is deleted last. So a kill
+ *    leaves no broken base, and the next run finishes the work.
+ * 3. Another timeline expires by its own `keepMs`, and only while no server writes it.
+ */
+import { baseIntervalMs } from "../../base/config/config-backup.ts";
+import { hasCode } from "../../base/errors.ts";
+import type { Archive } from "./archive.ts";
+import {
+  type BaseHead,
+  baseName,
+  basePartsFolder,
+  type BatchHead,
+  hourOf,
+  type ListedBase,
+  type ListedBatch,
+  PARTIAL_FOLDER,
+  RECORDS_TRACK,
+  stamp,
+  TIMELINES_FOLDER,
+} from "./layout.ts";
+import { mapAhead, readAhead } from "./read-ahead.ts";
+import { TimelineIndex } from "./timeline-index.ts";
+
+export interface ExpiryRun {
+  /** Id of the caller's own timeline. */
+  readonly timeline: string;
+  readonly keepMs: number;
+  readonly nowMs: number;
+  faultPoint(name: string): void;
+}
+
+export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<void> {
+  const { bucket } = archive.objects;
+  const { nowMs } = run;
+  const indexes = (await archive.timelines()).map(
+    (each) => new TimelineIndex(archive.objects, each),
+  );
+  const own = indexes.find(({ timeline }) => timeline.id === run.timeline);
+  // Until a restored server's own timeline can be restored, its parent may be the only backup.
+  if ((await own?.span()) === undefined) return;
+  await new TimelineExpiry(own!, run).run();
+  for (const file of await bucket.list(PARTIAL_FOLDER)) {
+    const isOld = /^\d{14}-/.test(file) && file < stamp(nowMs - run.keepMs);
+    if (isOld) await bucket.delete(`${PARTIAL_FOLDER}/${file}`);
+  }
+  for (const index of indexes.filter((each) => each !== own)) {
+    const { keepMs } = (await index.newestClaim()) ?? run;
+    const silentMs = nowMs - Math.max(index.timeline.createdAtMs, await index.newestMs());
+    if (silentMs > keepMs) await deleteTimeline(index);
+    else if (silentMs > baseIntervalMs({ keepMs })) {
+      await new TimelineExpiry(index, { ...run, keepMs }).run().catch((error: unknown) => {
+        if (!hasCode(error, "ARCHIVE_KEY_WRONG")) throw error;
+      });
+    }
+  }
+}
+
+async function deleteTimeline(index: TimelineIndex): Promise<void> {
+  const { bucket } = index.objects;
+  for (const folder of ["bases", "base-frames", "blobs", "log", "claims"]) {
+    await mapAhead(bucket.walk(index.path(folder)), ({ name }) => bucket.delete(name));
+  }
+  await bucket.delete(`${TIMELINES_FOLDER}/${index.timeline.id}`);
+}
+
+class TimelineExpiry {
+  readonly #index: TimelineIndex;
+  readonly #run: ExpiryRun;
+  readonly #horizonMs: number;
+
+  constructor(index: TimelineIndex, run: ExpiryRun) {
+    [this.#index, this.#run, this.#horizonMs] = [index, run, run.nowMs - run.keepMs];
+  }
+
+  async run(): Promise<void> {
+    const anchors = new Map<number, ListedBase>();
+    await mapAhead(this.#index.tracks, async (track) => {
+      const bases = await this.#index.allBases(track);
+      const anchor = bases.findLast(
+        ({ isComplete, atMs }) => isComplete && atMs <= this.#horizonMs,
+      );
+      if (anchor === undefined) return;
+      anchors.set(track, anchor);
+      await this.#expireBases(bases, anchor);
+    });
+    await this.#expireBatches(anchors);
+  }
+
+  async #expireBases(bases: readonly ListedBase[], anchor: ListedBase): Promise<void> {
+    const index = this.#index;
+    const expired = bases.filter(({ atMs }) => atMs < anchor.atMs);
+    if (expired.length === 0) return;
+    const kept = bases.filter(({ atMs }) => atMs >= anchor.atMs);
+    const used = new Set((await index.open<BaseHead>(anchor.name)).head.blobs);
+    const heads = await mapAhead(expired, ({ name }) => this.#readable<BaseHead>(name));
+    const unused = new Set(heads.flatMap((head) => head?.blobs ?? [])).difference(used);
+    // A pack that a checkpoint has dropped never returns. The code of an agent may, and a fenced owner may add an older state.
+    const canReturn =
+      anchor.track === RECORDS_TRACK ||
+      expired.some(({ stateNo }) => stateNo > anchor.stateNo) ||
+      kept.some(({ stateNo }) => stateNo < anchor.stateNo);
+    for (const { name } of canReturn && unused.size > 0 ? kept : []) {
+      for (const sha256 of (await this.#readable<BaseHead>(name))?.blobs ?? [])
+        unused.delete(sha256);
+    }
+    const announced = expired.map((base) => baseName(base, false));
+    for (const [i, { name, isComplete }] of expired.entries()) {
+      if (!isComplete) continue;
+      await index.objects.write(index.path(announced[i]!), { blobs: heads[i]?.blobs ?? [] });
+      await this.#delete(name);
+    }
+    for (const sha256 of unused) await this.#deleteAll("blobs", sha256);
+    const parts = basePartsFolder(anchor.track);
+    for (const { atMs } of expired) await this.#deleteAll(parts, stamp(atMs));
+    for (const name of announced) await this.#delete(name);
+  }
+
+  /** Deletes the oldest batches, up to the first one with a frame after the anchor of its track. */
+  async #expireBatches(anchors: ReadonlyMap<number, ListedBase>): Promise<void> {
+    const read = async (batch: ListedBatch) => ({
+      ...batch,
+      head: await this.#readable<BatchHead>(batch.name),
+    });
+    const unreadableBeforeMs = this.#horizonMs - 2 * baseIntervalMs(this.#run);
+    const unneeded = async function* (batches: AsyncIterable<ListedBatch>) {
+      for await (const { name, atMs, head } of readAhead(batches, read)) {
+        if (head?.runs.some(({ track, last }) => last > (anchors.get(track)?.upTo ?? 0))) return;
+        if (head !== undefined || atMs < unreadableBeforeMs) yield name;
+      }
+    };
+    await mapAhead(unneeded(this.#oldBatches()), (name) => this.#delete(name));
+  }
+
+  async *#oldBatches(): AsyncGenerator<ListedBatch> {
+    for (const hour of await this.#index.list("log")) {
+      if (hour > hourOf(this.#horizonMs)) return;
+      yield* (await this.#index.batches(hour)).filter(({ atMs }) => atMs < this.#horizonMs);
+    }
+  }
+
+  /** Returns undefined for an object that is damaged or has a lost key. It must not stop the expiry for ever. */
+  async #readable<Head>(name: string): Promise<Head | undefined> {
+    try {
+      return (await this.#index.open<Head>(name)).head;
+    } catch (error) {
+      if (hasCode(error, "ARCHIVE_DAMAGED") || hasCode(error, "ARCHIVE_KEY_WRONG"))
+        return undefined;
+      throw error;
+    }
+  }
+
+  async #deleteAll(folder: string, start: string): Promise<void> {
+    const index = this.#index;
+    for (const file of await index.objects.bucket.list(index.path(folder), start)) {
+      await this.#delete(`${folder}/${file}`);
+    }
+  }
+
+  async #delete(name: string): Promise<void> {
+    await this.#index.objects.bucket.delete(this.#index.path(name));
+    this.#run.faultPoint("archive.after-delete");
+  }
+}

@@ -1,0 +1,126 @@
+/** The work of the archive's thread: compression, encryption and all requests to the bucket. Arguments are plain data. */
+import { hasCode } from "../../../base/errors.ts";
+import type { TimelineStatus } from "../../contract/archive.ts";
+import { type Archive, openArchive } from "../archive.ts";
+import type { ArchiveLocation } from "../bucket.ts";
+import { describeArchive } from "../describe-archive.ts";
+import { expireArchive } from "../expiry.ts";
+import {
+  type BaseHead,
+  BLOB_BLOCK_BYTES,
+  blobName,
+  type ClaimHead,
+  type ListedBase,
+  SERVER_OBJECT,
+  type ServerHead,
+  stamp,
+  type Timeline,
+  TIMELINES_FOLDER,
+  type TrackEnd,
+} from "../layout.ts";
+import { mapAhead } from "../read-ahead.ts";
+import { TimelineIndex } from "../timeline-index.ts";
+
+export interface NewestBase extends Pick<ListedBase, "atMs" | "upTo"> {
+  /** The blobs that need no upload for the next base. Undefined if the base is damaged, or has an earlier key. */
+  readonly blobs: readonly string[] | undefined;
+}
+
+export interface ArchivedTracks {
+  /** The tracks that have a base. */
+  readonly tracks: ReadonlyMap<number, { readonly end: TrackEnd; readonly base: NewestBase }>;
+  /** The newest time in a name. Later names must have later times. */
+  readonly newestMs: number;
+}
+
+export class ArchiveWriter {
+  readonly #location: ArchiveLocation;
+  readonly #faultPoint: (name: string) => void;
+  #archive: Archive | undefined;
+
+  constructor(location: ArchiveLocation, faultPoint: (name: string) => void) {
+    [this.#location, this.#faultPoint] = [location, faultPoint];
+  }
+
+  /** Reads the keys again, and takes an empty archive for this server. Returns the server that the archive belongs to. */
+  async enter(server: ServerHead): Promise<ServerHead> {
+    this.#archive?.close();
+    this.#archive = undefined;
+    return (await this.#open()).objects.unencrypted.writeOnce(SERVER_OBJECT, server);
+  }
+
+  async newestClaim(timeline: Timeline): Promise<ClaimHead | undefined> {
+    return (await this.#index(timeline)).newestClaim();
+  }
+
+  /** Returns the claim that has this number now. It is another server's if that one was first. */
+  async claim(timeline: Timeline, claim: ClaimHead): Promise<ClaimHead> {
+    const { bucket, unencrypted } = (await this.#open()).objects;
+    const [folder, file] = [`${timeline.id}/claims`, stamp(claim.number)];
+    await unencrypted.writeOnce(`${TIMELINES_FOLDER}/${timeline.id}`, timeline);
+    const found = await unencrypted.writeOnce(`${folder}/${file}`, claim);
+    for (const older of await bucket.list(folder)) {
+      if (older < file) await bucket.delete(`${folder}/${older}`);
+    }
+    return found;
+  }
+
+  async survey(timeline: Timeline): Promise<ArchivedTracks> {
+    const index = await this.#index(timeline);
+    const tracks = await mapAhead(await index.ends(), async ([track, end]) => {
+      const { name, atMs, upTo } = (await index.bases(track)).at(-1)!;
+      const base = await index.open<BaseHead>(name).catch((error: unknown) => {
+        if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+      });
+      const blobs = base?.keyId === index.objects.keys[0]!.id ? base.head.blobs : undefined;
+      return [track, { end, base: { atMs, upTo, blobs } }] as const;
+    });
+    const newestMs = Math.max(await index.newestMs(), ...tracks.map(([, { base }]) => base.atMs));
+    return { tracks: new Map(tracks), newestMs };
+  }
+
+  /** Returns the time in the name of a track's newest base. 0 if there is none. */
+  async newestBaseMs(timeline: Timeline, track: number): Promise<number> {
+    return (await (await this.#index(timeline)).bases(track)).at(-1)?.atMs ?? 0;
+  }
+
+  /** Returns the size of the object. */
+  async write(name: string, head: unknown, blocks: readonly Uint8Array[]): Promise<number> {
+    const bytes = await (await this.#open()).objects.write(name, head, blocks);
+    this.#faultPoint("archive.after-write");
+    return bytes;
+  }
+
+  async writeBlob(timeline: Timeline, sha256: string, content: Uint8Array): Promise<number> {
+    const blocks = Array.from({ length: Math.ceil(content.length / BLOB_BLOCK_BYTES) }, (_, i) =>
+      content.subarray(i * BLOB_BLOCK_BYTES, (i + 1) * BLOB_BLOCK_BYTES),
+    );
+    const key = (await this.#open()).objects.keys[0]!;
+    return this.write(`${timeline.id}/${blobName(sha256, key.id)}`, {}, blocks);
+  }
+
+  async delete(name: string): Promise<void> {
+    await (await this.#open()).objects.bucket.delete(name);
+  }
+
+  async expire(timeline: string, keepMs: number, nowMs: number): Promise<void> {
+    await expireArchive(await this.#open(), {
+      timeline,
+      keepMs,
+      nowMs,
+      faultPoint: this.#faultPoint,
+    });
+  }
+
+  async describe(): Promise<TimelineStatus[]> {
+    return describeArchive(await this.#open());
+  }
+
+  async #index(timeline: Timeline): Promise<TimelineIndex> {
+    return new TimelineIndex((await this.#open()).objects, timeline);
+  }
+
+  async #open(): Promise<Archive> {
+    return (this.#archive ??= await openArchive(this.#location));
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Notes the changes of the records with their times, also while the archive can't be reached.
+ *
+ * `archived` with all of `pending` applied is the state of the records at the last `look`.
+ */
+import { sharingRuns } from "../../../base/sharing-runs.ts";
+import type { Storage, StoredRecord } from "../../../storage/index.ts";
+import { ARCHIVE_RECORD_PREFIX } from "../timeline-records.ts";
+
+/** Records that describe this copy of the data, not what a restore brings back. */
+const LEFT_OUT = [ARCHIVE_RECORD_PREFIX, "history/", "retired/", "deploying/"];
+/** Records that change while nothing happens. They wait for the next other change. */
+const QUIET = new Set(["audit/writers", "cluster/witness"]);
+/** Size of the pending changes above which they are joined. They lose their exact times then. */
+const PENDING_BYTES_MAX = 32 * 1024 * 1024;
+const CHANGE_OVERHEAD_BYTES = 256;
+
+export interface PendingChanges {
+  readonly afterMs: number;
+  /** A deleted record has no value. */
+  readonly values: ReadonlyMap<string, Uint8Array | undefined>;
+}
+
+export class RecordWatch {
+  readonly archived = new Map<string, Uint8Array>();
+  /** A time at which the records were as in `archived`. */
+  archivedAtMs = 0;
+  pending: readonly PendingChanges[] = [];
+  /** Time before the last `look`. 0 before the first one. */
+  lookedAtMs = 0;
+  readonly #records: Storage["records"];
+  readonly #nowMs: () => number;
+  readonly #revisions = new Map<string, number>();
+  /** Keys that were written since the last `look`. Undefined if the engine does not report them. */
+  readonly #written: Set<string> | undefined;
+  readonly #endWatch: (() => void) | undefined;
+  #pendingBytes = 0;
+
+  constructor(records: Storage["records"], nowMs: () => number) {
+    [this.#records, this.#nowMs] = [records, nowMs];
+    this.#endWatch = records.watch?.((key) => this.#written!.add(key));
+    this.#written = this.#endWatch && new Set();
+  }
+
+  readonly look = sharingRuns(async () => {
+    const [afterMs, atMs] = [this.lookedAtMs, Math.floor(this.#nowMs())];
+    const changed = [...(await this.#candidates())].filter(
+      ([key, record]) =>
+        record?.revision !== this.#revisions.get(key) &&
+        !LEFT_OUT.some((prefix) => key.startsWith(prefix)),
+    );
+    this.lookedAtMs = atMs;
+    const isQuiet = afterMs > 0 && changed.every(([key]) => QUIET.has(key));
+    for (const [key, record] of changed) {
+      if (isQuiet) this.#written?.add(key);
+      else if (record === undefined) this.#revisions.delete(key);
+      else this.#revisions.set(key, record.revision);
+    }
+    if (isQuiet) return;
+    const values = new Map(changed.map(([key, record]) => [key, record?.value]));
+    if (afterMs === 0) this.#apply({ afterMs: atMs, values });
+    else this.#add({ afterMs, values });
+  });
+
+  /** Called when the archive has these items of `pending`. */
+  stored(changes: readonly PendingChanges[]): void {
+    for (const each of changes) this.#apply(each);
+    const stored = new Set(changes);
+    this.pending = this.pending.filter((each) => !stored.has(each));
+    if (this.pending.length === 0) this.#pendingBytes = 0;
+  }
+
+  close(): void {
+    this.#endWatch?.();
+  }
+
+  #apply({ afterMs, values }: PendingChanges): void {
+    for (const [key, value] of values) {
+      if (value === undefined) this.archived.delete(key);
+      else this.archived.set(key, value);
+    }
+    this.archivedAtMs = Math.max(this.archivedAtMs, afterMs + 1);
+  }
+
+  #add(changes: PendingChanges): void {
+    this.pending = [...this.pending, changes];
+    for (const value of changes.values.values()) {
+      this.#pendingBytes += CHANGE_OVERHEAD_BYTES + (value?.length ?? 0);
+    }
+    if (this.#pendingBytes < PENDING_BYTES_MAX) return;
+    const values = new Map(this.pending.flatMap((each) => [...each.values]));
+    [this.pending, this.#pendingBytes] = [[{ afterMs: this.pending[0]!.afterMs, values }], 0];
+  }
+
+  /** Returns the records that may have changed. A deleted one is undefined. */
+  async #candidates(): Promise<Map<string, StoredRecord | undefined>> {
+    const found = new Map<string, StoredRecord | undefined>();
+    const written = this.#written;
+    if (written === undefined || this.lookedAtMs === 0) {
+      for (const key of this.#revisions.keys()) found.set(key, undefined);
+      for (const record of await this.#records.list("")) found.set(record.key, record);
+      return found;
+    }
+    for (const key of written) {
+      written.delete(key);
+      found.set(key, await this.#records.get(key));
+    }
+    return found;
+  }
+}

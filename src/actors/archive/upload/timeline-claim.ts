@@ -1,0 +1,109 @@
+/**
+ * Makes sure that only one server writes a timeline.
+ *
+ * Each start of a node takes the next claim number: first in the server's records, then in the archive, where only one writer
+ * can create the object. The nodes of a cluster share the records. A copy of the data does not, so either the copy or the
+ * original finds a claim that its records lack.
+ */
+import { randomBytes } from "node:crypto";
+import { asBuffer } from "../../../base/bytes.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import { crcOfFrame } from "../../../storage/frame-codec.ts";
+import type { NodeIdentity, Storage } from "../../../storage/index.ts";
+import { RECORDS_TRACK, type Timeline, type TrackEnd } from "../layout.ts";
+import {
+  OWN_TIMELINE,
+  type OwnTimeline,
+  TIMELINE_PARENT,
+  TIMELINE_PARENT_KEY,
+} from "../timeline-records.ts";
+import type { ArchiveThread } from "./archive-thread.ts";
+
+export interface ClaimPorts {
+  readonly storage: Storage;
+  readonly identity: NodeIdentity;
+  readonly thread: ArchiveThread;
+  readonly config: { readonly url: string; readonly keepMs: number };
+  readonly nowMs: () => number;
+}
+
+/** Returns the server's timeline, which this node may write from now on. Rejects with ARCHIVE_FOREIGN. */
+export async function claimTimeline(ports: ClaimPorts): Promise<Timeline> {
+  const { storage, identity, thread, config } = ports;
+  const { incarnation, partitions } = identity;
+  const owner = await thread.call("enter", [{ incarnation, partitions }]);
+  if (owner.incarnation !== incarnation) {
+    throw new CaxtonError("ARCHIVE_FOREIGN", `${config.url} has the archive of another server.`);
+  }
+  const timeline = await ownTimeline(ports);
+  // Checks before it claims, so that an outdated copy does not displace the original.
+  await checkClaim(ports, timeline);
+  for (const [track, { end }] of (await thread.call("survey", [timeline])).tracks) {
+    if (track !== RECORDS_TRACK) await checkLogHas(storage, track, end);
+  }
+  const token = randomBytes(16).toString("hex");
+  for (;;) {
+    const { value, revision } = await OWN_TIMELINE.read(storage);
+    const own = value!;
+    if (own.claim.isConfirmed) {
+      const claim = { number: own.claim.number + 1, token, isConfirmed: false };
+      await OWN_TIMELINE.write(storage, { ...own, claim }, revision);
+      continue;
+    }
+    // The claim may be that of another node, or of a start that was killed.
+    const { isConfirmed: _, ...claim } = own.claim;
+    const found = await thread.call("claim", [timeline, { ...claim, keepMs: config.keepMs }]);
+    if (found.token !== claim.token) throw takenOver(timeline);
+    await OWN_TIMELINE.write(storage, { ...own, claim: { ...claim, isConfirmed: true } }, revision);
+    if (claim.token === token) return timeline;
+  }
+}
+
+/** Rejects with ARCHIVE_FOREIGN if another server has claimed the timeline. Returns false if the archive lacks the timeline. */
+export async function checkClaim(ports: ClaimPorts, timeline: Timeline): Promise<boolean> {
+  const newest = await ports.thread.call("newestClaim", [timeline]);
+  if (newest === undefined) return false;
+  const { claim } = (await OWN_TIMELINE.read(ports.storage)).value!;
+  if (newest.number < claim.number || newest.token === claim.token) return true;
+  throw takenOver(timeline);
+}
+
+/** Rejects with ARCHIVE_FOREIGN if the archive ends with a frame that the partition never had. */
+export async function checkLogHas({ log }: Storage, partition: number, end: TrackEnd) {
+  for await (const { sequence, frame } of log.scan(partition, end.frameNo)) {
+    if (sequence > end.frameNo || crcOfFrame(asBuffer(frame)) === end.crc) return;
+    break;
+  }
+  const text =
+    `The archive has a frame ${end.frameNo} of partition ${partition} that this server does not have. ` +
+    "This server's data is an older copy, or has lost its newest frames.";
+  throw new CaxtonError("ARCHIVE_FOREIGN", text);
+}
+
+/** Returns the timeline in the records. Begins one for a new or a restored server. */
+async function ownTimeline(ports: ClaimPorts): Promise<Timeline> {
+  const { storage } = ports;
+  const { incarnation, partitions, restoredAtS = 0 } = ports.identity;
+  for (;;) {
+    const { value: parent } = await TIMELINE_PARENT.read(storage);
+    const { value: own, revision } = await OWN_TIMELINE.read(storage);
+    if (own?.restoredAtS === restoredAtS) {
+      if (parent !== undefined) await storage.records.delete(TIMELINE_PARENT_KEY, null);
+      return own.timeline;
+    }
+    const createdAtMs = ports.nowMs();
+    const time = new Date(createdAtMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, "");
+    const id = `${time}-${randomBytes(3).toString("hex")}`;
+    const begun: OwnTimeline = {
+      timeline: { id, createdAtMs, incarnation, partitions, parent },
+      restoredAtS,
+      claim: { number: 0, token: "", isConfirmed: true },
+    };
+    await OWN_TIMELINE.write(storage, begun, revision);
+  }
+}
+
+function takenOver({ id }: Timeline): CaxtonError {
+  const text = `Another server writes timeline ${id}. One of the two runs on a copy of the other's data.`;
+  return new CaxtonError("ARCHIVE_FOREIGN", text);
+}

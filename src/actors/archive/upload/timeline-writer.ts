@@ -1,0 +1,128 @@
+/**
+ * Names and writes the objects of one node in its timeline.
+ *
+ * 1. Times in names rise, and are later than those that `passed` was called with.
+ * 2. A base is announced with its blobs before any of them is uploaded, and gets its final name when all its parts are there.
+ */
+import { randomBytes } from "node:crypto";
+import { asBuffer } from "../../../base/bytes.ts";
+import { crcOfFrame } from "../../../storage/frame-codec.ts";
+import type { Blobs, LogRecord } from "../../../storage/index.ts";
+import {
+  type Base,
+  type BaseHead,
+  baseName,
+  basePartName,
+  type BatchHead,
+  batchName,
+  type Timeline,
+} from "../layout.ts";
+import type { ArchiveThread } from "./archive-thread.ts";
+import { type FrameBlock, FrameBlocks } from "./frame-blocks.ts";
+
+const BASE_PART_BYTES = 8 * 1024 * 1024;
+/** With two marks, a reader that lists during a replacement still finds one. */
+const MARKS_KEPT = 2;
+
+export interface UploadCounts {
+  objects: number;
+  bytes: number;
+  gaps: number;
+}
+
+export interface TimelineWriterPorts {
+  readonly thread: ArchiveThread;
+  readonly storage: { readonly blobs: Pick<Blobs, "get"> };
+  readonly counts: UploadCounts;
+  nowMs(): number;
+}
+
+export class TimelineWriter {
+  readonly timeline: Timeline;
+  readonly #ports: TimelineWriterPorts;
+  readonly #id = randomBytes(8).toString("hex");
+  /** Names of the batches without frames, which only say that the ends have advanced. */
+  readonly #marks: string[] = [];
+  #lastMs = 0;
+
+  constructor(timeline: Timeline, ports: TimelineWriterPorts) {
+    [this.timeline, this.#ports] = [timeline, ports];
+  }
+
+  /** Called with the times in the names of other writers, whose clocks may be ahead. */
+  passed(atMs: number): void {
+    this.#lastMs = Math.max(this.#lastMs, atMs);
+  }
+
+  nextMs(): number {
+    return (this.#lastMs = Math.max(this.#lastMs + 1, Math.ceil(this.#ports.nowMs())));
+  }
+
+  /** Takes over the memory of the blocks. */
+  async writeBatch(blocks: readonly FrameBlock[], ends: BatchHead["ends"]): Promise<void> {
+    const name = batchName(this.nextMs(), this.#id);
+    await this.#writeFrames(name, blocks, ends);
+    if (blocks.length > 0) return;
+    if (this.#marks.push(name) > MARKS_KEPT) await this.#delete(this.#marks.shift()!);
+  }
+
+  /** Uploads the blobs that are not among `present`. Returns those that the storage no longer has. */
+  async beginBase(base: Base, blobs: readonly string[], present: readonly string[] = []) {
+    const { thread, storage } = this.#ports;
+    await this.#write(baseName(base, false), { blobs });
+    const missing: string[] = [];
+    for (const sha256 of new Set(blobs).difference(new Set(present))) {
+      const content = await storage.blobs.get(sha256);
+      if (content === undefined) missing.push(sha256);
+      else this.#count(await thread.call("writeBlob", [this.timeline, sha256, content]));
+    }
+    return missing;
+  }
+
+  /** Uploads the frames from `floor` to `upTo`. Returns undefined if one of them is missing. */
+  async writeBaseFrames(
+    base: Base,
+    frames: AsyncIterable<LogRecord> | Iterable<LogRecord>,
+  ): Promise<Pick<BaseHead, "crc" | "parts"> | undefined> {
+    const blocks = new FrameBlocks(base.track);
+    const parts: number[] = [];
+    let next = base.floor;
+    for await (const { sequence, frame } of frames) {
+      if (sequence !== next++) break;
+      blocks.add(sequence, frame);
+      if (sequence < base.upTo && blocks.bytes < BASE_PART_BYTES) continue;
+      await this.#writeFrames(basePartName(base, parts.length), blocks.take(), []);
+      parts.push(sequence);
+      if (sequence === base.upTo) return { crc: crcOfFrame(asBuffer(frame)), parts };
+    }
+    return undefined;
+  }
+
+  /** `gap` is known only now, because the uploads of the log go on during a base. */
+  async finishBase(base: Base, head: BaseHead, gap?: Pick<Base, "gapFrameNo" | "gapMs">) {
+    await this.#write(baseName({ ...base, ...gap }, true), head);
+    // Expiry deletes the announcement if this fails.
+    await this.#delete(baseName(base, false)).catch(() => undefined);
+  }
+
+  #writeFrames(name: string, blocks: readonly FrameBlock[], ends: BatchHead["ends"]) {
+    const runs = blocks.map(({ track, first, last }) => ({ track, first, last }));
+    const contents = blocks.map(({ bytes }) => bytes);
+    return this.#write(name, { runs, ends } satisfies BatchHead, contents);
+  }
+
+  async #write(name: string, head: unknown, blocks: readonly Buffer[] = []): Promise<void> {
+    const buffers = blocks.map(({ buffer }) => buffer);
+    const path = `${this.timeline.id}/${name}`;
+    this.#count(await this.#ports.thread.call("write", [path, head, blocks], buffers));
+  }
+
+  #delete(name: string): Promise<void> {
+    return this.#ports.thread.call("delete", [`${this.timeline.id}/${name}`]);
+  }
+
+  #count(bytes: number): void {
+    this.#ports.counts.objects++;
+    this.#ports.counts.bytes += bytes;
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * The uploads of a node after it has claimed its timeline. Owns the state of each track that the node uploads. All of it can be
+ * read from the archive again, so a session that meets another server or an emptied archive is simply dropped.
+ */
+import { baseIntervalMs } from "../../../base/config/config-backup.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import { RECORDS_TRACK, type Timeline } from "../layout.ts";
+import type { FrameBlocks } from "./frame-blocks.ts";
+import { PartitionUpload, type PartitionUploadPorts, type TrackShare } from "./partition-upload.ts";
+import type { RecordWatch } from "./record-watch.ts";
+import { RecordsUpload } from "./records-upload.ts";
+import { checkClaim, checkLogHas, type ClaimPorts } from "./timeline-claim.ts";
+import { TimelineWriter } from "./timeline-writer.ts";
+
+/** Size of a batch after which it gets no more frames from the log. */
+const BATCH_BYTES = 16 * 1024 * 1024;
+const BASES_AT_ONCE = 2;
+
+export interface SessionPorts extends ClaimPorts, PartitionUploadPorts {
+  /** Returns the copies of a partition's newest frames. */
+  recent(partition: number): FrameBlocks;
+  /** Returns the number of the newest durable frame. Undefined if the partition is not open on this node. */
+  newestFrame(partition: number): number | undefined;
+}
+
+export class UploadSession {
+  readonly timeline: Timeline;
+  readonly partitions = new Map<number, PartitionUpload>();
+  readonly #ports: SessionPorts;
+  readonly #writer: TimelineWriter;
+  #records: { readonly watch: RecordWatch; readonly upload: RecordsUpload } | undefined;
+
+  constructor(timeline: Timeline, ports: SessionPorts) {
+    [this.timeline, this.#ports] = [timeline, ports];
+    this.#writer = new TimelineWriter(timeline, ports);
+  }
+
+  /** Continues newly opened partitions where the archive ends, and the records if `watch` is a new one. */
+  async adopt(open: readonly number[], watch: RecordWatch | undefined): Promise<void> {
+    const ports = this.#ports;
+    const added = open.filter((partition) => !this.partitions.has(partition));
+    if (watch !== this.#records?.watch) this.#records = undefined;
+    if (added.length === 0 && watch === this.#records?.watch) return;
+    const { tracks, newestMs } = await ports.thread.call("survey", [this.timeline]);
+    this.#writer.passed(newestMs);
+    for (const partition of added) {
+      const archived = tracks.get(partition);
+      if (archived !== undefined) await checkLogHas(ports.storage, partition, archived.end);
+      this.partitions.set(partition, new PartitionUpload(partition, archived, this.#writer, ports));
+    }
+    if (watch === undefined) return;
+    const upload = new RecordsUpload(tracks.get(RECORDS_TRACK), watch, this.#writer);
+    this.#records ??= { watch, upload };
+  }
+
+  /** Leaves a partition to its next owner. */
+  drop(partition: number): void {
+    const upload = this.partitions.get(partition);
+    if (upload !== undefined) upload.isClosed = true;
+    this.partitions.delete(partition);
+  }
+
+  /**
+   * Uploads one batch if there is something new, or if `mustMark`. Returns "behind" if more frames wait, and "lost" if the
+   * archive no longer has the timeline.
+   */
+  async uploadBatch(mustMark: boolean): Promise<"idle" | "uploaded" | "behind" | "lost"> {
+    const ports = this.#ports;
+    const uploads = [...this.partitions.values()].toSorted(
+      (a, b) => (a.end?.untilMs ?? 0) - (b.end?.untilMs ?? 0),
+    );
+    const records = this.#records?.upload;
+    const hasWork =
+      records?.hasWork(this.#dueMs) === true ||
+      uploads.some((each) => each.isBehind(ports.newestFrame(each.partition) ?? Infinity));
+    if (uploads.length === 0 || !(hasWork || mustMark)) return "idle";
+    if (!(await checkClaim(ports, this.timeline))) return "lost";
+    // Asks the storage, because a fenced owner does not know that its partition has grown.
+    const atMs = ports.nowMs();
+    const { log } = ports.storage;
+    const newest = await Promise.all(uploads.map(({ partition }) => log.lastSequence(partition)));
+    const shares = new Map<number, TrackShare>();
+    let bytesMax = BATCH_BYTES;
+    for (const [i, upload] of uploads.entries()) {
+      const { partition } = upload;
+      const share = await upload.share(ports.recent(partition), {
+        newest: newest[i]!,
+        atMs,
+        bytesMax,
+      });
+      if (share === undefined) continue;
+      shares.set(partition, share);
+      for (const { bytes } of share.blocks) bytesMax -= bytes.length;
+    }
+    if (ports.storage.engine === "jetstream") {
+      records?.sawBase(await ports.thread.call("newestBaseMs", [this.timeline, RECORDS_TRACK]));
+    }
+    // The records come last, so that they have the revisions of these frames.
+    const ofRecords = await records?.share(this.#dueMs);
+    if (ofRecords !== undefined) shares.set(RECORDS_TRACK, ofRecords);
+    const blocks = [...shares.values()].flatMap((share) => share.blocks);
+    await this.#writer.writeBatch(
+      blocks,
+      [...shares].map(([track, { end }]) => [track, end]),
+    );
+    ofRecords?.stored();
+    for (const [track, { end }] of shares) this.partitions.get(track)?.reached(end);
+    return uploads.some((each, i) => each.isBehind(newest[i]!)) ? "behind" : "uploaded";
+  }
+
+  /** Uploads the bases that are due, and calls `done` after each. A failure of one does not keep the others from being tried. */
+  async uploadBases(done: () => void): Promise<void> {
+    const due = [...this.partitions.values()].filter((upload) => {
+      const newest = this.#ports.newestFrame(upload.partition);
+      return newest !== undefined && upload.needsBase(newest, this.#dueMs);
+    });
+    if (due.length === 0) return;
+    if (!(await checkClaim(this.#ports, this.timeline))) {
+      throw new CaxtonError(
+        "ARCHIVE_UNAVAILABLE",
+        "The archive was emptied. The node fills it again.",
+      );
+    }
+    let failure: Error | undefined;
+    const work = async (): Promise<void> => {
+      for (let upload = due.shift(); upload !== undefined; upload = due.shift()) {
+        if (upload.isClosed) continue;
+        await upload.uploadBase().then(done, (error: unknown) => void (failure ??= error as Error));
+      }
+    };
+    await Promise.all(Array.from({ length: BASES_AT_ONCE }, work));
+    if (failure !== undefined) throw failure;
+  }
+
+  get #dueMs(): number {
+    return this.#ports.nowMs() - baseIntervalMs(this.#ports.config);
+  }
+}

@@ -1,0 +1,19 @@
+/** Entry point for `caxton backup status --from`. Prints the timelines of an archive, or the error, as JSON for the command line. */
+import { describeArchive, openArchive } from "../actors/index.ts";
+import { loadConfig } from "../base/config/config.ts";
+import { asCaxtonError } from "../base/errors.ts";
+
+const { from, config, set } = JSON.parse(process.argv[2]!) as {
+  from: string;
+  config?: string;
+  set: string[];
+};
+try {
+  const { backup } = loadConfig({ file: config, env: process.env, sets: set });
+  const archive = await openArchive({ ...backup, url: from });
+  const timelines = await describeArchive(archive).finally(() => archive.close());
+  process.stdout.write(JSON.stringify({ timelines }));
+} catch (error) {
+  const { code, message, findings } = asCaxtonError(error);
+  process.stdout.write(JSON.stringify({ error: { code, message, findings } }));
+}
