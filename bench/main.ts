@@ -16,6 +16,8 @@ import { density } from "./scenarios/density.ts";
 import { failover } from "./scenarios/failover.ts";
 import { failoverNats } from "./scenarios/failover-nats.ts";
 import { handover } from "./scenarios/handover.ts";
+import { history } from "./scenarios/history.ts";
+import { historyCost } from "./scenarios/history-cost.ts";
 import { invoke } from "./scenarios/invoke.ts";
 import { limits } from "./scenarios/limits.ts";
 import type {
@@ -155,6 +157,17 @@ const outsideOptions = {
 
 const webOptions = {
   sockets: { type: "number", default: 10_000, describe: "idle WebSockets, each on its own actor" },
+} as const;
+
+const historyOptions = {
+  turns: { type: "number", default: 100_000, describe: "turns of the actor that is inspected" },
+  actors: { type: "number", default: 10_000, describe: "actors that are searched" },
+} as const;
+
+const historyCostOptions = {
+  ...halfLoadOptions,
+  rounds: { type: "number", default: 3, describe: "measurements of each server" },
+  before: { type: "string", default: "7ffc499d", describe: "commit to compare with" },
 } as const;
 
 const nativeOptions = {
@@ -364,6 +377,24 @@ await yargs(hideBin(process.argv))
     const { sizes, rounds, actors, ...common } = args as unknown as UpgradeArguments;
     return run("upgrade", common, (options) => upgrade({ ...options, sizes, rounds, actors }));
   })
+  .command(
+    "history",
+    "past turns, and a search of actors",
+    historyOptions,
+    ({ turns, actors, ...args }) =>
+      runOnAllCores("history", args as unknown as CommonArguments, (options) =>
+        history({ ...options, turns, actors }),
+      ),
+  )
+  .command(
+    "history-cost",
+    "tell-durable with history and an archive",
+    historyCostOptions,
+    ({ actors, rounds, before, ...args }) =>
+      runLoad("history-cost", args as unknown as LoadArguments, (options) =>
+        historyCost({ ...options, actors, rounds, before }),
+      ),
+  )
   .command("peer-restate", "the same work on Caxton and on Restate", peerOptions, (args) => {
     const { cache, ...common } = args as unknown as PeerArguments;
     return run("peer-restate", common, (options) => peerRestate({ ...options, cache }));

@@ -14,11 +14,17 @@ const HOT_LOOP_SECONDS_MAX = 5;
 /** With more actors than this, the bare loop would not fit into memory. */
 const HOT_LOOP_ACTORS_MAX = 10_000;
 
-export interface RunningRing {
-  readonly durability: Durability;
-  readonly actors: number;
+export interface RingServer {
   /** Number of cores of the server. The server has one worker for each core. */
   readonly cores: number;
+  readonly settings?: readonly string[];
+  /** Launcher of another release. */
+  readonly launcher?: string;
+}
+
+export interface RunningRing extends RingServer {
+  readonly durability: Durability;
+  readonly actors: number;
   readonly server: ServerProcess;
   readonly wire: Wire;
   readonly dataDirectory: string;
@@ -31,8 +37,16 @@ export type MeasureRing = (
   options: RingLoadOptions,
 ) => Promise<Record<string, number>>;
 
-export function startRingServer(dataDirectory: string, cores: number): Promise<ServerProcess> {
-  return ServerProcess.start(dataDirectory, [`workers.count=${cores}`], cores);
+export function startRingServer(
+  dataDirectory: string,
+  { cores, settings = [], launcher }: RingServer,
+): Promise<ServerProcess> {
+  return ServerProcess.start(
+    dataDirectory,
+    [`workers.count=${cores}`, ...settings],
+    cores,
+    launcher,
+  );
 }
 
 /** Measures the ring and the bare loop for each number of actors. */
@@ -61,13 +75,14 @@ export async function measureRing(
 }
 
 export async function withRing(
-  { durability, actors, cores }: Pick<RunningRing, "durability" | "actors" | "cores">,
+  setUp: RingServer & Pick<RunningRing, "durability" | "actors">,
   options: RingLoadOptions,
   measure: MeasureRing,
 ): Promise<Record<string, number>> {
   const { directory, language, inFlight, seconds } = options;
+  const { durability, actors, cores } = setUp;
   const dataDirectory = join(directory, `${durability}-${actors}-${cores}`);
-  const server = await startRingServer(dataDirectory, cores);
+  const server = await startRingServer(dataDirectory, setUp);
   const wire = new Wire(server.endpoint);
   try {
     await deployRing(wire, language, durability);
@@ -76,7 +91,7 @@ export async function withRing(
     const stopMs = fromMs + seconds * 1000;
     await startRing(wire, { actors, inFlight, fromMs, stopMs });
     if (Date.now() > fromMs) throw new Error("the ring took longer to start than it warms up");
-    const ring = { durability, actors, cores, server, wire, dataDirectory, fromMs, stopMs };
+    const ring = { ...setUp, server, wire, dataDirectory, fromMs, stopMs };
     return await measure(ring, options);
   } finally {
     wire.close();

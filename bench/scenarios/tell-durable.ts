@@ -57,11 +57,12 @@ export async function measureDurable(
 
 /** Starts the server again, waits until no message is in flight, and asks every actor. */
 async function reopen(
-  { dataDirectory, cores, actors }: RunningRing,
+  running: RunningRing,
   inFlight: number,
 ): Promise<{ ring: RingCounts; readyMs: number }> {
+  const { dataDirectory, actors } = running;
   const start = performance.now();
-  const server = await startRingServer(dataDirectory, cores);
+  const server = await startRingServer(dataDirectory, running);
   const readyMs = performance.now() - start;
   const wire = new Wire(server.endpoint);
   try {

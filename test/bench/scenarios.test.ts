@@ -164,6 +164,11 @@ test("half of what a server can do, for a while", async () => {
   expect(report.ratios["p99_drift_ratio"]).toBeGreaterThan(0);
 });
 
+test("past variables are right, and a search finds its actors", async () => {
+  const report = await bench("history", "--turns", "200", "--actors", "50");
+  expectFigures(report, ["variables_max_ms", "find_seconds", "ask_p99_ms_during_find"]);
+});
+
 test("upgraded actors have their counts and histories", async () => {
   const report = await bench("upgrade", "--sizes", "10", "100", "--rounds", "1", "--actors", "50");
   expectFigures(report, ["upgrade_max_ms_at_100_kb", "all_upgraded_seconds", "ask_p99_ms_during"]);
