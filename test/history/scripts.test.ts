@@ -106,6 +106,7 @@ describe("an expression in JavaScript", () => {
       ],
       "new URL('https://example.org/a')": { $class: "URL", value: "https://example.org/a" },
       "((o) => ((o.list = [o]), o))({})": { list: [{ $cycle: 2 }] },
+      'this.variables["b.ts:add"]': { $function: "add" },
       "[limit, limit]": [{ most: 3 }, { most: 3 }],
       "(async () => await 1)()": { $promise: "fulfilled", value: 1 },
       "[broken, Symbol('s'), new RangeError('no')]": [
@@ -147,6 +148,7 @@ describe("an expression in JavaScript", () => {
       ["1".repeat(10_001)]: /^SCRIPT_INVALID: an expression has at most 10000 characters/,
       missing: /^SCRIPT_FAILED: ReferenceError: missing is not defined$/,
       "broken()": /^SCRIPT_FAILED: TypeError: broken on purpose\n +at broken \(index.ts:15:/,
+      "Promise.reject(new Error('no'))": /^SCRIPT_FAILED: Unhandled rejection: Error: no/,
       "plan = 'pro'": /^SCRIPT_FAILED: TypeError: an expression can't assign to plan/,
       "traps.loops": /^SCRIPT_LIMIT_EXCEEDED: .* 300000000 fuel \(limits.scriptFuelMax\)/,
       "(async () => { for (;;) await 0; })()": /^SCRIPT_LIMIT_EXCEEDED: .*scriptFuelMax/,
@@ -238,6 +240,18 @@ describe("the variables of an agent in TypeScript", () => {
       waiting: { $undefined: true },
       filler: [],
     });
+  });
+
+  test("show only the start of a package's object that the top level has made", async () => {
+    const actor = new Running(
+      await build({
+        "index.ts": `import { Client } from "api"; const client = new Client(); export const onMessage = () => client.url;`,
+        "node_modules/api/index.js": `export class Client { url = "u"; table = Array(1000).fill(0); }`,
+      }),
+    );
+    const scripts = new SoloScripts(() => actor.solo);
+    expect(await scripts.list()).toMatchObject([{ name: "client", isCut: true }]);
+    expect(await scripts.result("client")).toMatchObject({ isCut: false });
   });
 
   test("share the length, so that a large one hides no other", async () => {

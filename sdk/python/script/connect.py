@@ -41,7 +41,7 @@ def _answer(data: bytes) -> bytes:
     return json.dumps(_list() if request["kind"] == "list" else _evaluate(request)).encode()
 
 
-def _list() -> list[tuple[str, str]]:
+def _list() -> list[tuple[str, str, bool]]:
     """Leaves out imported names, and functions and classes that are as the top level has made them."""
     initial = sys.modules["caxton.upgrade.initial"]
     found = []
@@ -51,10 +51,11 @@ def _list() -> list[tuple[str, str]]:
         is_code &= type(value) is not SimpleNamespace
         is_declaration = value is variable.initial and (is_code or variable.origin is not None)
         if value is not initial.ABSENT and not is_declaration and variable not in initial.parked:
-            found.append((variable.name, variable.file, value))
-    _kept[:] = [value for _, _, value in found]
+            is_of_package = not (initial.is_own(type(value)) or initial.is_standard(type(value).__module__))
+            found.append((variable.name, variable.file, value is variable.initial and is_of_package))
+            _kept.append(value)
     counts = Counter(name for name, _, _ in found)
-    return [(name if counts[name] == 1 else f"{file}:{name}", file) for name, file, _ in found]
+    return [(name if counts[name] == 1 else f"{file}:{name}", file, is_brief) for name, file, is_brief in found]
 
 
 class _Actor:

@@ -40,8 +40,18 @@ export function connect(resident: Resident): never {
     const found = variablesOf(resident);
     if (request.kind === "list") {
       const listed = dataOf(found, resident);
+      const isOfPackage = (value: unknown): boolean =>
+        typeof value === "object" &&
+        value !== null &&
+        resident("lineageOf")!(Reflect.getPrototypeOf(value)).origin === "package";
       kept = listed.map(({ value }) => value);
-      return JSON.stringify(listed.map(({ name, file }) => [name, file]));
+      return JSON.stringify(
+        listed.map(({ name, file, value, initial }) => [
+          name,
+          file,
+          value === initial && isOfPackage(value),
+        ]),
+      );
     }
     const actor = {
       address: request.address,
@@ -116,8 +126,9 @@ function scopeOf(found: readonly Found[], resident: Resident, host: HostFunction
 }
 
 function stateOf(host: HostFunctions): object {
+  const get = (key: string): Uint8Array | undefined => host.stateGet(key);
   const getText = (key: string): string | undefined => {
-    const bytes = host.stateGet(key);
+    const bytes = get(key);
     return bytes && host.decode(bytes);
   };
   const list = (prefix = ""): string[] => {
@@ -133,13 +144,6 @@ function stateOf(host: HostFunctions): object {
     const text = getText(key);
     return text === undefined ? text : JSON.parse(text);
   };
-  // The host refuses the last two.
-  return {
-    get: host.stateGet,
-    getText,
-    getJson,
-    list,
-    put: host.statePut,
-    delete: host.stateDelete,
-  };
+  const refused = (): void => host.stateDelete("");
+  return { get, getText, getJson, list, put: refused, delete: refused };
 }

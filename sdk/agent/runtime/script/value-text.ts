@@ -27,7 +27,7 @@ export class ValueText {
     if (typeof value === "string") return this.text(value);
     if (typeof value === "bigint") return this.tagged("$bigint", String(value));
     if (typeof value === "symbol") return this.tagged("$symbol", value.description ?? "");
-    if (typeof value === "function") return this.tagged("$function", nameOf(value));
+    if (typeof value === "function") return this.tagged("$function", this.nameOf(value));
     if (value === undefined) return this.tagged("$undefined", true);
     if (typeof value === "number" && !Number.isFinite(value))
       return this.tagged("$number", String(value));
@@ -67,7 +67,7 @@ export class ValueText {
   private instance(value: object, prototype: object): string {
     const lineage = this.resident("lineageOf")?.(prototype);
     const root = lineage?.root ?? "";
-    const name = root === "Message" ? root : classNameOf(prototype);
+    const name = root === "Message" ? root : this.classNameOf(prototype);
     const isPlain = prototype === Map.prototype || prototype === Set.prototype;
     const head = isPlain ? [] : [this.member(value instanceof Error ? "$error" : "$class", name)];
     if (value instanceof Map || value instanceof Set) head.push(this.collection(value));
@@ -140,6 +140,25 @@ export class ValueText {
     return this.tagged("$getter", true);
   }
 
+  /** The bundler changes a name that the program has twice, or that a class uses for itself. */
+  private nameOf(code: object): string {
+    const name = ownValue(code, "name");
+    if (typeof name !== "string") return "";
+    const isChanged = name[0] === "_" || Number.isInteger(Number(name.at(-1)));
+    for (const { variables, read } of (isChanged && this.resident("loadedFiles")?.values()) || []) {
+      const written = variables[read().indexOf(code)]?.name;
+      if (written !== undefined && name.includes(written)) return written;
+    }
+    return name;
+  }
+
+  private classNameOf(prototype: object): string {
+    const Class = ownValue(prototype, "constructor");
+    if (typeof Class === "function") return this.nameOf(Class);
+    const tag = ownValue(prototype, Symbol.toStringTag);
+    return typeof tag === "string" ? tag : "Object";
+  }
+
   private member(key: string, value: unknown): Member {
     return [key, () => this.of(value)];
   }
@@ -194,19 +213,6 @@ export class ValueText {
   }
 }
 
-function ownValue(object: object, key: string): unknown {
+function ownValue(object: object, key: PropertyKey): unknown {
   return Reflect.getOwnPropertyDescriptor(object, key)?.value;
-}
-
-function nameOf(code: object): string {
-  const name = ownValue(code, "name");
-  return typeof name === "string" ? name : "";
-}
-
-function classNameOf(prototype: object): string {
-  const Class = ownValue(prototype, "constructor");
-  // The bundler puts an underscore before the name of a class that refers to itself.
-  if (typeof Class === "function") return nameOf(Class).replace(/^_/, "");
-  const tag: unknown = Reflect.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value;
-  return typeof tag === "string" ? tag : "Object";
 }

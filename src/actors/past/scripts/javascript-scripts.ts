@@ -9,10 +9,9 @@ import { WasmInstance } from "../../wasm/instance.ts";
 import type { LoadedModule } from "../../wasm/loaded-module.ts";
 import { HOST_OBJECT } from "../../wasm/quickjs/host-function-names.ts";
 import { QUICKJS_EXPORT_NAMES } from "../../wasm/quickjs/quickjs-exports.ts";
-import type { QuickJsGuest } from "../../wasm/quickjs/quickjs-guest.ts";
 import { tryRewriteModule } from "../../wasm/rewrite/rewriter.ts";
 import { EXPORT_VARIABLES } from "../../wasm/upgrade-form.ts";
-import { ScriptHost } from "./script-host.ts";
+import { quickJsGuestOf, ScriptHost } from "./script-host.ts";
 
 /** Limits of the interpreter for compiled agents. A script gets its memory in addition. */
 export const BLANK_LIMITS = { memoryPagesMax: 32, tableElementsMax: 100_000, callDepthMax: 10_000 };
@@ -47,7 +46,7 @@ export function connectJavaScript(
   host: ScriptHost,
   source: string,
 ): boolean {
-  const guest = instance.adapter as QuickJsGuest;
+  const guest = quickJsGuestOf(instance);
   guest.calls.qjs_set_gc_threshold(guest.calls.qjs_get_gc_threshold() + HEAP_BYTES);
   host.bytecode = bytecodeOf(instance.loaded, source);
   try {
@@ -81,7 +80,7 @@ export function blankInstance(): Promise<WasmInstance> {
     const globals = info.mutableGlobals.map(({ exportName }) => exportName);
     const loaded: LoadedModule = { module, bytes, guestKind: "quickjs", globals };
     const instance = initialised(loaded);
-    const guest = instance.adapter as QuickJsGuest;
+    const guest = quickJsGuestOf(instance);
     guest.prepare(bytecodeOf(loaded, BLANK_PROGRAM));
     guest.start();
     return instance;

@@ -2,16 +2,17 @@
  * The host of scripts. Its functions only read: each one that is not listed here ends the script, also one that is added later.
  * It has no key for events, and reaches no secret, because only the node's HTTP client fills those in.
  */
+import { invariant } from "../../../base/assert.ts";
 import { EffectRing } from "../../message/effects.ts";
 import { encodeEnvelope } from "../../message/envelope.ts";
 import type { Actor } from "../../partition/state/actor.ts";
 import { PendingMessage } from "../../partition/state/pending-message.ts";
-import { trap, TurnContext } from "../../wasm/host/turn-context.ts";
+import { type GuestMemory, trap, TurnContext } from "../../wasm/host/turn-context.ts";
 import type { WasmInstance } from "../../wasm/instance.ts";
 import { pythonAdapter } from "../../wasm/python/python-adapter.ts";
 import { HOST_FUNCTION_NAMES, indexOf } from "../../wasm/quickjs/host-function-names.ts";
 import { quickJsAdapter } from "../../wasm/quickjs/quickjs-adapter.ts";
-import type { QuickJsGuest } from "../../wasm/quickjs/quickjs-guest.ts";
+import { QuickJsGuest } from "../../wasm/quickjs/quickjs-guest.ts";
 
 const READING = new Set([
   ...[
@@ -41,6 +42,11 @@ function refuse(call: string): never {
   return trap("SCRIPT_FAILED", `an expression can't ${what}: it only reads`);
 }
 
+export function quickJsGuestOf({ adapter }: GuestMemory): QuickJsGuest {
+  invariant(adapter instanceof QuickJsGuest, "the instance is one of QuickJS");
+  return adapter;
+}
+
 export class ScriptHost {
   readonly turn = new TurnContext(new EffectRing(0), [], 0);
   readonly imports = { quickjs: this.quickJsImports(), python: this.pythonImports() };
@@ -60,7 +66,7 @@ export class ScriptHost {
   private quickJsImports(): WebAssembly.Imports {
     const imports = quickJsAdapter.imports(this.turn);
     const call: typeof imports.env.host_call = (nameAt, bytes, self, count, at) => {
-      const guest = this.turn.memory.adapter as QuickJsGuest;
+      const guest = quickJsGuestOf(this.turn.memory);
       const name = HOST_FUNCTION_NAMES[indexOf(guest.bytes()[nameAt]!)]!;
       if (READING.has(name)) return imports.env.host_call(nameAt, bytes, self, count, at);
       const { bytecode } = this;

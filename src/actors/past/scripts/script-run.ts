@@ -17,13 +17,16 @@ export type ScriptFailure = Extract<ScriptResult, { kind: "failed" }>;
 export const OWN_FUEL = 50_000_000_000;
 /** Length up to which each variable is shown, however many there are. */
 const SHARE_MIN = 100;
+/** Length for objects of packages, such as clients and schemas, whose insides would bury the author's data. */
+const PACKAGE_LENGTH_MAX = 200;
 /** Allowance for the closing brackets and the marks of cuts. */
 const OVERRUN_MAX = 10_000;
 
 const OUT_OF_MEMORY = /^(InternalError: )?out of memory|^null \(or out of memory|^MemoryError\b/m;
 const TOO_DEEP = /^RangeError: Maximum call stack|^RecursionError\b/m;
 
-const listSchema = z.array(z.tuple([z.string(), z.string()]));
+/** Name, file, and whether the value is an object of a package that the top level has made. */
+const listSchema = z.array(z.tuple([z.string(), z.string(), z.boolean()]));
 
 export class ScriptRun {
   readonly instance: WasmInstance;
@@ -48,12 +51,15 @@ export class ScriptRun {
     const { scriptResultLengthMax } = this.limits;
     const names = listSchema.parse(JSON.parse(this.ask({ kind: "list" })));
     const share = Math.max(SHARE_MIN, Math.floor(scriptResultLengthMax / names.length));
-    const first = names.map(([name, file], i) => ({ name, file, ...this.show(i, share) }));
-    const whole = first.filter(({ isCut }) => !isCut);
-    const left = whole.reduce((length, { json }) => length - json.length, scriptResultLengthMax);
-    const larger = Math.floor(left / (first.length - whole.length));
-    return first.map((variable, i) =>
-      variable.isCut && larger > share ? { ...variable, ...this.show(i, larger) } : variable,
+    const first = names.map(([name, file, isOfPackage], i) => {
+      const shown = this.show(i, isOfPackage ? Math.min(share, PACKAGE_LENGTH_MAX) : share);
+      return { variable: { name, file, ...shown }, isDone: isOfPackage || !shown.isCut };
+    });
+    const done = first.filter(({ isDone }) => isDone);
+    const used = done.reduce((length, { variable }) => length + variable.json.length, 0);
+    const larger = Math.floor((scriptResultLengthMax - used) / (first.length - done.length));
+    return first.map(({ variable, isDone }, i) =>
+      isDone || larger <= share ? variable : { ...variable, ...this.show(i, larger) },
     );
   }
 

@@ -121,6 +121,8 @@ export class QuickJsGuest implements GuestAdapter {
   }
 
   exportState(request?: Buffer): Buffer | undefined {
+    // A script may have failed in this instance before it got its present memory.
+    this.rejected.clear();
     return this.takeBytes(this.run(AT_EXPORT_STATE, request && this.bytesValue(request)));
   }
 
