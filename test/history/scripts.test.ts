@@ -157,7 +157,7 @@ describe("an expression in JavaScript", () => {
         /^SCRIPT_LIMIT_EXCEEDED: .*scriptMemoryBytesMax/,
       "(function f() { return f() + 1; })()":
         /^SCRIPT_LIMIT_EXCEEDED: the script nests too many calls/,
-      "(JSON.stringify = () => '{', 1)": /^SCRIPT_FAILED: the value can't be shown/,
+      "(JSON.stringify = () => '{', [1])": /^SCRIPT_FAILED: the value can't be shown/,
     };
     for (const [expression, failure] of Object.entries(failures)) {
       expect(await scripts.failure(expression), expression).toMatch(failure);

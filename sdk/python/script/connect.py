@@ -31,12 +31,8 @@ def export_variables(_migrations: object) -> bytes:
 def _answer(data: bytes) -> bytes:
     request = json.loads(data)
     if request["kind"] == "show":
-        value = _kept[request["index"]]
-        # Conditions run thousands of times, and the import takes longer than most of them.
-        if type(value) is bool:
-            return b"0true" if value else b"0false"
         text = __import__("_caxton_value_text").ValueText(request["lengthMax"])
-        shown = text.of(value)
+        shown = text.of(_kept[request["index"]])
         return f"{text.is_cut:d}{shown}".encode("utf-8", "backslashreplace")
     return json.dumps(_list() if request["kind"] == "list" else _evaluate(request)).encode()
 
@@ -72,8 +68,8 @@ class _Actor:
         return {f"{path}:{name}": value for path, values in files for name, value in values.items() if name[:2] != "__"}
 
 
-def _evaluate(request: dict[str, str]) -> bool | str:
-    """Returns whether the value is true, or a text if the expression is not valid."""
+def _evaluate(request: dict[str, str]) -> tuple[bool, int | None] | str:
+    """Returns whether the value is true, and the value if it is simple. Returns a text if the expression is not valid."""
     try:
         code = compile(request["expression"].strip(), "<expression>", "eval", dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
@@ -89,10 +85,11 @@ def _evaluate(request: dict[str, str]) -> bool | str:
         del scope[name]
     scope.update(vars(sys.modules["caxton.runtime"]._agent), __actor__=_Actor(request, files))
     try:
-        _kept[:] = [eval(code, scope)]
+        result = eval(code, scope)
     except NameError as error:
         if error.name in ambiguous:
             choices = [f'__actor__.variables["{path}:{error.name}"]' for path, values in files.items() if error.name in values]
             error.add_note(f"(Several files have {error.name}: write {' or '.join(choices)})")
         raise
-    return bool(_kept[0])
+    _kept.append(result)
+    return bool(result), result if type(result) in (bool, int) and abs(result) < 2**53 else None

@@ -14,7 +14,7 @@ import type { PastPorts } from "./past.ts";
 import {
   BLANK_LIMITS,
   blankInstance,
-  connectingSource,
+  partSources,
   connectJavaScript,
   expressionBytecode,
 } from "./scripts/javascript-scripts.ts";
@@ -50,7 +50,7 @@ export class Scripts {
     return this.run(copy, (run) => {
       const { loaded } = run.instance;
       if (loaded.guestKind === "python") return run.evaluate({ ...names, expression });
-      this.host.bytecode = expressionBytecode(loaded, expression);
+      this.host.parts.set("expression", expressionBytecode(loaded, expression));
       return run.evaluate(names);
     });
   }
@@ -66,7 +66,7 @@ export class Scripts {
   private async run<T>(copy: Copy, work: (run: ScriptRun) => T): Promise<T | ScriptFailure> {
     const { host } = this;
     const isPython = copy.existing().revision.guestKind === "python";
-    const connecting = isPython ? undefined : await connectingSource();
+    const sources = isPython ? undefined : await partSources();
     const isBlank = isCompiled(copy);
     const source = await (isBlank ? blankInstance() : copy.memory());
     const actor = copy.existing();
@@ -81,14 +81,12 @@ export class Scripts {
     try {
       instance.begin(BigInt(OWN_FUEL));
       const isConnected =
-        connecting === undefined
+        sources === undefined
           ? connectPython(instance)
-          : connectJavaScript(instance, host, connecting);
+          : connectJavaScript(instance, host, sources);
       return isConnected ? work(run) : trap("SCRIPT_UNSUPPORTED", TOO_OLD);
     } catch (thrown) {
       return run.failure(thrown, manifest.limits);
-    } finally {
-      host.bytecode = undefined;
     }
   }
 }

@@ -7,7 +7,7 @@ import type { HostFunctions } from "../host.ts";
 import type * as classes from "../variables/classes.ts";
 import type * as contents from "../variables/contents.ts";
 import type * as program from "../variables/program.ts";
-import { ValueText } from "./value-text.ts";
+import type { ValueText } from "./value-text.ts";
 
 type Offered = typeof classes & typeof contents & typeof program & { host: HostFunctions };
 /** Returns an export of the program's runtime. Compiled agents have only `host`. */
@@ -31,9 +31,11 @@ type Expression = (this: object, scope: object) => () => unknown;
 export function connect(resident: Resident): never {
   const host = resident("host")!;
   let kept: readonly unknown[] = [];
+  let Text: typeof ValueText | undefined;
   const answer = (request: Request): string => {
     if (request.kind === "show") {
-      const text = new ValueText(resident, request.lengthMax);
+      Text ??= (host.evaluate("value-text") as { ValueText: typeof ValueText }).ValueText;
+      const text = new Text(resident, request.lengthMax);
       const json = text.of(kept[request.index]);
       return Number(text.isCut) + json;
     }
@@ -61,9 +63,11 @@ export function connect(resident: Resident): never {
         return Object.fromEntries(found.map(({ file, name, value }) => [`${file}:${name}`, value]));
       },
     };
-    const expression = host.evaluate("") as Expression;
-    kept = [expression.call(actor, scopeOf(found, resident, host))()];
-    return String(Boolean(kept[0]));
+    const expression = host.evaluate("expression") as Expression;
+    const value = expression.call(actor, scopeOf(found, resident, host))();
+    kept = [value];
+    const isSimple = typeof value === "boolean" || Number.isFinite(value);
+    return `[${Boolean(value)},${isSimple ? String(value) : null}]`;
   };
   const serve = (bytes?: Uint8Array) =>
     host.encode(answer(JSON.parse(host.decode(bytes!)) as Request));

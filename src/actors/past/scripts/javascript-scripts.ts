@@ -13,6 +13,8 @@ import { tryRewriteModule } from "../../wasm/rewrite/rewriter.ts";
 import { EXPORT_VARIABLES } from "../../wasm/upgrade-form.ts";
 import { quickJsGuestOf, ScriptHost } from "./script-host.ts";
 
+type PartSources = readonly [connect: string, valueText: string];
+
 /** Limits of the interpreter for compiled agents. A script gets its memory in addition. */
 export const BLANK_LIMITS = { memoryPagesMax: 32, tableElementsMax: 100_000, callDepthMax: 10_000 };
 /** A program without variables. It asks for the code of an export as the runtime does. */
@@ -23,32 +25,37 @@ host.serve(load, load, load);`;
 const HEAP_BYTES = 512 * 1024;
 const COMPILED_MAX = 16;
 
-let connecting: Promise<string> | undefined;
+let sources: Promise<PartSources> | undefined;
 let blank: Promise<WasmInstance> | undefined;
 /** Bytecode by source. Each interpreter has its own, because a revision keeps the version that it was deployed with. */
 const compiled = new WeakMap<LoadedModule, Map<string, Uint8Array>>();
 
-/** Returns the source for `connectJavaScript`. */
-export function connectingSource(): Promise<string> {
-  const entryPoints = [asset("sdk/agent/runtime/script/connect.ts")];
-  return (connecting ??= runBundler({ entryPoints, globalName: "part", minify: true }).then(
-    ({ text }) => `${text} return part.connect;`,
-    (error: unknown) => {
-      connecting = undefined;
-      throw error;
-    },
-  ));
+/** Returns the sources for `connectJavaScript`. */
+export function partSources(): Promise<PartSources> {
+  const bundle = async (file: string, result: string): Promise<string> => {
+    const entryPoints = [asset(`sdk/agent/runtime/script/${file}`)];
+    const { text } = await runBundler({ entryPoints, globalName: "part", minify: true });
+    return `${text} return ${result};`;
+  };
+  return (sources ??= Promise.all([
+    bundle("connect.ts", "part.connect"),
+    bundle("value-text.ts", "part"),
+  ]).catch((error: unknown) => {
+    sources = undefined;
+    throw error;
+  }));
 }
 
 /** Makes the instance answer requests. Returns false if its runtime is too old to ask for the code. */
 export function connectJavaScript(
   instance: WasmInstance,
   host: ScriptHost,
-  source: string,
+  [connect, valueText]: PartSources,
 ): boolean {
   const guest = quickJsGuestOf(instance);
   guest.calls.qjs_set_gc_threshold(guest.calls.qjs_get_gc_threshold() + HEAP_BYTES);
-  host.bytecode = bytecodeOf(instance.loaded, source);
+  host.parts.set("connect", bytecodeOf(instance.loaded, connect));
+  host.parts.set("value-text", bytecodeOf(instance.loaded, valueText));
   try {
     guest.exportState(EXPORT_VARIABLES);
     return false;

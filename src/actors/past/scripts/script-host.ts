@@ -50,8 +50,8 @@ export function quickJsGuestOf({ adapter }: GuestMemory): QuickJsGuest {
 export class ScriptHost {
   readonly turn = new TurnContext(new EffectRing(0), [], 0);
   readonly imports = { quickjs: this.quickJsImports(), python: this.pythonImports() };
-  /** The bytecode that a QuickJS guest gets when it next asks for a part of its runtime. Undefined when it has got it. */
-  bytecode: Uint8Array | undefined;
+  /** Bytecode that a QuickJS guest may load, by name. It gets "connect" where its runtime asks for the code of an export. */
+  readonly parts = new Map<string, Uint8Array>();
 
   /** Lets the instance read the actor. The clock stands at `nowMs`, and random numbers are the same each time. */
   begin(instance: WasmInstance, actor: Actor, nowMs: number): void {
@@ -61,6 +61,7 @@ export class ScriptHost {
     turn.nowMs = nowMs;
     turn.random.reseed(0);
     turn.logs.length = 0;
+    this.parts.clear();
   }
 
   private quickJsImports(): WebAssembly.Imports {
@@ -69,9 +70,10 @@ export class ScriptHost {
       const guest = quickJsGuestOf(this.turn.memory);
       const name = HOST_FUNCTION_NAMES[indexOf(guest.bytes()[nameAt]!)]!;
       if (READING.has(name)) return imports.env.host_call(nameAt, bytes, self, count, at);
-      const { bytecode } = this;
-      if (name !== "evaluate" || bytecode === undefined) return refuse(name);
-      this.bytecode = undefined;
+      if (name !== "evaluate") return refuse(name);
+      const part = this.parts.has("connect") ? "connect" : guest.textOf(guest.readU32(at))!;
+      const bytecode = this.parts.get(part) ?? refuse(name);
+      this.parts.delete(part);
       // The compiler has wrapped the code in a function.
       return guest.calls.qjs_call(guest.evaluate(bytecode), guest.calls.qjs_get_undefined(), 0, 0);
     };

@@ -25,6 +25,13 @@ const OVERRUN_MAX = 10_000;
 const OUT_OF_MEMORY = /^(InternalError: )?out of memory|^null \(or out of memory|^MemoryError\b/m;
 const TOO_DEEP = /^RangeError: Maximum call stack|^RecursionError\b/m;
 
+/**
+ * The error in the syntax, or whether the value is true, with the value if it is simple. Conditions run thousands of times, and
+ * loading the code for `show` takes longer than most of them.
+ */
+const evaluatedSchema = z
+  .string()
+  .or(z.tuple([z.boolean(), z.boolean().or(z.number()).nullable()]));
 /** Name, file, and whether the value is an object of a package that the top level has made. */
 const listSchema = z.array(z.tuple([z.string(), z.string(), z.boolean()]));
 
@@ -39,11 +46,16 @@ export class ScriptRun {
   }
 
   evaluate(request: { expression?: string; address: string; key: string }): ScriptResult {
-    const answer = this.ask({ kind: "evaluate", ...request }, this.limits.scriptFuelMax);
-    if (answer.startsWith('"'))
-      trap("SCRIPT_INVALID", `this is no expression in Python: ${JSON.parse(answer) as string}`);
-    const shown = this.show(0, this.limits.scriptResultLengthMax);
-    return { kind: "value", isTruthy: answer === "true", ...shown };
+    const text = this.ask({ kind: "evaluate", ...request }, this.limits.scriptFuelMax);
+    const answer = evaluatedSchema.parse(JSON.parse(text));
+    if (typeof answer === "string")
+      trap("SCRIPT_INVALID", `this is no expression in Python: ${answer}`);
+    const [isTruthy, simple] = answer;
+    const shown =
+      simple === null
+        ? this.show(0, this.limits.scriptResultLengthMax)
+        : { json: String(simple), isCut: false };
+    return { kind: "value", isTruthy, ...shown };
   }
 
   /** Shares the length among the variables, so that a large one does not hide the others. */
