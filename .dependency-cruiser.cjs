@@ -39,6 +39,7 @@ const ACTORS = [
   "pool",
   "history",
   "deploy",
+  "erasure",
   "admin",
   "migration",
 ];

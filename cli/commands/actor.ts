@@ -5,6 +5,7 @@ import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import type { Column } from "../output.ts";
 import { collectPages } from "../paging.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
+import { addActorDelete } from "./actor-delete.ts";
 
 const ROWS_DEFAULT = 1000;
 
@@ -78,6 +79,7 @@ export function actorCommand(): Command {
       }),
     );
   addAddressCommands(command);
+  addActorDelete(command);
   return command;
 }
 

@@ -2,6 +2,7 @@
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
+import { withTimeout } from "../base/with-timeout.ts";
 import { ActorAdmin } from "./admin/actor-admin.ts";
 import { AgentAdmin } from "./admin/agent-admin.ts";
 import type { AgentLog } from "./admin/agent-log.ts";
@@ -18,11 +19,14 @@ import { RolloutDriver } from "./admin/rollout-driver.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
 import type { MessageOperations, NodeKernel } from "./contract/kernel.ts";
+import type { AgentLogPart, AgentLogRequest } from "./contract/watch.ts";
 import { AgentController } from "./deploy/agent-controller.ts";
 import { Deployer } from "./deploy/deployer.ts";
+import { longestKeepMs } from "./deploy/history-times.ts";
 import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { reconcile } from "./deploy/reconcile.ts";
 import { Rollouts } from "./deploy/rollouts.ts";
+import { Erasure } from "./erasure/erasure.ts";
 import { LogHistory } from "./history/log-history.ts";
 import { Subscriptions } from "./history/subscriptions.ts";
 import type { KernelOptions } from "./kernel-options.ts";
@@ -33,6 +37,8 @@ import type { Inspector } from "./past/inspector.ts";
 import { openInspector } from "./past/node-inspector.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
+
+const MARKS_WAIT_MS = 500;
 
 export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 
@@ -48,6 +54,7 @@ export class LocalKernel implements RunningKernel {
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
+  readonly erasure: Erasure;
   readonly deadLetters: DeadLetterAdmin;
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
@@ -69,7 +76,7 @@ export class LocalKernel implements RunningKernel {
     [this.#options, this.#data, this.agentLogs] = [options, data, agentLogs];
     const builds = (this.#builds = new BuildProcesses(config.limits));
     this.#runtime = new NodeRuntime(options, data, {
-      kernel: () => this,
+      kernel: () => ({ node: this.node, agentLogs: { part: (request) => this.#logPart(request) } }),
       sweepBlobs: () => this.agents.removeUnused().then(() => blobSweep.run()),
       reported: (message) => this.#reported(message),
       relieve: () => builds.endIdle(),
@@ -86,7 +93,9 @@ export class LocalKernel implements RunningKernel {
     const rollouts = new Rollouts({ ...shared, controller });
     const changes = { ...shared, controller, rollouts };
     const deployer = new Deployer({ ...changes, limits, builds, namespaces });
-    const agents = (this.agents = new AgentAdmin({ ...changes, deployer }));
+    this.actors = new ActorAdmin(registry, partitions, announcer);
+    const marked = (this.erasure = this.#createErasure(partitions)).markAgent;
+    const agents = (this.agents = new AgentAdmin({ ...changes, deployer, marked }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool });
@@ -106,10 +115,9 @@ export class LocalKernel implements RunningKernel {
     this.outputs = this.#createOutputs(partitions);
     this.events = this.#runtime.events;
     this.secrets = this.#runtime.secrets;
-    this.actors = new ActorAdmin(registry, partitions, announcer);
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.#inspector = openInspector(options, data);
-    this.history = new LogHistory(storage.log, partitions, this.actors, systemClock);
+    this.history = new LogHistory(storage.log, partitions, this.actors, data.marks, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
@@ -127,6 +135,7 @@ export class LocalKernel implements RunningKernel {
     return new Subscriptions({
       log: storage.log,
       partitions,
+      marks: this.#data.marks,
       incarnation: positionIdentityOf(this.#data.identity),
       durable: () => cluster.durable(partitions),
       watch: (watcher) => {
@@ -143,9 +152,46 @@ export class LocalKernel implements RunningKernel {
       clock: systemClock,
       scheduler: systemScheduler,
       partitions,
+      marks: this.#data.marks,
       recent: this.#runtime.outputs,
       key: `outputs ${positionIdentityOf(identity)} ${identity.eventKey}`,
     });
+  }
+
+  #createErasure(partitions: PartitionAccess): Erasure {
+    const {
+      storage,
+      config,
+      log,
+      retention,
+      expectedConsumer,
+      faultPoint = () => undefined,
+    } = this.#options;
+    const { registry, marks } = this.#data;
+    const { pool } = this.#runtime;
+    return new Erasure({
+      ...{ storage, marks, partitions, log, faultPoint, actors: this.actors },
+      directory: config.storage.directory,
+      checkpointMs: config.snapshots.intervalMs,
+      hasStreams: expectedConsumer !== undefined,
+      archiveKeepMs: undefined,
+      oldestArchived: () => Promise.resolve(Infinity),
+      keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),
+      clusterVersion: () => pool.clusterVersion,
+      isDriver: () => pool.isReady(0),
+      nowMs: () => systemClock.wallMs(),
+      eraseLines: (isDeleted) => this.agentLogs.erase(isDeleted),
+    });
+  }
+
+  /** Another node may have deleted an actor a moment ago. Log lines must also be available while the storage is not. */
+  async #logPart(request: AgentLogRequest): Promise<AgentLogPart | undefined> {
+    if (request.after === 0)
+      await withTimeout(
+        MARKS_WAIT_MS,
+        this.#data.marks.read().catch(() => undefined),
+      );
+    return this.agentLogs.part(request);
   }
 
   async start(): Promise<void> {
@@ -158,6 +204,7 @@ export class LocalKernel implements RunningKernel {
     this.#runtime.runSchedules();
     this.node.processWatch.start();
     this.#upkeep.start();
+    this.erasure.start();
     this.#rolloutDriver.start();
     this.quotas.keeper.start();
   }
@@ -166,6 +213,7 @@ export class LocalKernel implements RunningKernel {
     this.namespaces.stop();
     this.node.processWatch.stop();
     this.#upkeep.stop();
+    this.erasure.stop();
     this.#rolloutDriver.stop();
     this.quotas.keeper.stop();
     const stopped = this.#runtime.stop();

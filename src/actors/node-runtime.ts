@@ -22,6 +22,7 @@ import { longestKeepMs } from "./deploy/history-times.ts";
 import type { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
 import { type SecretSharing, SecretStore } from "./egress/secrets/secret-store.ts";
+import type { DeletionMarks } from "./history/deletion-marks.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
@@ -52,6 +53,7 @@ export interface KernelData {
   readonly registry: AgentRegistry;
   readonly namespaces: NamespaceRegistry;
   readonly identity: NodeIdentity;
+  readonly marks: DeletionMarks;
   readonly hold: StorageHold;
 }
 

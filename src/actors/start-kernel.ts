@@ -7,6 +7,7 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { withinFrames } from "./log/frame-limits.ts";
 import { nodeIdentity } from "./log/node-identity.ts";
 import { migrateOldData } from "./migration/migrate.ts";
+import { DeletionMarks } from "./history/deletion-marks.ts";
 import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
 
 /** Recovers the node's partitions. Resolves when the node accepts messages. */
@@ -23,8 +24,9 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
     const { incarnation } = identity;
     await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
   }
-  const agentLogs = await openAgentLog(options, registry);
-  const data = { registry, namespaces, identity, hold };
+  const marks = new DeletionMarks(storage);
+  const agentLogs = await openAgentLog(options, registry, marks);
+  const data = { registry, namespaces, identity, marks, hold };
   const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);
   try {
     await kernel.start();

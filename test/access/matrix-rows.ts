@@ -82,6 +82,11 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     ListActors: { needs: "agents.view", isFiltered: true },
     GetActor: { needs: "agents.view", request: actor },
     ReleaseActor: { needs: "agents.operate", request: actor },
+    DeleteActor: {
+      needs: "agents.deploy",
+      request: { address: "pay/ledger/absent" },
+      fails: "ACTOR_NOT_FOUND",
+    },
     ResetActor: { needs: "agents.operate", request: { address: "pay/ledger/failing" } },
     GetState: { needs: "contents.read", request: { ...actor, key: "last" } },
     ListState: { needs: "contents.read", request: actor },

@@ -201,6 +201,7 @@ describe("the paths", () => {
     expect((await call("DELETE", pathOf((await next())!))).status).toBe(200);
     expect((await call("POST", `${actor}:reset`)).status).toBe(200);
     expect(await call("POST", `${actor}:release`)).toMatchObject({ status: 200 });
+    expect(await call("DELETE", actor)).toMatchObject({ status: 200 });
     const rare = "/api/v1/schedules/default/echo/rare";
     for (const verb of ["pause", "resume", "trigger"]) await call("POST", `${rare}:${verb}`);
     const { json } = await call("GET", "/api/v1/schedules?agent=echo");

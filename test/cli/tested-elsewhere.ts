@@ -15,7 +15,7 @@ const elsewhere = [
   ...cluster.map((name) => `cluster ${name}`),
   ...["list", "export", "verify"].map((name) => `audit ${name}`),
   ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
-  ...["agent versions", "agent rollback", "actor pin", "actor unpin", "advise"],
+  ...["agent versions", "agent rollback", "actor delete", "actor pin", "actor unpin", "advise"],
   ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
 ];
 const byBash = ["completion", "__complete"];

@@ -7,6 +7,7 @@ import { expect, test } from "vitest";
 import type { Following } from "../../src/actors/contract/outputs.ts";
 import { FLAG_CLIENT } from "../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../src/actors/message/envelope.ts";
+import { Deletions } from "../../src/actors/history/deletion-marks.ts";
 import { Outputs } from "../../src/actors/outputs/outputs.ts";
 import { type OutputsQuery, RecentOutputs } from "../../src/actors/outputs/recent-outputs.ts";
 import { asCaxtonError, CaxtonError } from "../../src/base/errors.ts";
@@ -48,7 +49,8 @@ class World {
       return answer as T;
     };
     const log = { scan: (_: number, from: number) => this.scan(from) } as unknown as Log;
-    const ports = { clock, scheduler, log, recent: this.recent, key: "k" };
+    const marks = { read: () => Promise.resolve(new Deletions()) };
+    const ports = { clock, scheduler, log, marks, recent: this.recent, key: "k" };
     this.nodes = [1, 2].map(() => new Outputs({ ...ports, partitions: { of: () => 0, query } }));
     this.commit();
   }

@@ -32,6 +32,8 @@ export interface AgentAdminPorts {
   readonly partitions: PartitionAccess;
   readonly announcer: AgentAnnouncer;
   readonly log: Logger;
+  /** Runs the deletion of an agent, and hides its past. */
+  marked(agent: string, remove: () => Promise<void>): Promise<void>;
 }
 
 export class AgentAdmin implements AgentOperations {
@@ -42,6 +44,7 @@ export class AgentAdmin implements AgentOperations {
   private readonly partitions: PartitionAccess;
   private readonly log: Logger;
   private readonly announcer: AgentAnnouncer;
+  private readonly marked: AgentAdminPorts["marked"];
 
   constructor(ports: AgentAdminPorts) {
     const { registry, deployer, controller, rollouts, partitions, announcer, log } = ports;
@@ -52,6 +55,7 @@ export class AgentAdmin implements AgentOperations {
     this.partitions = partitions;
     this.log = log;
     this.announcer = announcer;
+    this.marked = ports.marked;
   }
 
   /**
@@ -117,7 +121,10 @@ export class AgentAdmin implements AgentOperations {
   }
 
   async delete(namespace: string, name: string): Promise<void> {
-    await this.controller.alone(() => this.controller.remove(this.registry.get(namespace, name)));
+    await this.controller.alone(() => {
+      const record = this.registry.get(namespace, name);
+      return this.marked(fullName(record), () => this.controller.remove(record));
+    });
     void this.removeUnused();
   }
 

@@ -24,6 +24,8 @@ import { LineFiles } from "../../storage/index.ts";
 import { agentOf, splitAgent } from "../message/address.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { AgentLogOperations } from "../contract/kernel.ts";
+import type { IsDeleted } from "../contract/erasure.ts";
+import type { DeletionMarks } from "../history/deletion-marks.ts";
 import { Subscribers } from "../history/subscribers.ts";
 import {
   type AgentLogFilter,
@@ -67,6 +69,7 @@ export interface AgentLogPorts {
   readonly bytesMax: number;
   /** The log files of all agents; undefined if the configuration disables them. */
   readonly files: LineFiles | undefined;
+  readonly isDeleted: IsDeleted;
   nowMs(): number;
 }
 
@@ -111,7 +114,8 @@ export class AgentLog implements AgentLogOperations, AgentLogParts {
     if (recent.position <= after) return { lines: [], position: after };
     const lines = [...recent.lines]
       .filter(({ line, position }) => position > after && matches(filter, line))
-      .map(({ line }) => line);
+      .map(({ line }) => line)
+      .filter(({ address, timeMs }) => !this.ports.isDeleted(address, timeMs));
     return { lines: lines.slice(Math.max(0, lines.length - tail)), position: recent.position };
   }
 
@@ -122,6 +126,22 @@ export class AgentLog implements AgentLogOperations, AgentLogParts {
 
   close(): void {
     this.subscribers.close(undefined);
+  }
+
+  /** Removes lines from memory and from the files. Until then, `part` hides them. */
+  async erase(isDeleted: IsDeleted): Promise<void> {
+    const keeps = (line: AgentLogLine | undefined): boolean =>
+      line !== undefined && !isDeleted(line.address, line.timeMs);
+    await this.ports.files?.filter((text) => keeps(parseLine(text)));
+    for (const [agent, { lines, position }] of this.recent) {
+      const kept = { lines: new Queue<KeptLine>(), bytes: 0, position };
+      for (const each of lines) {
+        if (!keeps(each.line)) continue;
+        kept.lines.push(each);
+        kept.bytes += lineBytes(each.line);
+      }
+      this.recent.set(agent, kept);
+    }
   }
 
   /** Writes all remaining lines to the files. Called when the node stops. */
@@ -202,8 +222,11 @@ interface OpenOptions {
 export async function openAgentLog(
   options: OpenOptions,
   registry: AgentRegistry,
+  marks: DeletionMarks,
 ): Promise<AgentLog> {
+  await marks.read();
   return new AgentLog({
+    isDeleted: (address, timeMs) => marks.known.covers(address, timeMs),
     registry,
     log: options.log,
     bytesMax: options.config.limits.agentLogBytesMax,

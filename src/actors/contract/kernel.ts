@@ -22,6 +22,7 @@ import type {
   AgentLogSubscriber,
   MessageSubscriber,
 } from "./watch.ts";
+import type { ErasureOperations } from "./erasure.ts";
 import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
@@ -458,6 +459,7 @@ export interface NodeKernel {
   readonly history: HistoryOperations;
   readonly events: EventOperations;
   readonly actors: ActorOperations;
+  readonly erasure: ErasureOperations;
   readonly deadLetters: DeadLetterOperations;
   readonly schedules: ScheduleOperations;
   readonly flags: FlagOperations;

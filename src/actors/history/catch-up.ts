@@ -5,6 +5,8 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
+import type { DeletionMarks } from "./deletion-marks.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
 import type { ScannedFrame, ScanRange } from "./log-scan.ts";
 import { committedMessages } from "../message/frame-messages.ts";
@@ -24,6 +26,7 @@ const LAG_MS_MAX = 2000;
 export interface CatchUpPorts {
   readonly log: Log;
   readonly partitions: number;
+  readonly marks: DeletionMarks;
   /**
    * Returns, for each partition, the number of the newest frame that live subscribers got. Returns undefined until this
    * is known for all partitions.
@@ -49,6 +52,7 @@ export async function catchUp(
   cursor: LogCursor,
   ports: CatchUpPorts,
 ): Promise<void> {
+  await ports.marks.read();
   let overdue: Promise<"overdue"> | undefined;
   while (!ports.hasLeft()) {
     const published = ports.published();
@@ -127,6 +131,8 @@ async function deliverFrame(
   for (let i = taken; i < messages.length; i++) {
     cursor.messages = i + 1;
     const message = decodeMessage(frame, messages[i]!.offset);
+    const position = logPosition(frameNo, messages[i]!.offset);
+    if (ports.marks.known.hides(message, header, position)) continue;
     const event = { message, partition, frame: frameNo, resumeToken: ports.tokenOf(cursor) };
     if (ports.matches(event)) await deliver(subscriber, event, ports);
     if (ports.hasLeft()) return;

@@ -8,6 +8,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
 import type { ActorOperations, Page, PageRequest } from "../contract/kernel.ts";
 import type { HistoryOperations, StateChange, Trace, TraceRoot } from "../contract/history.ts";
+import type { DeletionMarks } from "./deletion-marks.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { MessageTrace } from "./message-trace.ts";
@@ -22,10 +23,18 @@ export class LogHistory implements HistoryOperations {
   private readonly log: Log;
   private readonly partitions: PartitionAccess;
   private readonly actors: ActorOperations;
+  private readonly marks: DeletionMarks;
   private readonly clock: Clock;
   private scans = 0;
 
-  constructor(log: Log, partitions: PartitionAccess, actors: ActorOperations, clock: Clock) {
+  constructor(
+    log: Log,
+    partitions: PartitionAccess,
+    actors: ActorOperations,
+    marks: DeletionMarks,
+    clock: Clock,
+  ) {
+    this.marks = marks;
     this.clock = clock;
     this.log = log;
     this.partitions = partitions;
@@ -42,10 +51,11 @@ export class LogHistory implements HistoryOperations {
       });
       return complete && !trace.isFull;
     };
-    const first = new MessageTrace(root, count);
+    const deletions = await this.marks.read();
+    const first = new MessageTrace(root, count, deletions);
     const complete = await fill(first);
     if (!complete || !first.needsSecondPass) return { events: first.events, complete };
-    const second = new MessageTrace(root, count, first);
+    const second = new MessageTrace(root, count, deletions, first);
     return { complete: await fill(second), events: second.events };
   }
 
@@ -58,7 +68,8 @@ export class LogHistory implements HistoryOperations {
     const after = parseToken(page.pageToken);
     const found: { change: StateChange; ordinal: number }[] = [];
     let [frame, ordinal] = [0, 0];
-    const history = new StateHistory(canonical, prefix, (change) => {
+    const deleted = (await this.marks.read()).positionOf(canonical, partition);
+    const history = new StateHistory(canonical, prefix, deleted, (change) => {
       ordinal = change.frame === frame ? ordinal + 1 : 0;
       frame = change.frame;
       const isAfter = frame > after.frame || (frame === after.frame && ordinal > after.ordinal);

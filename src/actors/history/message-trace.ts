@@ -20,6 +20,7 @@ import type { FailureFields, FrameHeader, TurnFields } from "../../storage/frame
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { EntryVisitor } from "../../storage/frame-entries.ts";
 import type { TraceEvent, TraceFailure, TraceRoot, TracedEffect } from "../contract/history.ts";
+import type { Deletions } from "./deletion-marks.ts";
 import type { Message } from "../message/message.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { tracedEffect } from "./logged-effects.ts";
@@ -48,6 +49,7 @@ export class MessageTrace {
   private readonly root: TraceRoot;
   private readonly rootBytes: Buffer;
   private readonly partitions: number;
+  private readonly deletions: Deletions;
   /** For each partition, the messages of the trace, keyed by their position in the log. */
   private readonly messages: Map<number, TracedMessage>[];
   /**
@@ -61,7 +63,8 @@ export class MessageTrace {
   private readonly identities = new Set<string>();
   private header: FrameHeader | undefined;
 
-  constructor(root: TraceRoot, partitions: number, firstPass?: MessageTrace) {
+  constructor(root: TraceRoot, partitions: number, deletions: Deletions, firstPass?: MessageTrace) {
+    this.deletions = deletions;
     this.root = root;
     this.rootBytes = Buffer.from(root.id, "utf8");
     this.partitions = partitions;
@@ -165,6 +168,8 @@ export class MessageTrace {
     if (causeId === undefined && !this.isRoot(frame, offset, key)) return;
     this.arrived.add(key);
     const decoded = decodeMessage(frame, offset);
+    if (this.deletions.hides(decoded, this.header!, logPosition(this.header!.frameNo, offset)))
+      return;
     const { id } = decoded;
     this.identities.add(identityOf(decoded));
     this.remember(frame, offset, id);

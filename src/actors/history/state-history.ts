@@ -25,13 +25,20 @@ type Cause = Pick<StateChange, "messageId" | "sender" | "performative">;
 export class StateHistory {
   private readonly address: Buffer;
   private readonly prefix: string;
+  private readonly after: number;
   private readonly onChange: (change: StateChange) => void;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
   private header: FrameHeader | undefined;
 
-  /** `onChange` is called for each change of a key that begins with `prefix`. */
-  constructor(address: string, prefix: string, onChange: (change: StateChange) => void) {
+  /** `onChange` is called for each change of a key that begins with `prefix`, by messages after the position `after`. */
+  constructor(
+    address: string,
+    prefix: string,
+    after: number,
+    onChange: (change: StateChange) => void,
+  ) {
+    this.after = after;
     this.address = Buffer.from(address, "utf8");
     this.prefix = prefix;
     this.onChange = onChange;
@@ -74,7 +81,7 @@ export class StateHistory {
     if (address.compare(frame, receiver, extensions) !== 0) return;
     const { id: messageId, sender, performative } = decodeMessage(frame, offset);
     const position = logPosition(this.header!.frameNo, offset);
-    this.messages.set(position, { messageId, sender, performative });
+    if (position > this.after) this.messages.set(position, { messageId, sender, performative });
   }
 
   private readChanges(cause: Cause, atMs: number, frame: Buffer, from: number, to: number): void {

@@ -11,6 +11,7 @@ import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
 import { catchUp } from "./catch-up.ts";
+import type { DeletionMarks } from "./deletion-marks.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
 import { decodeMessage } from "../message/envelope.ts";
@@ -30,6 +31,7 @@ export interface SubscriptionPorts {
   readonly log: Log;
   readonly partitions: number;
   readonly incarnation: number;
+  readonly marks: DeletionMarks;
   /** Calls the watcher for the frames of all partitions, until the returned function is called. */
   watch(watcher: FrameWatcher): () => void;
   /**
@@ -83,7 +85,7 @@ export class Subscriptions implements FrameWatcher {
   }
 
   private resume(subscriber: MessageSubscriber, token: string): void {
-    const { log, partitions, incarnation } = this.ports;
+    const { log, partitions, incarnation, marks } = this.ports;
     const cursor = decodeResumeToken(token, partitions, incarnation);
     if (this.catchingUp.size >= CATCHING_UP_MAX) {
       const why = `${CATCHING_UP_MAX} subscribers are catching up already.`;
@@ -93,6 +95,7 @@ export class Subscriptions implements FrameWatcher {
     const caughtUp = catchUp(subscriber, cursor, {
       log,
       partitions,
+      marks,
       published: () => this.publishedFrames(),
       changed: () => new Promise((resolve) => this.waiting.push(resolve)),
       missed: (frames) => this.began(frames),

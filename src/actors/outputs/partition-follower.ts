@@ -10,6 +10,7 @@ import type { Clock } from "../../base/clock.ts";
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
 import type { Log } from "../../storage/index.ts";
+import type { DeletionMarks } from "../history/deletion-marks.ts";
 import { scanInTimeOrder } from "../history/log-scan.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
@@ -27,6 +28,7 @@ const HELD_BYTES_MAX = 4 * 1024 * 1024;
 export interface FollowerPorts {
   readonly partition: number;
   readonly log: Log;
+  readonly marks: Pick<DeletionMarks, "read">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Asks the partition's owner. See `OutputsQuery`. */
@@ -158,6 +160,11 @@ export class PartitionFollower {
     const { partition, log } = this.#ports;
     const { group } = scan;
     const to = this.#frame!;
+    const deletions = await this.#ports.marks.read();
+    const deleted = group.members.filter(
+      (each) => positionOf(each) < deletions.positionOf(each.actor, partition),
+    );
+    failAll(deleted, new CaxtonError("RESUME_TOKEN_EXPIRED"));
     const oldest = group.members.reduce((min, each) => Math.min(min, each.position), Infinity);
     const from = sequenceOf(oldest + 1);
     let read = from - 1;

@@ -48,7 +48,17 @@ export type Query = Question & {
   readonly allowsStale?: boolean;
 };
 
+/** Requests a checkpoint that needs nothing older (see checkpoint/renewal.ts). Needs cluster version 6. */
+export interface RenewalQuery {
+  readonly kind: "renew";
+  readonly partition: number;
+  /** The first query with this name sets the moment. */
+  readonly name: string;
+  readonly replacesPacks: boolean;
+}
+
 type Question =
+  | RenewalQuery
   | QuotaQuery
   | ReplacementQuery
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
@@ -166,10 +176,12 @@ function keyOf(storedKey: string): string {
   return Buffer.from(storedKey, "latin1").toString("utf8");
 }
 
-export function answerQuery(
-  processor: PartitionProcessor,
-  query: Exclude<Query, { kind: "blobs" | "rehearse" | (QuotaQuery | ReplacementQuery)["kind"] }>,
-): unknown {
+type StateQuery = Exclude<
+  Query,
+  { kind: "blobs" | "renew" | "rehearse" | (QuotaQuery | ReplacementQuery)["kind"] }
+>;
+
+export function answerQuery(processor: PartitionProcessor, query: StateQuery): unknown {
   const { state } = processor;
   switch (query.kind) {
     case "actor": {

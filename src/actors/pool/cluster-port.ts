@@ -103,7 +103,7 @@ export interface PartitionHost {
 
 export interface AgentLogParts {
   /** Returns log lines that this node has kept. Returns undefined if it does not know the agent. */
-  part(request: AgentLogRequest): AgentLogPart | undefined;
+  part(request: AgentLogRequest): AgentLogPart | undefined | Promise<AgentLogPart | undefined>;
 }
 
 /** The cluster, as the kernel uses it. A node that runs alone has a SingleNode. */

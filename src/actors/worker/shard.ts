@@ -309,6 +309,10 @@ export class Shard {
       });
       return;
     }
+    if (query.kind === "renew") {
+      this.answer(requestId, checkpointer.renew(query));
+      return;
+    }
     const value = query.kind === "blobs" ? checkpointer.blobs : answerQuery(processor, query);
     processor.frames.afterCommit(() => {
       this.answer(requestId, value);

@@ -29,6 +29,7 @@ import { messageService } from "../service/message-service.ts";
 import { AskService, type AskServicePorts } from "./ask-service.ts";
 import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
+import { eraseStreams } from "./erase-streams.ts";
 import { publishEvent } from "./event-publisher.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
@@ -104,6 +105,9 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const stopEvents = kernel.events.consume(EVENT_CONSUMER, {
     deliver: (event) => publishEvent(publisher, event),
   });
+  kernel.erasure.eraseWith((isDeleted) =>
+    eraseStreams({ jetstream: js, jsm, subjects }, isDeleted),
+  );
   const stream = sendStreamOf(jsm, subjects);
   const { sendStuckMs: stuckMs } = sizes;
   const topicConsumer = new TopicConsumer({ ...ports, jsm, topics }, subjects.topicStream);

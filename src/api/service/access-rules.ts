@@ -114,6 +114,7 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   listActors: { ...list("agents.view", selected), filter: visible.actors },
   getActor: { ...read("agents.view", actor), ...actorAnswer },
   releaseActor: { ...change("agents.operate", actor), ...actorAnswer },
+  deleteActor: change("agents.deploy", actor),
   resetActor: { ...change("agents.operate", actor), ...actorAnswer },
 };
 

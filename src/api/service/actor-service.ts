@@ -28,6 +28,11 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
     },
     getActor: oneActor((address) => kernel.actors.get(address)),
     releaseActor: oneActor((address) => kernel.actors.release(address)),
+    deleteActor: async ({ address }) => {
+      checkRequired("address", address);
+      const { archiveErasedByMs = 0, ...deleted } = await kernel.erasure.deleteActor(address);
+      return { ...deleted, archiveErasedByMs };
+    },
     resetActor: oneActor((address) => kernel.actors.reset(address)),
   };
 }

@@ -15,6 +15,8 @@ import type { Actor } from "../state/actor.ts";
 import type { ActorImages, BlobPorts } from "./actor-images.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
+import type { RenewalQuery } from "../queries.ts";
+import { Renewal } from "./renewal.ts";
 import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Pack } from "../state/image-packs.ts";
@@ -75,6 +77,7 @@ export class Checkpointer {
   private readonly images: ActorImages;
   private readonly config: SnapshotConfig;
   private readonly ports: CheckpointPorts;
+  private readonly renewal = new Renewal();
   private phase: Phase = IDLE;
   private references: References;
   private turnsBefore: number;
@@ -120,6 +123,13 @@ export class Checkpointer {
   /** Requests a checkpoint even if little or nothing has changed. */
   request(): void {
     this.isRequested = true;
+  }
+
+  /** See `Renewal.ask`. Requests the checkpoint that is missing. */
+  renew(query: RenewalQuery): number | undefined {
+    const renewedAt = this.renewal.ask(query, this.frames.stateFrameNo, this.state.images.newest);
+    if (renewedAt === undefined && this.phase.kind === "idle") this.request();
+    return renewedAt;
   }
 
   /**
@@ -187,7 +197,8 @@ export class Checkpointer {
     this.bytesBefore = this.frames.sealedBytes;
     this.sinceMs = this.ports.nowMs();
     this.frameBefore = this.frames.stateFrameNo;
-    const garbage = this.mostlyGarbage();
+    const replaced = this.renewal.begin(this.state.images.unused(new Map()));
+    const garbage = new Set([...this.mostlyGarbage(), ...replaced]);
     const dirty: Actor[] = [];
     const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
     this.phase = phase;
@@ -288,6 +299,7 @@ export class Checkpointer {
     for (const pack of unused) this.state.images.drop(pack);
     this.state.revisions.checkpointed();
     this.references = { sha256: report.sha256, packs };
+    this.renewal.done({ ...report, packs: packs.keys() });
     this.checkpoints++;
     this.frameBefore = Math.max(this.frameBefore, this.frames.committedFrameNo);
     this.phase = IDLE;

@@ -171,6 +171,19 @@ export interface ReleaseActorResponse {
   actor: Actor | undefined;
 }
 
+export interface DeleteActorRequest {
+  address: string;
+}
+
+export interface DeleteActorResponse {
+  /** False if the actor was gone already. */
+  existed: boolean;
+  /** Time by which its bytes are gone from the storage, if the server keeps running. */
+  erasedByMs: number;
+  /** The same for the archive. 0 if the server has none. */
+  archiveErasedByMs: number;
+}
+
 export interface ResetActorRequest {
   address: string;
 }
@@ -834,6 +847,140 @@ export const ReleaseActorResponse: MessageFns<ReleaseActorResponse> = {
   },
 };
 
+function createBaseDeleteActorRequest(): DeleteActorRequest {
+  return { address: "" };
+}
+
+export const DeleteActorRequest: MessageFns<DeleteActorRequest> = {
+  encode(message: DeleteActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteActorRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteActorRequest>): DeleteActorRequest {
+    return DeleteActorRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteActorRequest>): DeleteActorRequest {
+    const message = createBaseDeleteActorRequest();
+    message.address = object.address ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteActorResponse(): DeleteActorResponse {
+  return { existed: false, erasedByMs: 0, archiveErasedByMs: 0 };
+}
+
+export const DeleteActorResponse: MessageFns<DeleteActorResponse> = {
+  encode(message: DeleteActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.existed !== false) {
+      writer.uint32(8).bool(message.existed);
+    }
+    if (message.erasedByMs !== 0) {
+      writer.uint32(16).int64(message.erasedByMs);
+    }
+    if (message.archiveErasedByMs !== 0) {
+      writer.uint32(24).int64(message.archiveErasedByMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteActorResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.erasedByMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.archiveErasedByMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteActorResponse>): DeleteActorResponse {
+    return DeleteActorResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteActorResponse>): DeleteActorResponse {
+    const message = createBaseDeleteActorResponse();
+    message.existed = object.existed ?? false;
+    message.erasedByMs = object.erasedByMs ?? 0;
+    message.archiveErasedByMs = object.archiveErasedByMs ?? 0;
+    return message;
+  },
+};
+
 function createBaseResetActorRequest(): ResetActorRequest {
   return { address: "" };
 }
@@ -975,6 +1122,16 @@ export const ActorServiceService = {
       Buffer.from(ReleaseActorResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReleaseActorResponse => ReleaseActorResponse.decode(value),
   },
+  /** Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds. */
+  deleteActor: {
+    path: "/caxton.v1.ActorService/DeleteActor" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteActorRequest): Buffer => Buffer.from(DeleteActorRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DeleteActorRequest => DeleteActorRequest.decode(value),
+    responseSerialize: (value: DeleteActorResponse): Buffer => Buffer.from(DeleteActorResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DeleteActorResponse => DeleteActorResponse.decode(value),
+  },
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: {
     path: "/caxton.v1.ActorService/ResetActor" as const,
@@ -992,6 +1149,8 @@ export interface ActorServiceServer extends UntypedServiceImplementation {
   getActor: handleUnaryCall<GetActorRequest, GetActorResponse>;
   /** Lets a quarantined actor continue from its last committed turn. */
   releaseActor: handleUnaryCall<ReleaseActorRequest, ReleaseActorResponse>;
+  /** Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds. */
+  deleteActor: handleUnaryCall<DeleteActorRequest, DeleteActorResponse>;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: handleUnaryCall<ResetActorRequest, ResetActorResponse>;
 }
@@ -1042,6 +1201,22 @@ export interface ActorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReleaseActorResponse) => void,
+  ): ClientUnaryCall;
+  /** Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds. */
+  deleteActor(
+    request: DeleteActorRequest,
+    callback: (error: ServiceError | null, response: DeleteActorResponse) => void,
+  ): ClientUnaryCall;
+  deleteActor(
+    request: DeleteActorRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteActorResponse) => void,
+  ): ClientUnaryCall;
+  deleteActor(
+    request: DeleteActorRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteActorResponse) => void,
   ): ClientUnaryCall;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor(

@@ -19,7 +19,7 @@ import type { StreamSpace } from "./stream-space.ts";
 /** Minimum number of bytes to delete at once, because each deletion makes the server rewrite files. */
 const PURGE_BYTES_MIN = 8 * 1024 * 1024;
 /** Time after which fewer bytes are deleted too, so that an idle stream does not keep trimmed frames. */
-const SMALL_PURGE_MS = 10_000;
+const SMALL_PURGE_MS = 5000;
 /** Minimum to delete at once in a small stream, as a share of the stream's maximum size. */
 const PURGE_FRACTION = 1 / 16;
 /** Used share of the space for ordinary frames. Above this share, even the smallest deletion is made. */

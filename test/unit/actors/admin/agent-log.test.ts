@@ -36,6 +36,7 @@ function agentLog(files?: LineFiles) {
     log: createLogger({ level: "silent", format: "json" }),
     bytesMax: LINES_MAX * lineBytes(one),
     files,
+    isDeleted: () => false,
     nowMs: () => 7,
   });
   return { log, deployed };

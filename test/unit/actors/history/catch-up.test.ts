@@ -2,6 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { hashAddressText, partitionOf } from "../../../../src/actors/message/address.ts";
+import { DeletionMarks } from "../../../../src/actors/history/deletion-marks.ts";
+import { recordsInMemory } from "../../../support/records-in-memory.ts";
 import { Subscriptions } from "../../../../src/actors/history/subscriptions.ts";
 import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/contract/watch.ts";
 import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
@@ -31,6 +33,7 @@ class Partitions {
     } as unknown as Log,
     partitions: PARTITIONS,
     incarnation: 7,
+    marks: new DeletionMarks({ records: recordsInMemory() }),
     durable: () => this.logs.map((log) => log.length),
     watch: (watcher) => {
       watcher.began(

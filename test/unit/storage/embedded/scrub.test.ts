@@ -38,16 +38,16 @@ test("a scrub leaves no trimmed frame in any file, and keeps all others while ap
   let last = 0;
   // Leaves the text in the open segment, in the prepared one, and in files that wait for reuse.
   for (let i = 1; i <= 45; i++) {
-    last = await acked(storage, 0, frameOf(SECRET, Math.floor(SMALL_SEGMENT_BYTES / 5)));
+    last = await acked(storage, 0, Buffer.alloc(Math.floor(SMALL_SEGMENT_BYTES / 5), SECRET));
     if (i % 15 === 0) await storage.log.trim(0, last);
   }
   await storage.records.put("gone", Buffer.from(SECRET.repeat(1000)), null);
-  await storage.records.delete("gone", null);
   const first = await acked(storage, 0, frameOf("kept", 300));
   await storage.log.trim(0, first);
   const before = await filesWithSecret(directory);
   expect(before.filter((name) => name.endsWith(".segment")).length).toBeGreaterThan(2);
-  expect(before).toContain("records.db-wal");
+  expect(before).toEqual(expect.arrayContaining(["records.db", "records.db-wal"]));
+  await storage.records.delete("gone", null);
 
   const scrubbed = storage.scrubber!.finish(await storage.scrubber!.begin());
   for (let i = 0; i < 10; i++) last = await acked(storage, 0, frameOf(`new ${i}`, 300));

@@ -1,0 +1,21 @@
+export interface DeletedActor {
+  /** False if the actor was gone already. */
+  readonly existed: boolean;
+  /** Time by which the bytes are gone from the storage. */
+  readonly erasedByMs: number;
+  /** The same for the archive. Undefined if the server has none. */
+  readonly archiveErasedByMs: number | undefined;
+}
+
+/** Whether what an actor did at a time was deleted. The address is escaped. */
+export type IsDeleted = (address: string, timeMs: number) => boolean;
+
+export interface ErasureOperations {
+  /** Deletes an actor and hides its past. Rejects with ACTOR_NOT_FOUND if the server has no trace of it. */
+  deleteActor(address: string): Promise<DeletedActor>;
+  /**
+   * Sets the function that removes the data of deleted actors from the streams of the expected event consumer. One node calls it
+   * at the end of each round of erasure, when all older events are published. It is called again if it rejects.
+   */
+  eraseWith(erase: (isDeleted: IsDeleted) => Promise<void>): void;
+}

@@ -1,0 +1,197 @@
+/**
+ * Removes the bytes of deleted actors and agents from the storage. One round at a time serves all deletions before it, because
+ * a round rewrites all images and the whole log. Its stages:
+ *
+ * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards has deleted data.
+ * - `renew`: each partition replaces its packs, and writes a checkpoint that needs no older frame.
+ * - `expire`: retention deletes the older checkpoints, packs and frames. Then the storage overwrites what it has deleted.
+ *
+ * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
+ */
+import type { Logger } from "../../base/log/log.ts";
+import { JsonRecord, type Storage } from "../../storage/index.ts";
+import { historyRecord } from "../log/kept-starts.ts";
+import { sequenceOf } from "../partition/state/turn-index.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import type { DeletionMark, DeletionMarks, Deletions } from "../history/deletion-marks.ts";
+
+type Stage =
+  | { readonly kind: "flush" }
+  | { readonly kind: "renew"; readonly begun: number; readonly frames: readonly number[] }
+  | {
+      readonly kind: "expire";
+      /** Result of `Scrubber.begin`. */
+      readonly begun: number;
+      /** The newest frame of each partition that must be trimmed. */
+      readonly frames: readonly number[];
+      /** The oldest checkpoint of each partition that may stay. */
+      readonly starts: readonly number[];
+    }
+  | { readonly kind: "done" };
+
+export interface ErasureProgress {
+  readonly round: number;
+  readonly beganMs: number;
+  readonly stage: Stage;
+  /** The highest round and the latest time of the marks that were dropped. */
+  readonly dropped: { readonly round: number; readonly atMs: number };
+}
+
+const RECORD = new JsonRecord<ErasureProgress>("erasure/progress");
+const NO_ROUND: ErasureProgress = {
+  round: 0,
+  beganMs: 0,
+  stage: { kind: "done" },
+  dropped: { round: 0, atMs: 0 },
+};
+
+export async function readProgress(storage: Pick<Storage, "records">): Promise<ErasureProgress> {
+  return (await RECORD.read(storage)).value ?? NO_ROUND;
+}
+
+export interface ErasureRoundsPorts {
+  readonly storage: Pick<Storage, "log" | "records" | "scrubber">;
+  readonly marks: DeletionMarks;
+  readonly partitions: Pick<PartitionAccess, "ids" | "query">;
+  readonly log: Logger;
+  /** Minimum time between the beginnings of two rounds. */
+  readonly spacingMs: number;
+  readonly nowMs: () => number;
+  readonly faultPoint: (name: string) => void;
+  /** Returns the `stateFrameNo` of the oldest checkpoint in the archive. Infinity if there is none. */
+  readonly oldestArchived: (partition: number) => Promise<number>;
+  /** Removes deleted data from streams outside the storage. */
+  readonly eraseStreams: (deletions: Deletions) => Promise<void>;
+}
+
+export class ErasureRounds {
+  readonly #ports: ErasureRoundsPorts;
+  /** The round whose history had expired at the last step. */
+  #expiredRound = 0;
+
+  constructor(ports: ErasureRoundsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Does what is possible now, and returns the progress. `deletions` must have been read before the call. */
+  async step(deletions: Deletions): Promise<ErasureProgress> {
+    const { storage, faultPoint } = this.#ports;
+    let { value: progress = NO_ROUND, revision } = await RECORD.read(storage);
+    const save = async (next: ErasureProgress | undefined): Promise<boolean> => {
+      const written = next && (await RECORD.write(storage, next, revision));
+      if (written === undefined) return false;
+      [progress, revision] = [next!, written];
+      return true;
+    };
+    await this.#dropMarks(deletions, progress, save);
+    const next = await this.#advance(deletions, progress);
+    if (next !== undefined) faultPoint(`erasure.before-${next.stage.kind}`);
+    await save(next);
+    return progress;
+  }
+
+  async #advance(deletions: Deletions, now: ErasureProgress): Promise<ErasureProgress | undefined> {
+    const { storage, partitions, log } = this.#ports;
+    const { round, stage } = now;
+    switch (stage.kind) {
+      case "done":
+        return this.#begin(deletions, now);
+      case "flush": {
+        if ((await this.#renew(now, false)) === undefined) return undefined;
+        const begun = (await storage.scrubber?.begin()) ?? 0;
+        const frames = await Promise.all(partitions.ids.map((id) => storage.log.lastSequence(id)));
+        return { ...now, stage: { kind: "renew", begun, frames } };
+      }
+      case "renew": {
+        const starts = await this.#renew(now, true);
+        return starts && { ...now, stage: { ...stage, kind: "expire", starts } };
+      }
+      case "expire": {
+        // Waits for one more step, because the blobs of a checkpoint are deleted after its frames.
+        const hadExpired = this.#expiredRound === round;
+        this.#expiredRound = (await this.#hasExpired(stage)) ? round : 0;
+        if (!hadExpired || this.#expiredRound === 0) return undefined;
+        await this.#ports.eraseStreams(deletions);
+        await storage.scrubber?.finish(stage.begun);
+        log.info({ round }, "erased the data of deleted actors");
+        return { ...now, stage: { kind: "done" } };
+      }
+    }
+  }
+
+  async #begin({ marks }: Deletions, last: ErasureProgress): Promise<ErasureProgress | undefined> {
+    const { nowMs, spacingMs } = this.#ports;
+    const waiting = [...marks].filter(
+      ([, { atMs, round = Infinity }]) => atMs > 0 && round > last.round,
+    );
+    if (waiting.length === 0 || Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
+    const round = last.round + 1;
+    await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
+    return { ...last, round, beganMs: nowMs(), stage: { kind: "flush" } };
+  }
+
+  /** Changes marks, except those whose actors were deleted again meanwhile. */
+  async #changeUnchanged(
+    seen: readonly (readonly [string, DeletionMark])[],
+    change: (mark: DeletionMark) => DeletionMark | undefined,
+  ): Promise<void> {
+    const times = new Map(seen.map(([id, { atMs }]) => [id, atMs]));
+    await this.#ports.marks.change([...times.keys()], (mark, id) =>
+      mark !== undefined && mark.atMs === times.get(id) ? change(mark) : mark,
+    );
+  }
+
+  /** Returns the renewed checkpoint of each partition. Undefined if one is missing, which its partition then writes. */
+  async #renew(
+    { round, stage }: ErasureProgress,
+    replacesPacks: boolean,
+  ): Promise<number[] | undefined> {
+    const { partitions } = this.#ports;
+    const name = `${round} ${stage.kind}`;
+    const answers = await Promise.all(
+      partitions.ids.map((partition) =>
+        partitions.query<number | undefined>({ kind: "renew", partition, name, replacesPacks }),
+      ),
+    );
+    return answers.every((each) => typeof each === "number") ? answers : undefined;
+  }
+
+  async #hasExpired({ frames, starts }: Extract<Stage, { kind: "expire" }>): Promise<boolean> {
+    const { storage, partitions } = this.#ports;
+    for (const id of partitions.ids) {
+      const { value: kept } = await historyRecord(id).read(storage);
+      if ((kept?.starts[0]?.stateFrameNo ?? Infinity) < starts[id]!) return false;
+      for await (const { sequence } of storage.log.scan(id, 1)) {
+        if (sequence <= frames[id]!) return false;
+        break;
+      }
+    }
+    return true;
+  }
+
+  /** Drops the marks that hide nothing any more. */
+  async #dropMarks(
+    { marks }: Deletions,
+    progress: ErasureProgress,
+    save: (next: ErasureProgress) => Promise<boolean>,
+  ): Promise<void> {
+    const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
+    const erased = [...marks].filter(([, { round = Infinity }]) => round <= doneRound);
+    if (erased.length === 0) return;
+    const { partitions, oldestArchived } = this.#ports;
+    // An archive that is down keeps the marks, and does not delay the next round.
+    const oldest = await Promise.all(partitions.ids.map(oldestArchived)).catch(() => [0]);
+    // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
+    const spent = erased.filter(
+      ([, { positions, pending }]) =>
+        pending === undefined &&
+        Object.entries(positions).every(([id, at]) => sequenceOf(at) <= (oldest[Number(id)] ?? 0)),
+    );
+    if (spent.length === 0) return;
+    let { round, atMs } = progress.dropped;
+    for (const [, mark] of spent)
+      [round, atMs] = [Math.max(round, mark.round!), Math.max(atMs, mark.atMs)];
+    if (!(await save({ ...progress, dropped: { round, atMs } }))) return;
+    await this.#changeUnchanged(spent, (mark) => (mark.pending === undefined ? undefined : mark));
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Deletes actors, marks deleted actors and agents, and has their bytes removed. docs/erasure.md says what goes when.
+ *
+ * Every node erases its own files. The node with partition 0 also completes interrupted marks, and drives the rounds.
+ */
+import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
+import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import { PeriodicCheck } from "../../base/periodic-check.ts";
+import { RateLimiter } from "../../base/rate-limiter.ts";
+import type { DeletedActor, ErasureOperations, IsDeleted } from "../contract/erasure.ts";
+import type { ActorOperations, DeadLetter } from "../contract/kernel.ts";
+import { escapeAddress } from "../message/address.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import { type Deletions, markIdOf } from "../history/deletion-marks.ts";
+import {
+  type ErasureProgress,
+  ErasureRounds,
+  type ErasureRoundsPorts,
+  readProgress,
+} from "./erasure-rounds.ts";
+import { beginMark, completeMark, type MarkPorts } from "./marked-deletion.ts";
+import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
+
+const CHECK_MS = 1000;
+/** Time after which the node that began a mark counts as lost. */
+const PENDING_MS_MAX = 60_000;
+/** Time that a round may take besides its wait for retention: so many checkpoint intervals, and a fixed part. */
+const WORK_CHECKPOINTS = 10;
+const WORK_MS = 60_000;
+const WARN_EVERY_MS = 600_000;
+
+export interface ErasurePorts
+  extends Omit<ErasureRoundsPorts, "spacingMs" | "eraseStreams">, NodeFilesPorts {
+  readonly partitions: PartitionAccess;
+  readonly actors: Pick<ActorOperations, "get">;
+  readonly checkpointMs: number;
+  /** Whether `eraseWith` will be called. No round ends before that. */
+  readonly hasStreams: boolean;
+  /** Time for which the archive keeps what the storage has deleted. Undefined if there is no archive. */
+  readonly archiveKeepMs: number | undefined;
+  /** Time for which the storage keeps history. */
+  readonly keepMs: () => number;
+  readonly clusterVersion: () => number;
+  readonly isDriver: () => boolean;
+}
+
+export class Erasure extends PeriodicCheck implements ErasureOperations {
+  readonly #ports: ErasurePorts;
+  readonly #markPorts: MarkPorts;
+  readonly #rounds: ErasureRounds;
+  readonly #warnings = new RateLimiter(WARN_EVERY_MS);
+  #eraseStreams: ((isDeleted: IsDeleted) => Promise<void>) | undefined;
+  #isChecking = false;
+  #nextStepMs = 0;
+  /** The round for which this node has erased its files. */
+  #erasedRound = 0;
+
+  constructor(ports: ErasurePorts) {
+    super(Math.min(CHECK_MS, ports.checkpointMs));
+    this.#ports = ports;
+    this.#markPorts = { ...ports, log: ports.storage.log };
+    this.#rounds = new ErasureRounds({
+      ...ports,
+      spacingMs: WORK_CHECKPOINTS * ports.checkpointMs,
+      eraseStreams: async (deletions) => {
+        if (ports.hasStreams && this.#eraseStreams === undefined)
+          throw new CaxtonError("NOT_READY");
+        await this.#eraseStreams?.((address, timeMs) => deletions.covers(address, timeMs));
+      },
+    });
+  }
+
+  eraseWith(erase: (isDeleted: IsDeleted) => Promise<void>): void {
+    this.#eraseStreams = erase;
+  }
+
+  async deleteActor(written: string): Promise<DeletedActor> {
+    const { partitions, clusterVersion, nowMs, archiveKeepMs } = this.#ports;
+    const actor = escapeAddress(written);
+    requireClusterVersion("Deleting an actor", HISTORY_CLUSTER_VERSION, clusterVersion());
+    const partition = partitions.of(actor);
+    const existed = await this.#ports.actors.get(written).then(
+      () => true,
+      async (error: unknown) => {
+        const isMissing = hasCode(error, "ACTOR_NOT_FOUND") || hasCode(error, "AGENT_NOT_FOUND");
+        if (isMissing && (await this.#hasRemains(actor, partition))) return false;
+        throw error;
+      },
+    );
+    const pending = await beginMark(this.#markPorts, actor, [partition]);
+    await partitions.control(partition, { kind: "delete", actor });
+    this.#ports.faultPoint("erasure.before-mark");
+    await completeMark(this.#markPorts, markIdOf(actor), pending);
+    // The deletion may have to wait for a round that has just begun.
+    const erasedByMs = Math.ceil(nowMs() + 2 * this.#roundMs);
+    const archiveErasedByMs = archiveKeepMs === undefined ? undefined : erasedByMs + archiveKeepMs;
+    return { existed, erasedByMs, archiveErasedByMs };
+  }
+
+  /** Runs `remove`, which writes the entries that delete the agent, and marks the agent. */
+  readonly markAgent = async (agent: string, remove: () => Promise<void>): Promise<void> => {
+    const { partitions, clusterVersion, log } = this.#ports;
+    if (clusterVersion() < HISTORY_CLUSTER_VERSION) return remove();
+    // Deleting an agent is a way to free space, so it must work without.
+    const unlessFull = (error: unknown): undefined => {
+      if (!hasCode(error, "STORAGE_FULL")) throw error;
+      log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
+    };
+    const pending = await beginMark(this.#markPorts, agent, partitions.ids).catch(unlessFull);
+    await remove();
+    if (pending) await completeMark(this.#markPorts, markIdOf(agent), pending).catch(unlessFull);
+  };
+
+  async #hasRemains(address: string, partition: number): Promise<boolean> {
+    const { marks, partitions } = this.#ports;
+    if ((await marks.read()).of(address).length > 0) return true;
+    const query = {
+      kind: "dead-letters",
+      partition,
+      prefix: address,
+      after: 0,
+      max: 1000,
+    } as const;
+    const letters = await partitions.query<DeadLetter[]>(query);
+    return letters.some(({ message }) => message.receiver === address);
+  }
+
+  get #roundMs(): number {
+    return this.#ports.keepMs() + WORK_CHECKPOINTS * this.#ports.checkpointMs + WORK_MS;
+  }
+
+  async check(): Promise<void> {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const { storage, marks, log, nowMs } = this.#ports;
+    try {
+      const progress = await readProgress(storage);
+      const deletions = await marks.read();
+      if (progress.round !== this.#erasedRound)
+        await eraseNodeFiles(this.#ports, deletions, progress);
+      this.#erasedRound = progress.round;
+      if (deletions.marks.size > 0 && this.#ports.isDriver())
+        await this.#drive(deletions, progress);
+    } catch (error) {
+      const isPassing = hasCode(error, "NOT_READY") || hasCode(error, "PARTITION_UNAVAILABLE");
+      const level = !isPassing && this.#warnings.isDue(nowMs()) ? "warn" : "debug";
+      log[level]({ err: ensureError(error) }, "delayed the erasure of deleted actors");
+    } finally {
+      this.#isChecking = false;
+    }
+  }
+
+  async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
+    const { nowMs, checkpointMs, log } = this.#ports;
+    for (const [id, { pending }] of deletions.marks) {
+      if (
+        pending === undefined ||
+        nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
+      )
+        continue;
+      await completeMark(this.#markPorts, id, pending);
+    }
+    const { round, beganMs, stage } = before;
+    if (
+      stage.kind !== "done" &&
+      nowMs() > beganMs + this.#roundMs &&
+      this.#warnings.isDue(nowMs())
+    ) {
+      log.warn({ round, stage: stage.kind }, "missed the time for erasing deleted actors");
+    }
+    if (nowMs() < this.#nextStepMs && this.#nextStepMs - nowMs() <= checkpointMs) return;
+    // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
+    this.#nextStepMs =
+      nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
+    await this.#rounds.step(deletions);
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Gives each deletion in the log its mark. The mark is written as pending before the entry, and completed from the log
+ * afterwards. So any node can complete it if this one is killed in between.
+ */
+import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import type { Log } from "../../storage/index.ts";
+import { scanInTimeOrder } from "../history/log-scan.ts";
+import { decodeControl } from "../partition/control.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
+import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
+
+export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
+
+export interface MarkPorts {
+  readonly log: Log;
+  readonly marks: DeletionMarks;
+  readonly nowMs: () => number;
+}
+
+/** Called before the entries that delete an actor or an agent are written to these partitions. */
+export async function beginMark(
+  { log, marks, nowMs }: MarkPorts,
+  name: string,
+  partitions: readonly number[],
+): Promise<PendingDeletion> {
+  const ends = partitions.map(async (id) => [id, await log.lastSequence(id)] as const);
+  const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
+  let kept: PendingDeletion = pending;
+  await marks.change([markIdOf(name)], (mark) => {
+    // An interrupted deletion may have left entries, which must still be found.
+    kept = { ...pending, after: mark?.pending?.after ?? pending.after };
+    return { atMs: 0, positions: {}, ...mark, pending: kept };
+  });
+  return kept;
+}
+
+/** Writes the positions of the entries to the mark. Drops a new mark if the log has none. */
+export async function completeMark(
+  { log, marks, nowMs }: MarkPorts,
+  id: string,
+  pending: PendingDeletion,
+): Promise<void> {
+  const endMs = nowMs();
+  const found = await findEntries(log, id, pending);
+  await marks.change([id], (mark) => {
+    const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
+    if (found.positions.size === 0) {
+      return mark === undefined || (mark.atMs === 0 && !other)
+        ? undefined
+        : { ...mark, pending: other };
+    }
+    const positions = { ...mark?.positions };
+    for (const [partition, position] of found.positions) {
+      positions[partition] = Math.max(position, positions[partition] ?? 0);
+    }
+    // Log lines and relayed messages get their times a little after the turn that has made them.
+    return { atMs: Math.max(endMs, found.timeMs, mark?.atMs ?? 0), positions, pending: other };
+  });
+  await marks.read();
+}
+
+async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
+  const ranges = Object.entries(after).map(([partition, last]) => {
+    return { partition: Number(partition), from: last + 1, to: Infinity };
+  });
+  const found = { positions: new Map<number, number>(), timeMs: 0 };
+  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
+    const control = (json: string, entry: number): void => {
+      const name = deletedBy(json);
+      if (name === undefined || markIdOf(name) !== id) return;
+      found.positions.set(header.partition, logPosition(header.frameNo, entry));
+      found.timeMs = header.timeMs;
+    };
+    visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
+  }
+  return found;
+}
+
+function deletedBy(json: string): string | undefined {
+  const control = decodeControl(json);
+  if (control.kind === "delete") return control.actor;
+  return control.kind === "remove" ? control.agent : undefined;
+}

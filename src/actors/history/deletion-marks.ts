@@ -1,0 +1,115 @@
+/**
+ * Records which actors and agents were deleted, and up to where. Readers of the log hide all that is older than such a mark.
+ *
+ * A mark has the hash of its name, never the name. The marks are spread over 256 records, because the JetStream engine keeps a
+ * message for each key that ever existed, and limits the size of a record.
+ */
+import { hash } from "node:crypto";
+import { sharingRuns } from "../../base/sharing-runs.ts";
+import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
+import { agentOf } from "../message/address.ts";
+
+const PREFIX = "erasure/marks/";
+const ID_LENGTH = 32;
+
+/** Numbers by partition. */
+export type ByPartition = Readonly<Record<number, number>>;
+
+export interface DeletionMark {
+  /** Time of the newest deletion. 0 if none is known to be in the log yet. */
+  readonly atMs: number;
+  /** Log positions of the entries of the newest deletion. */
+  readonly positions: ByPartition;
+  /** Set while a deletion is being logged. Its entries come after the frames `after`. */
+  readonly pending?: { readonly sinceMs: number; readonly after: ByPartition } | undefined;
+  /** Number of the round that removes the bytes (see ../erasure/erasure-rounds.ts). Undefined until one has begun. */
+  readonly round?: number | undefined;
+}
+
+type Bucket = Record<string, DeletionMark>;
+
+/** `name` is an escaped address, or an agent as `namespace/name`. */
+export function markIdOf(name: string): string {
+  return hash("sha256", name).slice(0, ID_LENGTH);
+}
+
+/** The marks of one moment. All addresses are escaped. */
+export class Deletions {
+  readonly marks: ReadonlyMap<string, DeletionMark>;
+
+  constructor(marks: ReadonlyMap<string, DeletionMark> = new Map()) {
+    this.marks = marks;
+  }
+
+  /** Returns the marks of the actor and of its agent. */
+  of(address: string): DeletionMark[] {
+    if (this.marks.size === 0 || !address.includes("/")) return [];
+    return [address, agentOf(address)].flatMap((name) => this.marks.get(markIdOf(name)) ?? []);
+  }
+
+  /** Returns the position of the actor's newest deletion in its partition, or 0. */
+  positionOf(address: string, partition: number): number {
+    return Math.max(0, ...this.of(address).map(({ positions }) => positions[partition] ?? 0));
+  }
+
+  /** Whether something that the actor did at this time is deleted. For data that has no position in the actor's log. */
+  covers(address: string, timeMs: number): boolean {
+    return this.of(address).some(({ atMs }) => timeMs <= atMs);
+  }
+
+  /** Whether a message in a frame is to or from an actor that was deleted afterwards. */
+  hides(
+    { sender, receiver }: { readonly sender: string; readonly receiver: string },
+    { partition, timeMs }: { readonly partition: number; readonly timeMs: number },
+    position: number,
+  ): boolean {
+    return [...this.of(sender), ...this.of(receiver)].some(({ positions, atMs }) =>
+      positions[partition] === undefined ? timeMs <= atMs : position < positions[partition],
+    );
+  }
+}
+
+export class DeletionMarks {
+  readonly #storage: Pick<Storage, "records">;
+  /** The last result of `read`, and the revisions of the records that it was made from. */
+  #last = { revisions: "", deletions: new Deletions() };
+
+  constructor(storage: Pick<Storage, "records">) {
+    this.#storage = storage;
+  }
+
+  /** The deletions at the last `read`. A node reads them every second, and after its own changes. */
+  get known(): Deletions {
+    return this.#last.deletions;
+  }
+
+  /** Returns all deletions that any node has acknowledged. */
+  async read(): Promise<Deletions> {
+    await this.#refresh();
+    return this.known;
+  }
+
+  readonly #refresh = sharingRuns(async () => {
+    const records = await this.#storage.records.list(PREFIX);
+    const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
+    if (revisions !== this.#last.revisions) {
+      const marks = records.flatMap(({ value }) => Object.entries(decodeJson<Bucket>(value)));
+      this.#last = { revisions, deletions: new Deletions(new Map(marks)) };
+    }
+  });
+
+  /** Replaces marks durably. `change` returns undefined to drop a mark, and is called again after a concurrent write. */
+  async change(
+    ids: readonly string[],
+    change: (mark: DeletionMark | undefined, id: string) => DeletionMark | undefined,
+  ): Promise<void> {
+    for (const [digits, own] of Map.groupBy(ids, (id) => id.slice(0, 2))) {
+      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(PREFIX + digits);
+      for (let written: number | undefined; written === undefined;) {
+        const { value: bucket = {}, revision } = await record.read(this.#storage);
+        for (const id of own) bucket[id] = change(bucket[id], id);
+        written = await record.write(this.#storage, bucket, revision);
+      }
+    }
+  }
+}

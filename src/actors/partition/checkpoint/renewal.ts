@@ -1,0 +1,58 @@
+/**
+ * Finds out when a partition's newest checkpoint needs nothing that existed at an earlier moment. Older frames and packs can
+ * then expire, and with them the data of deleted actors. All packs are replaced, because any of them may have an old image of
+ * such an actor, or use one as its dictionary.
+ *
+ * Nothing here is durable: the next owner of the partition begins again.
+ */
+import type { RenewalQuery } from "../queries.ts";
+import type { Pack } from "../state/image-packs.ts";
+
+/** Maximum size of the packs that one checkpoint replaces. */
+const REPLACED_BYTES_MAX = 16 * 1024 * 1024;
+
+interface RenewalFacts {
+  readonly stateFrameNo: number;
+  readonly logFloor: number;
+  readonly packs: Iterable<Pack>;
+}
+
+export class Renewal {
+  #moment = { name: "", frameNo: 0, newestPack: 0 };
+  #hasBegun = false;
+  #renewedAt: number | undefined;
+
+  /** Returns the `stateFrameNo` of the first checkpoint that needs nothing older. Undefined if another one must be written. */
+  ask(
+    { name, replacesPacks }: RenewalQuery,
+    frameNo: number,
+    newestPack: number,
+  ): number | undefined {
+    if (name !== this.#moment.name) {
+      this.#moment = { name, frameNo, newestPack: replacesPacks ? newestPack : 0 };
+      [this.#hasBegun, this.#renewedAt] = [false, undefined];
+    }
+    return this.#renewedAt;
+  }
+
+  /** Called when a checkpoint begins. Returns the packs whose images it must copy. */
+  begin(packs: Iterable<Pack>): Pack[] {
+    this.#hasBegun = true;
+    let bytes = 0;
+    return [...packs].filter((pack) => {
+      if (!this.#isOld(pack) || bytes >= REPLACED_BYTES_MAX) return false;
+      bytes += pack.length;
+      return true;
+    });
+  }
+
+  /** Called when a checkpoint is durable. */
+  done({ stateFrameNo, logFloor, packs }: RenewalFacts): void {
+    if (!this.#hasBegun || logFloor <= this.#moment.frameNo) return;
+    if (![...packs].some((pack) => this.#isOld(pack))) this.#renewedAt ??= stateFrameNo;
+  }
+
+  #isOld({ number }: Pack): boolean {
+    return number <= this.#moment.newestPack;
+  }
+}

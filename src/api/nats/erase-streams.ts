@@ -1,0 +1,64 @@
+/**
+ * Removes the events and topic messages of deleted actors from the gateway's streams, and the dead letters that were sent to
+ * them. The send stream needs nothing: it is purged as soon as its messages are in the log.
+ */
+import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
+import type { IsDeleted } from "../../actors/index.ts";
+import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
+import { headerOf } from "./envelope-headers.ts";
+import { SENDER_HEADER } from "./sender-proofs.ts";
+
+/**
+ * Messages of a stream that one round overwrites. A server writes a file of some megabytes again for each. Further messages are
+ * only deleted, and their bytes go with their file.
+ */
+const OVERWRITTEN_MAX = 10_000;
+const FETCH = { max_messages: 1000, expires: 1000 };
+
+export interface EraseStreamsPorts {
+  readonly jetstream: JetStreamClient;
+  readonly jsm: JetStreamManager;
+  readonly subjects: GatewaySubjects;
+}
+
+export async function eraseStreams(ports: EraseStreamsPorts, isDeleted: IsDeleted): Promise<void> {
+  const { eventStream, topicStream, deadLetterStream } = ports.subjects;
+  // An event may be published long after its turn, and so after the deletion.
+  const isEmitted = ({ headers }: JsMsg): boolean =>
+    isDeleted(
+      headerOf(headers, SENDER_HEADER) ?? "",
+      Date.parse(headerOf(headers, "Caxton-Time") ?? ""),
+    );
+  const isSent = ({ headers, time }: JsMsg): boolean =>
+    isDeleted(addressOf(headerOf(headers, "Caxton-Subject") ?? ""), time.getTime());
+  await erase(ports, eventStream, isEmitted);
+  await erase(ports, topicStream, isEmitted);
+  await erase(ports, deadLetterStream, (message) => isSent(message) || isEmitted(message));
+}
+
+async function erase(
+  { jetstream, jsm }: EraseStreamsPorts,
+  stream: string,
+  matches: (message: JsMsg) => boolean,
+): Promise<void> {
+  const { state } = await jsm.streams.info(stream);
+  if (state.messages === 0) return;
+  const consumer = await jetstream.consumers.get(stream, { headers_only: true });
+  const found: number[] = [];
+  try {
+    for (let isAtEnd = false; !isAtEnd;) {
+      let count = 0;
+      for await (const message of await consumer.fetch(FETCH)) {
+        if (matches(message)) found.push(message.seq);
+        isAtEnd = message.seq >= state.last_seq || message.info.pending === 0;
+        count++;
+        if (isAtEnd) break;
+      }
+      if (count === 0) isAtEnd = (await consumer.info()).num_pending === 0;
+    }
+  } finally {
+    await consumer.delete().catch(() => undefined);
+  }
+  for (const [i, seq] of found.entries())
+    await jsm.streams.deleteMessage(stream, seq, i < OVERWRITTEN_MAX);
+}

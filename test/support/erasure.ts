@@ -1,0 +1,98 @@
+/** An agent that puts a text wherever it can, and a search for that text in files. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { expect } from "vitest";
+import {
+  decompressed,
+  dictionariesOf,
+} from "../../src/actors/partition/state/image-compression.ts";
+import type { connect } from "../../sdk/client-ts/index.ts";
+import type { ServerProcess } from "./server.ts";
+
+export type Client = ReturnType<typeof connect>;
+
+/** Settings with which a round of erasure takes seconds. */
+export const QUICK = ["retention.logMs=500", "snapshots.intervalMs=200", "partitions.count=2"];
+
+const CODE = `
+const notes: string[] = [];
+export async function onMessage(message: any, ctx: any) {
+  const [verb, text] = message.text.split(" ");
+  if (verb === "fail") throw new Error(text);
+  if (verb === "wait") await ctx.event("never", { timeoutMs: 3_600_000 }).message;
+  if (verb === "ask") return ctx.ask(text, "wait").catch((error: any) => error.code);
+  if (verb === "note") {
+    notes.push(text);
+    ctx.state.put("note", text);
+    ctx.log.info(text);
+    ctx.emit("notes", text);
+    setTimeout(() => notes.push(text), 3_600_000);
+  }
+  return "notes: " + notes.join();
+}`;
+
+export async function deployNotes(
+  { restPort }: ServerProcess,
+  name: string,
+  more: object = {},
+): Promise<void> {
+  const spec = { attemptsMax: 1, publish: ["notes"], ...more };
+  const manifest = JSON.stringify({
+    apiVersion: "caxton/v1",
+    kind: "Agent",
+    metadata: { name },
+    spec,
+  });
+  const bundle = { language: "typescript", files: { "index.ts": CODE } };
+  const response = await fetch(`http://127.0.0.1:${restPort}/api/v1/agents`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ manifest, bundle }),
+  });
+  expect(response.status, await response.text()).toBe(200);
+}
+
+/** Leaves the text in the actor's memory, state, timer, log lines, events, remembered reply and dead letter. */
+export async function plant(client: Client, address: string, text: string): Promise<void> {
+  await client.ask(address, `note ${text}`, { id: `note-${text}` });
+  await expect(client.ask(address, `fail ${text}`)).rejects.toMatchObject({ code: "AGENT_FAILED" });
+}
+
+/** Returns the files that have the text. A file that has it in a compressed image is also listed with " (compressed)". */
+export function filesWith(text: string, ...directories: string[]): string[] {
+  return directories.flatMap((directory) =>
+    readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap((entry) => {
+      const path = join(entry.parentPath, entry.name);
+      const bytes = entry.isFile() ? readIfPresent(path) : Buffer.alloc(0);
+      const name = relative(directory, path);
+      return [
+        ...(bytes.includes(text) ? [name] : []),
+        ...(imagesHave(bytes, text) ? [`${name} (compressed)`] : []),
+      ];
+    }),
+  );
+}
+
+function readIfPresent(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch {
+    return Buffer.alloc(0);
+  }
+}
+
+/** Searches the compressed images of all packs in the bytes. */
+export function imagesHave(bytes: Buffer, text: string): boolean {
+  for (let at = bytes.indexOf("CXZ1"); at >= 0; at = bytes.indexOf("CXZ1", at + 1)) {
+    const pack = bytes.lastIndexOf("CXP1", at);
+    const [range] = dictionariesOf(bytes.subarray(at)) ?? [];
+    if (pack < 0 || range === undefined) continue;
+    const dictionary = bytes.subarray(pack + range.offset, pack + range.offset + range.length);
+    if (decompressed(bytes.subarray(at), dictionary)?.includes(text) === true) return true;
+  }
+  return false;
+}
+
+export function hasErased(server: ServerProcess): boolean {
+  return server.log().some((line) => line["msg"] === "erased the data of deleted actors");
+}
