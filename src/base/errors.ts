@@ -4,6 +4,7 @@ import { HISTORY_ERRORS } from "./error-codes/history.ts";
 import { NAMESPACE_ERRORS } from "./error-codes/namespace.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
 import { RELEASE_ERRORS } from "./error-codes/release.ts";
+import { REPLACEMENT_ERRORS } from "./error-codes/replacement.ts";
 import { REQUEST_ERRORS } from "./error-codes/request.ts";
 import { SCRIPT_ERRORS } from "./error-codes/script.ts";
 import { STORAGE_ERRORS } from "./error-codes/storage.ts";
@@ -19,6 +20,7 @@ export const ERRORS = {
   ...NODE_ERRORS,
   ...STORAGE_ERRORS,
   ...ARCHIVE_ERRORS,
+  ...REPLACEMENT_ERRORS,
 };
 
 export type ErrorCode = keyof typeof ERRORS;

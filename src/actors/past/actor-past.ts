@@ -85,6 +85,12 @@ export class ActorPast {
     return (this.step = await this.#cursor.advance(limit, this.address, isWanted));
   }
 
+  /** Moves to the actor's next turn, which may be a revert. Returns false at the end of the log. */
+  async nextTurn(): Promise<boolean> {
+    const { turn } = this;
+    return (await this.next({}, () => this.turn !== turn)) !== undefined;
+  }
+
   /** Runs the present step again, which must be a turn or a failed turn. */
   rerun(): Promise<Rerun> {
     const { step } = this;

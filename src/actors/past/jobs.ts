@@ -4,6 +4,8 @@
  */
 import type { ActorSnapshot } from "./actor-past.ts";
 import type { Past } from "./past.ts";
+import { copyActor } from "./replacement/copy-actor.ts";
+import { replacementTurns, takenBack } from "./replacement/later-turns.ts";
 import type { PastMoment } from "./seek.ts";
 
 async function* snapshot(
@@ -15,6 +17,9 @@ async function* snapshot(
 
 export const JOBS = {
   snapshot,
+  copyActor,
+  takenBack,
+  replacementTurns,
 } satisfies Record<string, (past: Past, request: never) => AsyncIterable<unknown>>;
 
 export type JobName = keyof typeof JOBS;

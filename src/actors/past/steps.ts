@@ -2,6 +2,7 @@
 import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { type Control, decodeControl } from "../partition/control.ts";
+import type { Replacement, ReplacementOrigin } from "../partition/replacement/replacement.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { PendingMessage } from "../partition/state/pending-message.ts";
 
@@ -26,8 +27,12 @@ export type LoggedStep =
       readonly pending: PendingMessage;
     })
   | (Handling & { readonly kind: "dead-letter"; readonly failure: FailureFields })
-  /** With `fields.isReplacement`, a revert or a fork. It counts as a turn. */
-  | { readonly kind: "upgrade"; readonly fields: UpgradeFields }
+  /** With `origin`, a revert or a fork. It counts as a turn. */
+  | {
+      readonly kind: "upgrade";
+      readonly fields: UpgradeFields;
+      readonly origin?: ReplacementOrigin;
+    }
   /** Names the actor, or has changed its revision or removed it. */
   | { readonly kind: "control"; readonly control: Control };
 
@@ -74,7 +79,14 @@ export class StepRecovery extends PartitionRecovery {
   override upgrade(...entry: Parameters<PartitionRecovery["upgrade"]>): void {
     super.upgrade(...entry);
     const [fields, address] = entry;
-    if (address === this.watched && fields.bytesLeft === 0) this.step = { kind: "upgrade", fields };
+    if (address === this.watched && fields.bytesLeft === 0)
+      this.step ??= { kind: "upgrade", fields };
+  }
+
+  override replace(address: string, fields: UpgradeFields, replacement: Replacement): void {
+    super.replace(address, fields, replacement);
+    if (address === this.watched)
+      this.step = { kind: "upgrade", fields, origin: replacement.origin };
   }
 
   override control(json: string): void {

@@ -233,6 +233,12 @@ const limitsSchema = z
       16_000,
       "Live actors in the process. Beyond it idle actors are unloaded, and restored when needed. Stay well below half of the system's vm.max_map_count.",
     ),
+    actorCopyBytesMax: count(
+      KIB,
+      1024 * MIB,
+      32 * MIB,
+      "Size of the compressed memory, the key-value state and the timers that a revert or a fork writes to the log.",
+    ),
     historyJobsMax: count(1, 64, 4, "Requests that rebuild past moments of actors at once."),
     askChainMax: count(1, 1000, 32, "Depth of nested asks."),
     crashesPerMessageMax: count(

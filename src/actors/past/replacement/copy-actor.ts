@@ -1,0 +1,168 @@
+/** Makes the copy of a past state that a revert or a fork writes to the log. */
+import { CaxtonError, hasCode } from "../../../base/errors.ts";
+import { type AgentRevision, hasSameMemory, wayBetween } from "../../agent/agent-revision.ts";
+import type { PastMoment } from "../seek.ts";
+import type { CopiedState } from "../../contract/replacements.ts";
+import { plainAddress } from "../../message/address.ts";
+import { FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+import { type PackedMemory, packMemory } from "../../partition/replacement/replacement.ts";
+import type { ActorCopy, CopiedTimer } from "../../partition/replacement/replacements.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import { correlationOf } from "../../partition/turns/open-handlers.ts";
+import type { ActorPast } from "../actor-past.ts";
+import type { Past } from "../past.ts";
+
+/** Number of turns before and after a busy point among which others are looked for. */
+const NEARBY_TURNS = 1000;
+
+export interface CopyRequest {
+  readonly address: string;
+  readonly point: PastMoment;
+  /** Ids of the revisions for which the copy may be made. The first one is the target of an upgrade. */
+  readonly revisions: readonly [number, ...number[]];
+  /** The time and the seed for an upgrade. */
+  readonly nowMs: number;
+  readonly seed: number;
+}
+
+type CopiedMemory = Pick<ActorCopy, "revision" | "memory"> & { readonly isUpgraded: boolean };
+
+export async function* copyActor(
+  past: Past,
+  request: CopyRequest,
+): AsyncGenerator<{ readonly copy: ActorCopy; readonly copied: CopiedState }> {
+  const point = await past.open(request.address, request.point);
+  const { actor, turn, timeMs: atMs } = point;
+  if (!isAtRest(actor)) throw await busyPoint(past, point);
+  const version = actor?.revision.version;
+  const timers = actor === undefined ? [] : timersOf(actor, point);
+  // Copies the bytes, because a view would be sent to another thread with its whole frame.
+  const state = new Map([...(actor?.state ?? [])].map(([k, v]) => [k, Uint8Array.from(v)]));
+  const { isUpgraded, ...memory } = await memoryOf(past, point, request);
+  // The same timers outlive an upgrade as in `PartitionState.resetMemory`. The new code sets the others again.
+  const kept = timers.filter(({ isOfActor }) => !isUpgraded || !(isOfActor || actor!.hasPromises));
+  const importsTimers = isUpgraded && timers.some(({ isOfActor }) => isOfActor);
+  const copy = { ...memory, importsTimers, state, timers: kept };
+  checkSize(copy, request.address, past.ports.limits.actorCopyBytesMax);
+  const copied = {
+    ...{
+      turn,
+      atMs,
+      upgradedFrom:
+        isUpgraded && version !== past.code.revision(copy.revision).version ? version : undefined,
+    },
+    stateKeys: state.size,
+    timers: timers.length,
+    overdueTimers: timers.filter(({ dueAtMs }) => dueAtMs <= request.nowMs).length,
+  };
+  yield { copy, copied };
+}
+
+/** Whether the actor waits for nothing but timers. The answers to its asks have come once, and would not come again. */
+export function isAtRest(actor: Actor | undefined): boolean {
+  if (actor === undefined) return true;
+  const { handlers, asks, answers } = actor;
+  return handlers.size + asks.size === 0 && [...answers].every(({ flags }) => flags & FLAG_TIMER);
+}
+
+async function busyPoint(past: Past, { address, turn, actor }: ActorPast): Promise<CaxtonError> {
+  const why = actor!.handlers.size > 0 ? "had an open handler" : "waited for an answer";
+  const walk = await past
+    .open(address, { kind: "turn", turn: Math.max(0, turn - NEARBY_TURNS) })
+    .catch((error: unknown) => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      return past.open(address, { kind: "earliest" });
+    });
+  let [before, after]: (number | undefined)[] = [];
+  do {
+    if (!isAtRest(walk.actor)) continue;
+    if (walk.turn <= turn) before = walk.turn;
+    else after = walk.turn;
+  } while (after === undefined && walk.turn < turn + NEARBY_TURNS && (await walk.nextTurn()));
+  const nearest = [before, after].filter((each) => each !== undefined);
+  const advice =
+    nearest.length === 0
+      ? `It was busy after all turns that are kept within ${NEARBY_TURNS} of that one`
+      : `Nearest points that work: ${nearest.map((each) => `turn ${each}`).join(" and ")}`;
+  const text = `${plainAddress(address)} ${why} after turn ${turn}. ${advice}.`;
+  return new CaxtonError("POINT_BUSY", text);
+}
+
+/** Timers that have fired and are not handled yet fire again. */
+function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[] {
+  const fired = [...actor.answers]
+    .filter((message) => !actor.timers.has(correlationOf(message)))
+    .map((message) => {
+      const { content, end } = envelopeParts(message.bytes, message.offset);
+      const payload = message.bytes.subarray(content, end);
+      return {
+        id: correlationOf(message),
+        rootSeq: message.rootSeq,
+        dueMs: 0,
+        everyMs: 0,
+        payload,
+      };
+    });
+  return [...fired, ...actor.timers.values()].map(({ id, rootSeq, dueMs, everyMs, payload }) => {
+    const isTicking = dueMs === Infinity && everyMs > 0;
+    const dueAtMs = timeMs + (isTicking ? 0 : Math.max(0, dueMs - partition.time.elapsedMs));
+    return { id, isOfActor: rootSeq === 0, dueAtMs, everyMs, payload: Uint8Array.from(payload) };
+  });
+}
+
+/** Changes the actor of `point`. */
+async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Promise<CopiedMemory> {
+  const { code, executor } = past;
+  const { actor } = point;
+  if (actor?.hasMemory !== true) {
+    const memory = packMemory("initial", new Uint8Array(0));
+    return { revision: request.revisions[0], memory, isUpgraded: false };
+  }
+  await point.memory();
+  const revisions = await Promise.all(request.revisions.map((id) => code.fetch(id)));
+  const same = revisions.find((each) => !each.replayOnly && hasSameMemory(each, actor.revision));
+  const revision = same ?? revisions[0]!;
+  await code.load(revision.id);
+  const exported = same === undefined ? upgrade(past, point, revision, request) : undefined;
+  actor.revision = revision;
+  executor.instanceOf(actor, revision);
+  const image = executor.image(actor);
+  const memory: PackedMemory = image
+    ? packMemory("image", image)
+    : packMemory("exported", exported!);
+  return { revision: revision.id, memory, isUpgraded: same === undefined };
+}
+
+/** Gives the actor memory of another revision, and returns the state that it has exported. */
+function upgrade(
+  { executor }: Past,
+  point: ActorPast,
+  to: AgentRevision,
+  { nowMs, seed }: CopyRequest,
+): Buffer {
+  const actor = point.existing();
+  const from = actor.revision;
+  const refusal = (why: string): CaxtonError => {
+    const subject = `The state of ${plainAddress(actor.address)} after turn ${point.turn}`;
+    const [then, now] = [from, to].map(({ version }) => version.slice(0, 12));
+    const text = hasSameMemory(from, to)
+      ? `${subject} is in memory that only a replay can restore, and can't be exported: ${why}.`
+      : `${subject} is of version ${then}, and can't be upgraded to version ${now}: ${why}.`;
+    return new CaxtonError("STATE_NOT_COPYABLE", text);
+  };
+  if (wayBetween(from, to) === undefined) throw refusal("the code has no way to pass on its state");
+  actor.pin = { revision: to, isByManifest: false };
+  if (actor.isBusy) throw refusal("it had timers that an upgrade would end");
+  const outcome = executor.upgrade(actor, { revision: to.id, nowMs, seed, isLimited: false });
+  if (outcome.kind === "failed") throw refusal(outcome.reason);
+  return outcome.state;
+}
+
+function checkSize({ memory, state, timers }: ActorCopy, address: string, bytesMax: number): void {
+  const parts = [memory.bytes, ...[...state].flat(), ...timers.map(({ payload }) => payload)];
+  const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+  if (bytes <= bytesMax) return;
+  const text = `The copy of ${plainAddress(address)} has ${bytes} bytes, and limits.actorCopyBytesMax is ${bytesMax}.`;
+  throw new CaxtonError("ACTOR_TOO_LARGE", text);
+}

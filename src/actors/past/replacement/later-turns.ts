@@ -1,0 +1,74 @@
+/** Reads the turns after a point from the log, without running them. */
+import { isDeepStrictEqual } from "node:util";
+import type { LastingEffect, TakenBack } from "../../contract/replacements.ts";
+import { tracedEffect } from "../../history/logged-effects.ts";
+import { plainAddress } from "../../message/address.ts";
+import { sentMessageAt } from "../../message/effects.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+import { servedByNode } from "../../message/served-by-node.ts";
+import type { ReplacementOrigin } from "../../partition/replacement/replacement.ts";
+import type { Past } from "../past.ts";
+import { isAtRest } from "./copy-actor.ts";
+
+const LISTED_EFFECTS_MAX = 100;
+
+interface TurnsAfter {
+  readonly address: string;
+  readonly turn: number;
+}
+
+/** Yields what the turns up to `newestTurn` have done to others. */
+export async function* takenBack(
+  past: Past,
+  { address, turn, newestTurn }: TurnsAfter & { readonly newestTurn: number },
+): AsyncGenerator<TakenBack> {
+  const walk = await past.open(address, { kind: "turn", turn });
+  const counts = { send: 0, reply: 0, event: 0, http: 0 };
+  const effects: LastingEffect[] = [];
+  let undoTurn = turn;
+  while (walk.turn < newestTurn && (await walk.nextTurn())) {
+    const { step } = walk;
+    if (isAtRest(walk.actor)) undoTurn = walk.turn;
+    if (step?.kind !== "turn") continue;
+    for (let at = 0; at < step.effects.length; at += step.effects.readUInt32LE(at)) {
+      const effect = lastingEffect(step.effects, at);
+      if (effect === undefined) continue;
+      counts[effect.kind]++;
+      if (effect.kind !== "reply")
+        effects.push({ ...effect, turn: walk.turn, atMs: step.fields.nowMs });
+      if (effects.length > LISTED_EFFECTS_MAX) effects.shift();
+    }
+  }
+  yield { newestTurn, undoTurn, counts, effects };
+}
+
+function lastingEffect(
+  bytes: Buffer,
+  at: number,
+): Omit<LastingEffect, "turn" | "atMs"> | undefined {
+  const { kind, name = "", messageId = "" } = tracedEffect(bytes, at) ?? {};
+  if (kind === "event") return { kind, target: name, messageId };
+  const message = sentMessageAt(bytes, at);
+  if (message === undefined) return undefined;
+  const service = kind === "ask" ? servedByNode(bytes, message) : undefined;
+  if (service === undefined) {
+    return { kind: kind === "reply" ? kind : "send", target: plainAddress(name), messageId };
+  }
+  const { content, end } = envelopeParts(bytes, message);
+  const [method, url = ""] = bytes.toString("utf8", content, end).split(/\s/, 2);
+  // Waits for events, and requests for the parts of long bodies, stay in the node.
+  if (service === "event" || url.startsWith("caxton:")) return undefined;
+  return { kind: "http", target: `${method} ${url}`, messageId };
+}
+
+/** Yields the numbers of the turns that are replacements with this origin. */
+export async function* replacementTurns(
+  past: Past,
+  { address, turn, origin }: TurnsAfter & { readonly origin: ReplacementOrigin },
+): AsyncGenerator<number> {
+  const walk = await past.open(address, { kind: "turn", turn });
+  while (await walk.nextTurn()) {
+    const { step } = walk;
+    if (step?.kind === "upgrade" && isDeepStrictEqual(step.origin, origin)) yield walk.turn;
+  }
+}
