@@ -150,7 +150,14 @@ const CI: readonly Suite[] = [
     command: vitest("web"),
     inMemory: true,
   },
-  { name: "history", budgetS: 300, cores: 1, command: vitest("history"), inMemory: true },
+  {
+    name: "history",
+    budgetS: 300,
+    cores: 1,
+    prepare: ["sh", "scripts/seaweedfs.sh"],
+    command: vitest("history"),
+    inMemory: true,
+  },
   // Installs earlier versions, and waits for servers much of the time.
   { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
   // Builds nats-server, and compresses the release.

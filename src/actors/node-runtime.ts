@@ -15,6 +15,7 @@ import {
   type StorageHold,
   withRetries,
 } from "../storage/index.ts";
+import { Archiver } from "./archive/upload/archiver.ts";
 import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
@@ -68,6 +69,7 @@ export interface RuntimePorts extends Pick<PartitionHost, "kernel" | "sweepBlobs
 export class NodeRuntime {
   readonly appender: LogAppender;
   readonly events: EventFeed;
+  readonly archiver: Archiver | undefined;
   readonly outputs = new RecentOutputs({
     ...TIME,
     newestFrame: (partition) => this.appender.newestFrame(partition)!,
@@ -106,6 +108,7 @@ export class NodeRuntime {
     }));
     const memory = (this.#memory = this.#watchMemory());
     this.#clock = this.#watchClock();
+    this.archiver = this.#createArchiver(identity);
     const forPool = this.#poolOptions(data);
     const pool = (this.pool = new WorkerPool(forPool));
     const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
@@ -169,6 +172,7 @@ export class NodeRuntime {
     if (this.cluster instanceof SingleNode) {
       await Promise.race([this.cluster.start(), this.#failing.promise]);
     }
+    this.archiver?.start();
   }
 
   /** Called when the partitions have all deployed agents, whose schedules can then run. */
@@ -185,6 +189,7 @@ export class NodeRuntime {
     this.#clock.stop();
     this.secrets.stop();
     await Promise.all([this.pool.stop(), this.#gateway.stop()]);
+    await this.archiver?.stop();
   }
 
   #openSecrets({ namespaces }: KernelData): SecretStore {
@@ -211,6 +216,19 @@ export class NodeRuntime {
       messageBytesMax: () => (limits?.() ?? config.limits).messageBytesMax,
       log,
       onEnd: (call) => watcher?.httpCallEnded(call),
+    });
+  }
+
+  #createArchiver(identity: NodeIdentity): Archiver | undefined {
+    const { config, storage, log, faultPoint = () => undefined } = this.#options;
+    const { url } = config.backup;
+    if (url === undefined) return undefined;
+    return new Archiver({
+      ...{ config: { ...config.backup, url }, storage, identity, log, faultPoint },
+      nowMs: () => Math.floor(systemClock.wallMs()),
+      open: () => this.pool.open,
+      newestFrame: (partition) => this.appender.newestFrame(partition),
+      isLogFull: () => this.pool.isLogFull,
     });
   }
 
@@ -248,7 +266,11 @@ export class NodeRuntime {
         const keepsStates = this.pool.clusterVersion >= HISTORY_CLUSTER_VERSION;
         return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates };
       },
-      keptFrom: (partition) => this.events.floor(partition),
+      keptFrom: async (partition) =>
+        Math.min(
+          await this.events.floor(partition),
+          this.archiver?.keptFrom(partition) ?? Infinity,
+        ),
       retiredBytes: (id) => registry.retired.bytesOf(id),
     });
     registry.makeSpace = () => retention.release();
@@ -270,7 +292,8 @@ export class NodeRuntime {
     );
     const usage = (partitions: readonly number[] = this.pool.owned) =>
       retrying.log.usage(partitions);
-    const storage = { ...retrying, log: { ...retrying.log, usage } };
+    const blobs = this.archiver?.guard(retrying.blobs) ?? retrying.blobs;
+    const storage = { ...retrying, blobs, log: { ...retrying.log, usage } };
     const retention = this.#createRetention(storage, registry);
     const dropped = (bytes: number): void => this.#memory.dropped(bytes);
     return {
@@ -298,6 +321,7 @@ export class NodeRuntime {
       committed: (frames) => {
         events.committed(frames);
         this.outputs.committed(frames);
+        this.archiver?.committed(frames);
       },
       opened: (partition) => {
         events.opened(partition);
