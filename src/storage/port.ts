@@ -203,6 +203,10 @@ export interface NodeIdentity {
   readonly partitions: number;
   /** Time at which the data was restored from a backup, in seconds since 1970. */
   readonly restoredAtS?: number;
+  /** Time to which the newest restore has set the data back. Earlier releases wrote neither this field nor the next. */
+  readonly restoredToMs?: number;
+  /** `restoredAtS` of each restore, the oldest first. */
+  readonly restoresAtS?: readonly number[];
   /** Secret key for the tokens of events (src/actors/message/event-token.ts). */
   readonly eventKey: string;
 }

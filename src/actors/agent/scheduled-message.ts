@@ -1,6 +1,6 @@
 /** The messages that schedules send. Workers load this file, but not schedules.ts, which loads all of zod. */
 import { formatAddress, splitAgent } from "../message/address.ts";
-import { encodeEnvelope } from "../message/envelope.ts";
+import { encodeEnvelope, envelopeParts } from "../message/envelope.ts";
 import { RESERVED_NAMESPACE } from "../message/served-by-node.ts";
 import type { Schedule } from "./schedules.ts";
 
@@ -10,6 +10,8 @@ export const SCHEDULED_MESSAGE_BYTES_MAX = SCHEDULED_CONTENT_BYTES_MAX + 2048;
 
 /** Header with the time for which a run was planned, as in `2026-03-29T07:00:00.000Z`. */
 const SCHEDULED_AT_HEADER = "scheduled-at";
+const ISO_TIME_BYTES = 24;
+const SENDER_PREFIX = `${RESERVED_NAMESPACE}/schedule/`;
 
 export function contentOf({ content }: Schedule): { contentType: string; content: Buffer } {
   if (content === undefined || typeof content === "string") {
@@ -26,7 +28,14 @@ export function scheduledActor(agent: string, { key }: Schedule): string {
 
 /** Returns the sender of a schedule's messages, an address that no client can have. */
 export function scheduleSender({ name }: Schedule): string {
-  return `${RESERVED_NAMESPACE}/schedule/${name}`;
+  return SENDER_PREFIX + name;
+}
+
+/** Returns the time for which a run was planned, with which its id ends. Undefined if no schedule has sent the message. */
+export function scheduledAtMs(bytes: Buffer, offset: number): number | undefined {
+  const { sender, receiver } = envelopeParts(bytes, offset);
+  if (!bytes.toString("latin1", sender, receiver).startsWith(SENDER_PREFIX)) return undefined;
+  return Date.parse(bytes.toString("latin1", sender - ISO_TIME_BYTES, sender));
 }
 
 /** Encodes the message for the run at `atMs`. */

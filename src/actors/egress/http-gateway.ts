@@ -49,6 +49,8 @@ export interface HttpCall {
   readonly request: Uint8Array;
   /** True if an earlier call with the same id may have sent the request. */
   readonly mayHaveLeft: boolean;
+  /** Says whether the server from before a restore may have sent the request, and with which id. Read before each attempt. */
+  readonly sentByOldServer?: () => "same id" | "other id" | undefined;
   /**
    * Called with true before each attempt at a request that must not be sent twice, and with false if it has not left after all.
    * Resolves when this is durable. If the promise rejects, the request is not sent, and the call rejects too.
@@ -227,6 +229,7 @@ export class HttpGateway {
       const rule = allowingRule(agent, rules, request);
       const isRepeatable = REPEATABLE.has(request.method) || rule.idempotent;
       if (mayHaveLeft && !isRepeatable) throw sentBefore(nameOf(request));
+      if (repeatsOldServer(call, request, rule)) throw sentByOldServer(nameOf(request));
       const ruleIndex = rules.indexOf(rule);
       const received = await this.#rates.acquire({ agent, rule, ruleIndex }, signal);
       const release = await this.#slots.acquire(agent, signal);
@@ -290,6 +293,18 @@ export class HttpGateway {
     if (!isRepeatable && result?.kind !== "answer") await call.recordDeparture(false);
     return result;
   }
+}
+
+/** Whether the service may have got the request from the old server, and could not tell that this one is a repeat. */
+function repeatsOldServer(call: HttpCall, request: HttpRequest, rule: EgressRule): boolean {
+  const sent = call.sentByOldServer?.();
+  if (sent === undefined || REPEATABLE.has(request.method)) return false;
+  return !rule.idempotent || (sent === "other id" && !("idempotency-key" in request.headers));
+}
+
+function sentByOldServer(request: string): CaxtonError {
+  const message = `${request} was not sent: the server was restored, and the old one may have sent it.`;
+  return new CaxtonError("OUTCOME_UNKNOWN", message);
 }
 
 function sentBefore(request: string): CaxtonError {

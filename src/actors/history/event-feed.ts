@@ -29,6 +29,7 @@ export interface EventFeedOptions {
   readonly logger: Logger;
   readonly scheduler: Scheduler;
   readonly incarnation: number;
+  readonly restoresAtS?: readonly number[] | undefined;
   /** Name of a consumer that is expected to connect. The log keeps events for this consumer until it connects. */
   readonly expectedConsumer?: string | undefined;
 }
@@ -57,6 +58,7 @@ export class EventFeed implements EventOperations {
   private readonly open = new Set<number>();
   /** True after a failed save of a cursor, until one succeeds. Only the first failure is logged. */
   private isSaveFailing = false;
+  private isPaused = false;
 
   constructor(options: EventFeedOptions) {
     this.options = options;
@@ -77,6 +79,14 @@ export class EventFeed implements EventOperations {
     for (const partition of this.open) this.begin(active, partition);
     this.saveLater(active);
     return () => this.stop(active);
+  }
+
+  /** Keeps the events in the log while the server is paused. A pause begins before any partition is open. */
+  setPaused(isPaused: boolean): void {
+    const { active, isPaused: wasPaused } = this;
+    this.isPaused = isPaused;
+    if (active === undefined || !wasPaused) return;
+    for (const partition of this.open) this.begin(active, partition);
   }
 
   /** Passes durable frames to the active consumer. The frames of each partition must come in order. */
@@ -152,6 +162,7 @@ export class EventFeed implements EventOperations {
   }
 
   private begin(active: ActiveConsumer, partition: number): void {
+    if (this.isPaused) return;
     const delivery: Delivery = {
       events: undefined,
       savedCursor: 0,

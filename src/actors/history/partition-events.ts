@@ -28,6 +28,7 @@ export interface PartitionEventPorts {
   readonly logger: Logger;
   readonly scheduler: Scheduler;
   readonly incarnation: number;
+  readonly restoresAtS?: readonly number[] | undefined;
   readonly consumer: EventConsumer;
 }
 
@@ -190,7 +191,10 @@ export class PartitionEvents {
   }
 
   private async deliverFrame({ frameNo, atMs, events }: FrameEvents): Promise<void> {
-    const { incarnation, consumer } = this.ports;
+    const { incarnation, consumer, restoresAtS = [] } = this.ports;
+    // The old server has used the numbers of the frames after a restore too, for other events.
+    const restoredAtS = restoresAtS.findLast((atS) => atS * 1000 <= atMs);
+    const suffix = restoredAtS === undefined ? "" : `-${restoredAtS}`;
     const addresses = await Promise.all(
       events.map(async (event) => event.address ?? this.emitterOf(event, frameNo)),
     );
@@ -199,7 +203,7 @@ export class PartitionEvents {
     const delivered = events.map(async ({ topic, content }, n) => {
       const address = addresses[n];
       if (address === undefined) return;
-      const id = `event-${incarnation.toString(16)}-${this.partition}-${frameNo}-${n}`;
+      const id = `event-${incarnation.toString(16)}-${this.partition}-${frameNo}-${n}${suffix}`;
       await consumer.deliver({ id, address, topic, content, atMs });
     });
     await Promise.all(delivered);

@@ -5,6 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";
 import { JsonRecord, type NodeIdentity, NODE_RECORD, type Storage } from "../../storage/index.ts";
+import { sendNoOf } from "../message/message-id.ts";
 
 /**
  * Upper bound for the number of messages that a partition sends in a second. It ensures that message numbers from
@@ -52,6 +53,15 @@ export async function nodeIdentity(storage: Storage, partitions: number): Promis
  */
 export function sendNoMinOf({ restoredAtS = 0 }: Pick<NodeIdentity, "restoredAtS">): number {
   return Math.max(1, restoredAtS * SENDS_A_SECOND);
+}
+
+/**
+ * Returns the idempotency key of a call. A restored server that sends faster than SENDS_A_SECOND uses numbers that a later
+ * restore gives out again. So the key also has the time of the restore after which the call was opened.
+ */
+export function keyOfCall(messageId: string, restoresAtS: readonly number[] = []): string {
+  const atS = restoresAtS.findLast((each) => sendNoOf(messageId) >= each * SENDS_A_SECOND);
+  return atS === undefined ? messageId : `${messageId}-${atS}`;
 }
 
 /** Returns a number that distinguishes log positions of a restored node from those of the node that was backed up. */

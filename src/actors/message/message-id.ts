@@ -25,3 +25,8 @@ export function writeMessageId(out: Buffer, at: number, prefix: Buffer, sendNo: 
     high >>>= 4;
   }
 }
+
+/** Returns the number in the id of a message that an actor has sent. */
+export function sendNoOf(id: string): number {
+  return Number.parseInt(id.slice(PREFIX_BYTES), 16);
+}

@@ -41,6 +41,8 @@ import { Replacements } from "./replacement/replacements.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
+import type { AfterRestore } from "../message/old-work.ts";
+import { OldWork } from "./old-work.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
 export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
@@ -51,6 +53,8 @@ export interface PartitionPorts extends TurnPorts {
   readonly suspects: SuspectLock;
   readonly mailboxLevels: MailboxLevels;
   revision(id: number): AgentRevision;
+  /** Returns undefined if the server was not restored. */
+  afterRestore(): AfterRestore | undefined;
   /** Called when the agents or the namespaces of the partition have changed. */
   reviewQuotas(state: PartitionState): void;
   /** Whether the text is the token of an event of the actor. */
@@ -79,6 +83,7 @@ export class PartitionProcessor {
   readonly upgrades: Upgrades;
   readonly rehearsals: Rehearsals;
   readonly replacements = new Replacements(this);
+  readonly oldWork = new OldWork(this);
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();
@@ -149,6 +154,7 @@ export class PartitionProcessor {
    */
   resume(wasClean: boolean): void {
     this.ports.mailboxLevels.clear(this.id);
+    this.oldWork.opened();
     if (!wasClean) this.crashSuspects.suspectPending();
     for (const actor of this.state.actors) {
       this.upgrades.review(actor);
@@ -167,8 +173,14 @@ export class PartitionProcessor {
     if (this.crashSuspects.isWaiting) return 0;
     const { timerQueue, askDeadlines, time } = this.state;
     const { upgrades, backoff } = this;
-    const servedMs = Math.min(askDeadlines.minKey, backoff.minKey, upgrades.nextTickMs);
-    const dueMs = Math.min(timerQueue.minKey, this.quietEndMs, servedMs + time.pausedMs);
+    const { isPaused } = this.oldWork;
+    const deadlineMs = isPaused ? Infinity : askDeadlines.minKey;
+    const servedMs = Math.min(deadlineMs, backoff.minKey, upgrades.nextTickMs);
+    const dueMs = Math.min(
+      isPaused ? Infinity : timerQueue.minKey,
+      this.quietEndMs,
+      servedMs + time.pausedMs,
+    );
     return dueMs === Infinity ? Infinity : dueMs - this.clock.elapsedMs();
   }
 
@@ -188,8 +200,10 @@ export class PartitionProcessor {
     this.crashSuspects.tick();
     this.upgrades.tick();
     this.endBackoffs(servedMs);
-    this.fireTimers(this.clock.elapsedMs());
-    this.expireAsks(servedMs);
+    if (!this.oldWork.isPaused) {
+      this.fireTimers(this.clock.elapsedMs());
+      this.expireAsks(servedMs);
+    }
     const isQuiet = this.clock.elapsedMs() >= this.quietEndMs && !this.frames.hasWaiting;
     if (isQuiet) this.control({ kind: "clock-set" });
   }
@@ -226,6 +240,11 @@ export class PartitionProcessor {
     while (state.askDeadlines.minKey <= servedMs && !frames.hasWaiting) {
       const ask = state.asks.get(state.askDeadlines.pop()!);
       if (ask === undefined) continue;
+      const graceMs = this.oldWork.graceMs(ask);
+      if (graceMs > 0) {
+        state.askDeadlines.push(servedMs + graceMs, ask.number);
+        continue;
+      }
       this.mail.failures.failAsk(
         ask.actor,
         ask.number,

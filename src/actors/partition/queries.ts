@@ -32,6 +32,7 @@ import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { FlagCounts } from "./state/flags/flag-test.ts";
+import { waitingWork } from "./waiting-work.ts";
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
 export interface AddressFilter {
@@ -119,6 +120,8 @@ type Question =
   | { readonly kind: "log-end"; readonly partition: number }
   /** Requests a `StreamPosition`: the partition's position in the stream that clients publish to. */
   | { readonly kind: "stream"; readonly partition: number }
+  /** Requests the `WaitingWork` of a paused server. Needs cluster version 6. */
+  | { readonly kind: "waiting"; readonly partition: number }
   | { readonly kind: "status"; readonly partition: number }
   | { readonly kind: "supervisor"; readonly partition: number; readonly actorsMax: number };
 
@@ -188,6 +191,8 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
       const actor = state.actorByAddress(query.address);
       return actor && actorInfo(processor, actor);
     }
+    case "waiting":
+      return waitingWork(processor);
     case "answers":
       return isAnswering(state.actorByAddress(query.address), query.stream);
     case "sockets":

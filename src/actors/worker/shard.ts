@@ -36,6 +36,7 @@ import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 import { BatchPlanner } from "./batch-planner.ts";
 import { WorkerQuotas } from "./quotas/worker-quotas.ts";
+import { offerStreamed, offerSubmitted } from "./offer-messages.ts";
 import { Relays } from "./relays.ts";
 import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
@@ -46,11 +47,10 @@ import {
   type LoadFrames,
   type OpenPartition,
   type RecoveryStep,
-  type StreamMessages,
-  type SubmitMessages,
   type ToWorker,
   type WorkerStart,
 } from "./worker-protocol.ts";
+import type { AfterRestore } from "../message/old-work.ts";
 
 /** Size of the buffer for a batch's effects, as a multiple of the maximum size of one turn's effects. */
 const RING_TURNS = 8;
@@ -60,7 +60,13 @@ const TIMER_MAX_MS = 0x7fffffff;
 type Input = Exclude<
   ToWorker,
   {
-    kind: Announcement["kind"] | RecoveryStep["kind"] | "relieve" | "forget" | "observe";
+    kind:
+      | Announcement["kind"]
+      | RecoveryStep["kind"]
+      | "relieve"
+      | "forget"
+      | "observe"
+      | "after-restore";
   }
 >;
 
@@ -96,6 +102,7 @@ export class Shard {
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
   private clusterVersion = FIRST_CLUSTER_VERSION;
+  private afterRestore: AfterRestore | undefined;
   /** Undefined if the clock was not read since the last input, round or batch. */
   private moment: Moment | undefined;
 
@@ -150,6 +157,7 @@ export class Shard {
       random: new SeededRandom(ports.seed),
       executor: this.executor,
       revision: (id) => this.revision(id),
+      afterRestore: () => this.afterRestore,
       isEventToken: (actor, token) => isEventToken(start.eventKey, actor, token),
       isForEphemeral: (bytes, offset) => this.announced.isForEphemeral(bytes, offset),
       sendUnlogged: (destination, bytes, offset, length) => {
@@ -202,6 +210,11 @@ export class Shard {
       case "log-end":
         this.recover(message);
         return;
+      case "after-restore":
+        this.afterRestore = message.restore;
+        for (const { processor } of this.partitions.values()) processor.oldWork.pauseEnded();
+        this.schedulePump();
+        return;
       case "forget":
         this.partitions.get(message.partition)?.intake.forget(message.requestId);
         return;
@@ -235,10 +248,10 @@ export class Shard {
         this.close(message.partition);
         return;
       case "submit":
-        this.submit(message);
+        offerSubmitted(this.partitions, message);
         return;
       case "stream":
-        this.stream(message);
+        offerStreamed(this.partitions, message);
         return;
       case "committed":
         this.groups.committed(message.group);
@@ -321,28 +334,6 @@ export class Shard {
 
   private answer(requestId: number, value: unknown): void {
     this.ports.post({ kind: "answer", requestId, value }, []);
-  }
-
-  private submit(message: SubmitMessages): void {
-    const bytes = asBuffer(message.bytes);
-    for (const submission of message.submissions) {
-      const { partition, offset, length } = submission;
-      const envelope = bytes.subarray(offset, offset + length);
-      // Ignores messages for a partition that was closed meanwhile. The main thread has already failed their requests.
-      this.partitions.get(partition)?.intake.offer({ ...submission, envelope });
-    }
-  }
-
-  private stream({ messages, bytes, disposed, abandoned }: StreamMessages): void {
-    const packed = asBuffer(bytes);
-    // A partition that is being recovered ignores these messages. The main thread sends them again when the partition
-    // is open.
-    for (const { partition, n, storedS, chosenId, offset, length } of messages) {
-      const envelope = length === 0 ? undefined : packed.subarray(offset, offset + length);
-      this.partitions.get(partition)?.stream.offer({ n, storedS, chosenId, envelope });
-    }
-    for (const { partition, n } of disposed) this.partitions.get(partition)?.stream.dispose(n);
-    for (const { partition, n } of abandoned) this.partitions.get(partition)?.stream.abandon(n);
   }
 
   // --- Recovery -----------------------------------------------------------------------------------------

@@ -35,6 +35,7 @@ import type { ClientResult } from "../partition/state/client-result.ts";
 import type { SentTo } from "../partition/state/outbox.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 import type { Announcement } from "./announced-agents.ts";
+import type { AfterRestore } from "../message/old-work.ts";
 
 /** Data with which a worker thread starts. */
 export interface WorkerStart {
@@ -102,6 +103,7 @@ export type PackedResult =
 export type ToWorker =
   | Announcement
   | RaiseClusterVersion
+  | { readonly kind: "after-restore"; readonly restore: AfterRestore }
   | ReleaseMemory
   | RecoveryStep
   | OpenPartition

@@ -59,6 +59,7 @@ import { SocketKeys } from "./socket-keys.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
+import { isMarkedAsOld, markAsOld } from "../../message/old-work.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
@@ -435,6 +436,7 @@ export class PartitionState {
     if (ask?.request?.isShort !== true) return undefined;
     ask.actor.agent.openBytes += envelope.length - ask.request.envelope.length;
     ask.actor.shortRequests--;
+    if (isMarkedAsOld(ask.request.envelope, 0)) markAsOld(envelope, 0);
     ask.request.envelope = envelope;
     ask.request.isShort = false;
     return ask;

@@ -9,6 +9,7 @@ import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
+import type { OldWork } from "../old-work.ts";
 
 /** The control entries that this folder writes (see ../control.ts). All of them need cluster version 3. */
 export type TurnControl =
@@ -35,6 +36,7 @@ export interface TurnHost extends MailHost {
   readonly upgrades: Upgrades;
   readonly turns: MailHost["turns"] & { requestReplay(actor: Actor): void };
   readonly crashSuspects: CrashGuard;
+  readonly oldWork: Pick<OldWork, "turn">;
   readonly ports: TurnPorts;
   control(control: TurnControl): void;
   backOff(actor: Actor, retryAtMs: number): void;

@@ -9,6 +9,7 @@
  * 4. An actor can cancel its own asks. It gets a failure in place of the reply.
  * 5. When a worker crashes, the responses that are piped to clients end, because the log may lack a piece.
  * 6. A partition also announces a request again when its agent has changed. The next attempt then follows the change.
+ * 7. No request leaves while the server is paused after a restore.
  */
 import { randomUUID } from "node:crypto";
 import { asCaxtonError, CaxtonError, type ErrorCode } from "../../../base/errors.ts";
@@ -20,11 +21,15 @@ import type { HttpEnded, HttpRequested, ToWorker } from "../../worker/worker-pro
 import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import type { Control } from "../../partition/control.ts";
+import { keyOfCall } from "../../log/node-identity.ts";
+import { type AfterRestore, isFromBefore, isMarkedAsOld } from "../../message/old-work.ts";
 
 export interface HttpRequestsOptions {
   readonly gateway: Pick<HttpGateway, "call">;
   revision(id: number): AgentRevision;
   readonly pool: Pick<WorkerPool, "owned" | "post" | "request" | "workerOf">;
+  /** Times of the server's restores (see NodeIdentity). */
+  readonly restoresAtS?: readonly number[] | undefined;
 }
 
 /** Codes of errors after which the partition announces the request again, here or on another node. */
@@ -37,6 +42,8 @@ interface OpenRequest {
   readonly isEphemeral: boolean;
   /** Whether pieces of the response were sent to a client. */
   isPiped: boolean;
+  /** Whether the agent is suspended or the actor is quarantined. */
+  isPaused: boolean;
   permit: CallPermit;
   /** Resolves `permit.paused`. */
   resume?: () => void;
@@ -47,6 +54,7 @@ interface OpenRequest {
 export class HttpRequests {
   readonly #options: HttpRequestsOptions;
   readonly #open = new Map<string, OpenRequest>();
+  #restore: AfterRestore | undefined;
 
   constructor(options: HttpRequestsOptions) {
     this.#options = options;
@@ -57,6 +65,23 @@ export class HttpRequests {
     else this.#requested(message);
   }
 
+  afterRestore(restore: AfterRestore): void {
+    this.#restore = restore;
+    for (const request of this.#open.values()) this.#permit(request, request.permit.rules);
+  }
+
+  #permit(request: OpenRequest, rules: CallPermit["rules"]): void {
+    const isServerPaused = this.#restore !== undefined && this.#restore.resumed === undefined;
+    permit(request, rules, request.isPaused || isServerPaused);
+  }
+
+  #sentByOldServer(envelope: Buffer): "same id" | "other id" | undefined {
+    const restore = this.#restore;
+    if (restore === undefined || restore.resumed?.repeatsCalls === true) return undefined;
+    if (isFromBefore(restore, envelope, 0)) return "same id";
+    return isMarkedAsOld(envelope, 0) ? "other id" : undefined;
+  }
+
   #requested(message: HttpRequested): void {
     const { partition, ask, isEphemeral, isPaused } = message;
     const key = keyOf(message);
@@ -64,7 +89,8 @@ export class HttpRequests {
     const { egress: rules } = this.#options.revision(message.revision).manifest;
     if (before !== undefined) {
       if (before.result !== undefined) this.#respond(partition, ask, before.result);
-      permit(before, rules, isPaused);
+      before.isPaused = isPaused;
+      this.#permit(before, rules);
       return;
     }
     const actor = senderOf(asBuffer(message.envelope));
@@ -74,11 +100,12 @@ export class HttpRequests {
       actor,
       isEphemeral,
       isPiped: false,
+      isPaused,
       abort,
       permit: { rules },
       result: undefined,
     };
-    permit(request, rules, isPaused);
+    this.#permit(request, rules);
     this.#open.set(key, request);
     void this.#make(message, request);
   }
@@ -111,11 +138,14 @@ export class HttpRequests {
     try {
       const response = await this.#options.gateway.call({
         // After a crash, the ids of messages that were not logged are used again.
-        id: request.isEphemeral ? randomUUID() : envelope.toString("latin1", id, sender),
+        id: request.isEphemeral
+          ? randomUUID()
+          : keyOfCall(envelope.toString("latin1", id, sender), this.#options.restoresAtS),
         agent: `${manifest.namespace}/${manifest.name}`,
         permit: () => request.permit,
         request: envelope.subarray(content, end),
         mayHaveLeft,
+        sentByOldServer: () => this.#sentByOldServer(envelope),
         recordDeparture: async (hasLeft) => {
           if (!request.isEphemeral) await this.#recordDeparture(partition, ask, hasLeft);
         },

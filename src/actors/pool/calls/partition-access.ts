@@ -31,7 +31,9 @@ export class PartitionAccess {
     return this.calls.query<T>(query);
   }
 
-  queryAll<T>(kind: "agents" | "blobs" | "revisions" | "schedules" | "status"): Promise<T[]> {
+  queryAll<T>(
+    kind: "agents" | "blobs" | "revisions" | "schedules" | "status" | "waiting",
+  ): Promise<T[]> {
     return Promise.all(this.ids.map((partition) => this.query<T>({ kind, partition })));
   }
 

@@ -59,7 +59,7 @@ interface ThreadEvents {
 }
 
 /** Messages whose newest value holds until it is replaced. */
-type Setting = Extract<ToWorker, { kind: "observe" | "cluster-version" }>;
+type Setting = Extract<ToWorker, { kind: "observe" | "cluster-version" | "after-restore" }>;
 
 export class WorkerThreads {
   readonly slots: readonly WorkerSlot[];

@@ -148,11 +148,18 @@ test.each<[string, Partial<Scene>]>([
     { policy: { keepMs: 1e9, bytesMax: 9500, keepsStates: true }, retiredBytes: 7000 },
   ],
   ["the free space of the disk", { bytesFree: 2100 }],
-  ["three quarters of the log", { framesMax: 16 }],
 ])("drops the oldest frames that exceed %s", async (_, limits) => {
   Object.assign(scene, limits);
   for (const n of [10, 17, 20, 24]) await scene.checkpoint(n, [], 1000);
   expect([await scene.listed(), scene.firstFrame]).toEqual([[17, 20, 24], 18]);
+});
+
+test("drops the older half of the starts when three quarters of the log are used", async () => {
+  scene.framesMax = 40;
+  for (const n of [10, 20, 30]) await scene.checkpoint(n);
+  expect(scene.firstFrame).toBe(1);
+  await scene.checkpoint(40);
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[20, 30, 40], 21]);
 });
 
 test("deletes all history when a write has found no space, even if the record can't be written", async () => {

@@ -1,0 +1,53 @@
+/** The pause of a restored server, and the work that waits for its end. */
+
+export interface Pause {
+  readonly atMs: number;
+  readonly reason: string;
+}
+
+export interface ResumeRequest {
+  /** Time at which the old server stopped. By default the time of the first resumption. */
+  readonly stoppedAtMs?: number | undefined;
+  /** Lets old work make its calls, although the old server may have made them. */
+  readonly repeatsCalls: boolean;
+}
+
+export interface WaitingAgent {
+  readonly agent: string;
+  readonly messages: number;
+  readonly timersDue: number;
+  /** Schedules that have missed a run. */
+  readonly schedulesDue: number;
+  readonly calls: number;
+  /** Those among `calls` that the old server may have made, and whose method is not idempotent. */
+  readonly callsInDoubt: number;
+}
+
+export interface CallInDoubt {
+  readonly actor: string;
+  /** Method and URL, without the query. */
+  readonly request: string;
+}
+
+export interface WaitingWork {
+  readonly agents: readonly WaitingAgent[];
+  /** The first CALLS_LISTED_MAX calls in doubt. */
+  readonly callsInDoubt: readonly CallInDoubt[];
+}
+
+export const CALLS_LISTED_MAX = 100;
+
+export interface PauseReport extends WaitingWork {
+  readonly pause: Pause | undefined;
+  /** Time to which the data was restored. */
+  readonly cutMs: number | undefined;
+  /** Time until which calls of old work get OUTCOME_UNKNOWN. Undefined during the pause, and after that time. */
+  readonly doubtUntilMs: number | undefined;
+}
+
+export interface PauseOperations {
+  /** Lists no work unless the server is paused. */
+  report(): Promise<PauseReport>;
+  /** Ends the pause on all nodes. A later call changes only the treatment of old work. */
+  resume(request: ResumeRequest): Promise<PauseReport>;
+}

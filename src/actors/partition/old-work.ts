@@ -1,0 +1,148 @@
+/**
+ * Holds a partition's timers during the pause after a restore, and follows old work (see ../message/old-work.ts).
+ *
+ * A turn is old if its message is. The messages and calls of such a turn get a flag in their envelopes, which is logged.
+ * Owns what is not logged: the timers and asks of old turns. So a partition that is opened again counts all that might be
+ * old as old.
+ */
+import { uint32At } from "../../base/bytes.ts";
+import { scheduledAtMs } from "../agent/scheduled-message.ts";
+import {
+  EFFECT_ASK,
+  EFFECT_ASK_HEADER_BYTES,
+  EFFECT_AT_KIND,
+  EFFECT_REPLY,
+  EFFECT_SEND,
+  EFFECT_SEND_HEADER_BYTES,
+  EFFECT_SHORT_REQUEST,
+  EFFECT_TIMER_AT_DELAY,
+  EFFECT_TIMER_AT_ID,
+  EFFECT_TIMER_SET,
+} from "../message/effects.ts";
+import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
+import { AT_CORRELATION, envelopeFlags } from "../message/envelope.ts";
+import {
+  type AfterRestore,
+  doubtUntilMs,
+  isFromBefore,
+  isMarkedAsOld,
+  markAsOld,
+} from "../message/old-work.ts";
+import { servedByNode } from "../message/served-by-node.ts";
+import type { PartitionProcessor } from "./processor.ts";
+import type { Actor, PendingAsk } from "./state/actor.ts";
+import type { PendingMessage } from "./state/pending-message.ts";
+
+/** Time after a pause in which the timers and calls that waited can still answer the asks that were open. */
+const ASK_GRACE_MS = 60_000;
+
+export class OldWork {
+  readonly #host: Pick<PartitionProcessor, "state" | "ports" | "clock">;
+  /** `seq` of the newest message that was waiting when the partition was opened. */
+  #lastSeq = 0;
+  /** For each old timer, the earliest time at which it can have fired on the old server. */
+  readonly #timers = new WeakMap<Actor, Map<bigint, number>>();
+  /** Old asks by number, and whether each is an HTTP call. The reply to another ask is old only if its sender was. */
+  readonly #asks = new Map<number, boolean>();
+  /** Asks from this number on were made after the pause. */
+  #firstAskAfterPause = 0;
+
+  constructor(host: Pick<PartitionProcessor, "state" | "ports" | "clock">) {
+    this.#host = host;
+  }
+
+  get isPaused(): boolean {
+    const restore = this.#host.ports.afterRestore();
+    return restore !== undefined && restore.resumed === undefined;
+  }
+
+  /** Undefined if no work counts as old. */
+  get #restore(): AfterRestore | undefined {
+    const { ports } = this.#host;
+    const restore = ports.afterRestore();
+    return restore && ports.clock.wallMs() < doubtUntilMs(restore) ? restore : undefined;
+  }
+
+  /** Called when the partition takes up work. */
+  opened(): void {
+    const { state, clock, ports } = this.#host;
+    this.pauseEnded();
+    const restore = this.#restore;
+    if (restore === undefined) return;
+    this.#lastSeq = state.lastSeq;
+    for (const { number, request } of state.asks.values()) {
+      if (request === undefined) this.#asks.set(number, false);
+      else if (isOldCall(restore, request.envelope)) this.#asks.set(number, true);
+    }
+    // After a turn on this server, any timer may have been set by old work.
+    const isUntouched = state.time.lastNowMs < restore.restoredAtMs;
+    const fromMs = (isUntouched ? ports.clock.wallMs() : restore.cutMs) - clock.elapsedMs();
+    for (const actor of state.actors) {
+      for (const { id, dueMs } of actor.timers.values()) this.#addTimer(actor, id, fromMs + dueMs);
+    }
+  }
+
+  pauseEnded(): void {
+    this.#firstAskAfterPause = this.#host.state.nextSendNo;
+  }
+
+  /** Returns for how much longer an ask must not time out. */
+  graceMs({ number }: PendingAsk): number {
+    const { ports } = this.#host;
+    const resumed = ports.afterRestore()?.resumed;
+    if (resumed?.endedPause !== true || number >= this.#firstAskAfterPause) return 0;
+    return Math.min(ASK_GRACE_MS, resumed.atMs + ASK_GRACE_MS - ports.clock.wallMs());
+  }
+
+  /** Called with the effects of each turn, before they are logged. Marks them if the turn is old. */
+  turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void {
+    const restore = this.#restore;
+    if (restore === undefined || !this.#isOld(restore, actor, message)) return;
+    for (let at = from; at < to; at += uint32At(effects, at)) {
+      const kind = effects[at + EFFECT_AT_KIND];
+      if (kind === EFFECT_SEND || kind === EFFECT_REPLY) {
+        const envelope = at + EFFECT_SEND_HEADER_BYTES;
+        if ((envelopeFlags(effects, envelope) & FLAG_CLIENT) === 0) markAsOld(effects, envelope);
+      } else if (kind === EFFECT_ASK || kind === EFFECT_SHORT_REQUEST) {
+        const envelope = at + EFFECT_ASK_HEADER_BYTES;
+        markAsOld(effects, envelope);
+        const number = Number(effects.readBigUInt64LE(envelope + AT_CORRELATION));
+        this.#asks.set(number, servedByNode(effects, envelope) === "http");
+      } else if (kind === EFFECT_TIMER_SET) {
+        const earliestMs = restore.cutMs + effects.readDoubleLE(at + EFFECT_TIMER_AT_DELAY);
+        this.#addTimer(actor, effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID), earliestMs);
+      }
+    }
+  }
+
+  #addTimer(actor: Actor, id: bigint, earliestMs: number): void {
+    const timers = this.#timers.get(actor) ?? new Map<bigint, number>();
+    this.#timers.set(actor, timers.set(id, earliestMs));
+  }
+
+  #isOld(restore: AfterRestore, actor: Actor, message: PendingMessage): boolean {
+    const { seq, flags, bytes, offset } = message;
+    const stoppedAtMs = restore.resumed?.stoppedAtMs ?? Infinity;
+    const correlation = bytes.readBigUInt64LE(offset + AT_CORRELATION);
+    if ((flags & FLAG_TIMER) !== 0) {
+      const timers = this.#timers.get(actor);
+      const earliestMs = timers?.get(correlation);
+      timers?.delete(correlation);
+      if (earliestMs !== undefined && earliestMs <= stoppedAtMs) return true;
+    } else if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) {
+      const isCall = this.#asks.get(Number(correlation));
+      this.#asks.delete(Number(correlation));
+      if (isCall === true || (isCall === false && (flags & FLAG_FAILURE) !== 0)) return true;
+    }
+    if (seq <= this.#lastSeq || isMarkedAsOld(bytes, offset)) return true;
+    if ((flags & FLAG_CLIENT) !== 0) return false;
+    const plannedMs = scheduledAtMs(bytes, offset);
+    // A message from before the restore may have been on its way from another partition.
+    if (plannedMs === undefined) return isFromBefore(restore, bytes, offset);
+    return restore.resumed !== undefined && plannedMs <= stoppedAtMs;
+  }
+}
+
+export function isOldCall(restore: AfterRestore, envelope: Buffer): boolean {
+  return isMarkedAsOld(envelope, 0) || isFromBefore(restore, envelope, 0);
+}

@@ -1,0 +1,72 @@
+/** Tells the operator what waits for the end of the pause, on all nodes, and ends it. */
+import type { Clock } from "../../base/clock.ts";
+import { Calendar } from "../agent/calendar.ts";
+import {
+  CALLS_LISTED_MAX,
+  type PauseOperations,
+  type PauseReport,
+  type ResumeRequest,
+  type WaitingAgent,
+  type WaitingWork,
+} from "../contract/pause.ts";
+import { doubtUntilMs } from "../message/old-work.ts";
+import type { ScheduleShare } from "../partition/queries.ts";
+import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+import type { ServerPause } from "./server-pause.ts";
+
+const NOTHING: WaitingWork = { agents: [], callsInDoubt: [] };
+
+export class PauseAdmin implements PauseOperations {
+  readonly #pause: ServerPause;
+  readonly #partitions: PartitionAccess;
+  readonly #clock: Clock;
+
+  constructor(pause: ServerPause, partitions: PartitionAccess, clock: Clock) {
+    [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
+  }
+
+  async report(): Promise<PauseReport> {
+    await this.#pause.refresh();
+    const { pause, restore } = this.#pause;
+    const untilMs = restore?.resumed === undefined ? 0 : doubtUntilMs(restore);
+    return {
+      ...(pause === undefined ? NOTHING : await this.#waiting()),
+      pause,
+      cutMs: restore?.cutMs,
+      doubtUntilMs: untilMs > this.#clock.wallMs() ? untilMs : undefined,
+    };
+  }
+
+  async resume(request: ResumeRequest): Promise<PauseReport> {
+    await this.#pause.resume(request);
+    return this.report();
+  }
+
+  async #waiting(): Promise<WaitingWork> {
+    const parts = await this.#partitions.queryAll<WaitingWork>("waiting");
+    const schedules = await this.#partitions.queryAll<ScheduleShare[]>("schedules");
+    const due = schedules.flat().filter(({ schedule, doneMs, isPaused }) => {
+      const nextMs = new Calendar(schedule.cron, schedule.timezone).next(doneMs);
+      return !isPaused && nextMs <= this.#clock.wallMs();
+    });
+    const shares = parts.flatMap(({ agents }) => agents);
+    const agents = [...Map.groupBy(shares, ({ agent }) => agent)].map(([agent, own]) => {
+      const sum = (key: Exclude<keyof WaitingAgent, "agent">): number =>
+        own.reduce((total, share) => total + share[key], 0);
+      return {
+        agent,
+        messages: sum("messages"),
+        timersDue: sum("timersDue"),
+        schedulesDue: due.filter((share) => share.agent === agent).length,
+        calls: sum("calls"),
+        callsInDoubt: sum("callsInDoubt"),
+      };
+    });
+    return {
+      agents: agents
+        .filter((each) => each.messages + each.timersDue + each.schedulesDue + each.calls > 0)
+        .sort((a, b) => (a.agent < b.agent ? -1 : 1)),
+      callsInDoubt: parts.flatMap(({ callsInDoubt }) => callsInDoubt).slice(0, CALLS_LISTED_MAX),
+    };
+  }
+}

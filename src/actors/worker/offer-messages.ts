@@ -1,0 +1,31 @@
+/** Passes the messages of clients, which the main thread has packed into one buffer, to their partitions. */
+import { asBuffer } from "../../base/bytes.ts";
+import type { HostedPartition } from "./hosted-partition.ts";
+import type { StreamMessages, SubmitMessages } from "./worker-protocol.ts";
+
+type Partitions = ReadonlyMap<number, HostedPartition>;
+
+export function offerSubmitted(partitions: Partitions, message: SubmitMessages): void {
+  const bytes = asBuffer(message.bytes);
+  for (const submission of message.submissions) {
+    const { partition, offset, length } = submission;
+    const envelope = bytes.subarray(offset, offset + length);
+    // Ignores messages for a partition that was closed meanwhile. The main thread has already failed their requests.
+    partitions.get(partition)?.intake.offer({ ...submission, envelope });
+  }
+}
+
+export function offerStreamed(
+  partitions: Partitions,
+  { messages, bytes, disposed, abandoned }: StreamMessages,
+): void {
+  const packed = asBuffer(bytes);
+  // A partition that is being recovered ignores these messages. The main thread sends them again when the partition
+  // is open.
+  for (const { partition, n, storedS, chosenId, offset, length } of messages) {
+    const envelope = length === 0 ? undefined : packed.subarray(offset, offset + length);
+    partitions.get(partition)?.stream.offer({ n, storedS, chosenId, envelope });
+  }
+  for (const { partition, n } of disposed) partitions.get(partition)?.stream.dispose(n);
+  for (const { partition, n } of abandoned) partitions.get(partition)?.stream.abandon(n);
+}
