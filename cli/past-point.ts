@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import type { HistoryReach, PastPoint } from "../src/gen/caxton/v1/history.ts";
 import { durationMs, wholeNumber } from "./arguments.ts";
-import { timeText } from "./output.ts";
+import { exactTimeText } from "./output.ts";
 
 /** Forms of a point, for the help of options. */
 export const POINT_FORMS =
@@ -12,7 +12,7 @@ const AGO = /^([\d.]+(?:ms|s|m|h|d))(?: ago)?$/;
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T ])/;
 
 export function pastPoint(text: string): PastPoint {
-  if (text === "now") return {};
+  if (text === "now") return { point: undefined };
   if (text === "earliest") return { point: { $case: "earliest", value: true } };
   const [, form = formOf(text), value = text] = /^(turn|time|message):(.*)$/s.exec(text) ?? [];
   if (form === "turn") return { point: { $case: "turn", value: wholeNumber(value) } };
@@ -36,7 +36,6 @@ export function timeMs(text: string): number {
   throw new InvalidArgumentError("Write it like 30m, 7d, 2026-12-01 or 2026-12-01T10:00Z.");
 }
 
-export function reachText({ turn, timeMs: ms }: HistoryReach): string {
-  if (turn === 0) return "History reaches back to the first turn.";
-  return `History reaches back to the state after turn ${turn}, at ${timeText(ms)}.`;
+export function reachText(reach: HistoryReach): string {
+  return `History reaches back to ${exactTimeText(reach.timeMs)}.`;
 }

@@ -7,7 +7,17 @@ const ENUM_PREFIX =
 
 type Plain = string | number | ExactNumber | boolean | null | Plain[] | { [key: string]: Plain };
 
+/** JSON of a user, which `plain` must not take for names of enum values. */
+export class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 export function plain(value: unknown): Plain {
+  if (value instanceof JsonText) return parseExactly(value.text) as Plain;
   if (typeof value === "string") return enumName(value);
   if (typeof value === "number" || typeof value === "boolean") return value;
   if (Array.isArray(value)) return value.map(plain);

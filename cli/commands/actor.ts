@@ -1,10 +1,16 @@
 import { Command, Option } from "commander";
 import type { Actor, ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/history.ts";
 import { positiveInteger, versionPrefix } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import type { Column } from "../output.ts";
 import { collectPages } from "../paging.ts";
+import { pastPoint, POINT_FORMS } from "../past-point.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
+import { evalCommand, printVariables } from "./actor-eval.ts";
+import { findCommand } from "./actor-find.ts";
+import { historyCommand } from "./actor-history.ts";
+import { replayCommand } from "./actor-replay.ts";
 import { addActorDelete } from "./actor-delete.ts";
 
 const ROWS_DEFAULT = 1000;
@@ -53,8 +59,15 @@ interface ActorListOptions {
   readonly limit: number;
 }
 
+interface InspectOptions {
+  readonly variables: boolean;
+  readonly at?: PastPoint;
+}
+
 export function actorCommand(): Command {
-  const command = new Command("actor").description("inspect, pin, release and reset actors");
+  const command = new Command("actor").description(
+    "inspect actors and their past, and change them",
+  );
   withWatch(command.command("list"))
     .description("list actors")
     .option("--namespace <namespace>", "only this namespace", "")
@@ -79,6 +92,9 @@ export function actorCommand(): Command {
       }),
     );
   addAddressCommands(command);
+  for (const each of [historyCommand(), evalCommand(), replayCommand(), findCommand()]) {
+    command.addCommand(each);
+  }
   addActorDelete(command);
   return command;
 }
@@ -88,8 +104,12 @@ function addAddressCommands(command: Command): void {
   withWatch(command.command("inspect"))
     .description("show one actor")
     .argument(...argument)
-    .action((address: string, _: object, own: Command) =>
-      inWatchedSession(own, async ({ client, printer }) => {
+    .option("--variables", "show its variables, key-value state and timers instead", false)
+    .option("--at <point>", `show these not now, but after ${POINT_FORMS}`, pastPoint)
+    .action((address: string, { variables, at }: InspectOptions, own: Command) =>
+      inWatchedSession(own, async (session) => {
+        if (variables || at !== undefined) return printVariables(session, address, at);
+        const { client, printer } = session;
         const { actor } = await client.actors.getActor({ address });
         printer.facts(actor!, [
           ...COLUMNS,

@@ -7,10 +7,12 @@ import {
   TraceEventKind,
 } from "../../src/gen/caxton/v1/message.ts";
 import { shorten } from "../../src/base/errors.ts";
+import { printableCell } from "../../src/base/printable.ts";
 import { durationMs } from "../arguments.ts";
 import { type Column, exactTimeText, note } from "../output.ts";
 import { textOf } from "../plain.ts";
 import { inSession } from "../session.ts";
+import { httpLines } from "../step-text.ts";
 import { UsageError } from "../usage-error.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -35,6 +37,7 @@ const COLUMNS: readonly Column<Line>[] = [
     title: "RECEIVER",
     value: ({ event, depth }) => `${"  ".repeat(Math.min(depth, DEPTH_MAX))}${event.receiver}`,
   },
+  { title: "VERSION", value: ({ event }) => event.version.slice(0, 12) },
   { title: "MESSAGE", value: ({ event }) => event.messageId },
   { title: "CAUSE", value: ({ event }) => event.causeId, wide: true },
   { title: "PARTITION", value: ({ event }) => event.partition, wide: true },
@@ -59,6 +62,10 @@ export function addTraceCommand(message: Command): void {
         const answer = await client.messages.traceMessage(request, { timeoutMs: timeoutMs * 2 });
         if (printer.isForPrograms) printer.document(answer);
         else printer.rows(linesOf(answer.events), COLUMNS);
+        if (printer.isTable) printer.drawn(requestLines(answer.events));
+        if (answer.replayFailure !== "") {
+          note(`versions and HTTP requests are missing: ${answer.replayFailure}`);
+        }
         if (!answer.complete) note("incomplete: stopped at the timeout or at 1,000 events");
       }),
     );
@@ -72,6 +79,16 @@ function linesOf(events: readonly TraceEvent[]): Line[] {
     const depth = causeId === "" ? (known ?? 0) : (depths.get(causeId) ?? 0) + 1;
     if (known === undefined) depths.set(messageId, depth);
     return { event, depth };
+  });
+}
+
+/** Returns the HTTP requests, which are too long for the table. */
+function requestLines(events: readonly TraceEvent[]): string[] {
+  return events.flatMap(({ atMs, receiver, effects }) => {
+    const requests = effects.flatMap(({ request }) => (request?.part === false ? [request] : []));
+    if (requests.length === 0) return [];
+    const heading = printableCell(`${exactTimeText(atMs)}  ${receiver}`);
+    return ["", heading, ...requests.flatMap((request) => httpLines(request, false))];
   });
 }
 

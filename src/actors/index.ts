@@ -100,6 +100,18 @@ export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
+export type {
+  EffectView,
+  PastMoment,
+  SearchHit,
+  SearchItem,
+  ShownMoment,
+  StepsItem,
+  StepView,
+  WatchEnd,
+  WatchItem,
+} from "./contract/past.ts";
+export type { ScriptResult, ShownValue } from "./contract/scripts.ts";
 export { mayUseTopic, topicOwnerOf, type TopicUse } from "./agent/topic-access.ts";
 export { isTopic, matchesTopic } from "./agent/topics.ts";
 export { NODE_COMPONENTS, SOURCE_LANGUAGES } from "./contract/kernel.ts";

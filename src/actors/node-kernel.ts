@@ -13,6 +13,7 @@ import { FlagAdmin } from "./admin/flag-admin.ts";
 import { NamespaceAdmin } from "./admin/namespace-admin.ts";
 import { NodeAdmin } from "./admin/node-admin.ts";
 import { OnlineBackup } from "./admin/online-backup.ts";
+import { PastAdmin } from "./admin/past-admin.ts";
 import { QuotaAdmin } from "./admin/quotas/quota-admin.ts";
 import { ReleaseAdmin } from "./admin/release-admin.ts";
 import { RolloutDriver } from "./admin/rollout-driver.ts";
@@ -51,6 +52,7 @@ export class LocalKernel implements RunningKernel {
   readonly messages: MessageOperations;
   readonly outputs: Outputs;
   readonly history: LogHistory;
+  readonly past: PastAdmin;
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
@@ -117,6 +119,7 @@ export class LocalKernel implements RunningKernel {
     this.secrets = this.#runtime.secrets;
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.#inspector = openInspector(options, data);
+    this.past = new PastAdmin({ inspector: this.#inspector, registry, announcer, agents });
     this.history = new LogHistory(storage.log, partitions, this.actors, data.marks, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });

@@ -533,7 +533,7 @@ describe("the OpenAPI description", () => {
 
   test("has only paths that these tests call", () => {
     // test/access/matrix.test.ts calls these paths.
-    const inMatrix = /\.(Access|Audit|Login|Namespace)Service\/|\/GetAdvice$/;
+    const inMatrix = /\.(Access|Audit|History|Login|Namespace)Service\/|\/GetAdvice$/;
     const own = RULES.filter(({ service, method }) => !inMatrix.test(`${service}/${method.name}`));
     expect([...called].sort()).toEqual(own.map(({ method }) => method.name).sort());
   });

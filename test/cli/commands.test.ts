@@ -176,9 +176,11 @@ describe("with an agent", () => {
     await caxton(...ask, "--content", "put colour blue");
     const lines = (await caxton("message", "trace", "talk")).stdout.split("\n");
     expect(lines[1]).toMatch(
-      / arrived +default\/probe\/traced +t1 +request of \S+: put colour blue$/,
+      / arrived +default\/probe\/traced +- +t1 +request of \S+: put colour blue$/,
     );
-    expect(lines[2]).toMatch(/ handled +default\/probe\/traced +t1 +put colour, reply to \S+$/);
+    expect(lines[2]).toMatch(
+      / handled +default\/probe\/traced +[0-9a-f]{12} +t1 +put colour, reply to \S+$/,
+    );
     expect(lines[3]).toMatch(/ arrived +\S+ +\S+ +inform of default\/probe\/traced: ok$/);
     const events = [{ kind: "arrived" }, { kind: "handled", effects: [{ kind: "state_put" }, {}] }];
     expect(await json("message", "trace", "--message", "t1")).toMatchObject({

@@ -17,6 +17,19 @@ export type TracedEffectKind =
   | "timer-set"
   | "timer-cancel";
 
+/** An HTTP request of an agent, or its response. See HttpMessage in the protocol files. */
+export interface HttpView {
+  readonly method: string;
+  readonly url: string;
+  /** 0 in a request. */
+  readonly status: number;
+  readonly headers: Record<string, string>;
+  readonly contentType: string;
+  readonly content: Uint8Array;
+  readonly part: boolean;
+  readonly incomplete: boolean;
+}
+
 export interface TracedEffect {
   readonly kind: TracedEffectKind;
   /** Target of the effect. Depending on `kind`, this is a receiver, a state key, a topic or the id of a timer. */
@@ -25,6 +38,8 @@ export interface TracedEffect {
   readonly messageId?: string;
   /** Size in bytes of the message content, the state value, the event or the timer's payload. */
   readonly bytes: number;
+  /** Set by `PastOperations.explain`. */
+  readonly request?: HttpView | undefined;
 }
 
 interface TraceEventBase {
@@ -60,6 +75,10 @@ export type TraceEvent = TraceEventBase &
         readonly effects: readonly TracedEffect[];
         /** Whether the handler stayed open after the turn, to wait for replies or timers. */
         readonly open: boolean;
+        /** Position in the log at which the entry of the turn ends. */
+        readonly position: number;
+        /** Set by `PastOperations.explain`. */
+        readonly version?: string | undefined;
       }
     | {
         /** The turn failed and was rolled back. */

@@ -13,6 +13,7 @@ import type { AgentCounts, NodeCounts } from "./counts.ts";
 import type { UpgradePreview } from "./upgrades.ts";
 import type { EventOperations } from "./events.ts";
 import type { HistoryOperations } from "./history.ts";
+import type { PastOperations } from "./past.ts";
 import type { ReleaseOperations, RolloutInfo } from "./releases.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
@@ -457,6 +458,7 @@ export interface NodeKernel {
   readonly messages: MessageOperations;
   readonly outputs: OutputOperations;
   readonly history: HistoryOperations;
+  readonly past: PastOperations;
   readonly events: EventOperations;
   readonly actors: ActorOperations;
   readonly erasure: ErasureOperations;

@@ -154,7 +154,13 @@ export class MessageTrace {
         this.causes.set(`${receiver} ${number}`, cause);
       }
     }
-    this.events.push({ kind: "handled", ...base, effects, open });
+    this.events.push({
+      kind: "handled",
+      ...base,
+      effects,
+      open,
+      position: logPosition(base.frame, to),
+    });
   }
 
   private arriveIfHere(frame: Buffer, offset: number): void {

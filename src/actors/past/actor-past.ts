@@ -1,6 +1,7 @@
 /** One actor at a past moment. It can move forward through the actor's history, but not back. */
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import type { HistoryReach } from "../contract/past.ts";
 import { plainAddress } from "../message/address.ts";
 import type { Actor, PendingTimer } from "../partition/state/actor.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
@@ -8,11 +9,6 @@ import type { WasmInstance } from "../wasm/instance.ts";
 import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
 import type { LoggedStep } from "./steps.ts";
-
-export interface HistoryReach {
-  /** Time of the oldest moment that can be shown. */
-  readonly timeMs: number;
-}
 
 /** An actor between two turns, as plain data. */
 export interface ActorSnapshot {

@@ -7,6 +7,9 @@ import type { Past } from "./past.ts";
 import { copyActor } from "./replacement/copy-actor.ts";
 import { replacementTurns, takenBack } from "./replacement/later-turns.ts";
 import type { PastMoment } from "./seek.ts";
+import { contents, search, value, watch } from "./views/script-jobs.ts";
+import { steps } from "./views/steps-job.ts";
+import { explain } from "./views/trace-job.ts";
 
 async function* snapshot(
   past: Past,
@@ -17,6 +20,12 @@ async function* snapshot(
 
 export const JOBS = {
   snapshot,
+  steps,
+  contents,
+  value,
+  watch,
+  search,
+  explain,
   copyActor,
   takenBack,
   replacementTurns,

@@ -1,5 +1,6 @@
 /** Finds a point of an actor's history in the log of its partition. */
 import { CaxtonError } from "../../base/errors.ts";
+import type { PastMoment } from "../contract/past.ts";
 import { plainAddress } from "../message/address.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
@@ -7,16 +8,7 @@ import type { PartitionCursor } from "./partition-cursor.ts";
 import type { HistoryStart } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
 
-export type PastMoment =
-  | { readonly kind: "now" }
-  | { readonly kind: "earliest" }
-  /** Just after this turn. Turn 0 is the earliest moment of an actor whose whole history is kept. */
-  | { readonly kind: "turn"; readonly turn: number }
-  | { readonly kind: "time"; readonly timeMs: number }
-  /** Just after the last turn or failure of the handler of the message with this id. */
-  | { readonly kind: "message"; readonly id: string }
-  /** A `position` that an `ActorPast` has had. */
-  | { readonly kind: "position"; readonly position: number };
+export type { PastMoment };
 
 /** The part of the log that must not be shown for an actor: all before this position, and all before this time. */
 export interface HistoryBounds {
@@ -101,7 +93,8 @@ export class Seek {
     let begun = -1;
     for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
       await this.#begin((begun = middle));
-      if (this.#turn < turn) low = middle;
+      const exists = this.#cursor.state.actorByAddress(this.#address) !== undefined;
+      if (!exists || this.#turn < turn) low = middle;
       else high = middle - 1;
     }
     if (begun !== low) await this.#begin(low);

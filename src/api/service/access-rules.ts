@@ -8,6 +8,7 @@ import type { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import type { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import type { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import type { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
+import type { HistoryServiceService } from "../../gen/caxton/v1/history.ts";
 import type { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import type { MessageServiceService, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import type { NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
@@ -122,6 +123,15 @@ export const STATE_RULES: AccessRules<StateServiceService> = {
   getState: read("contents.read", actor),
   listState: read("contents.read", actor),
   listStateChanges: read("contents.read", actor),
+};
+
+/** The audit log gets no expression, because an expression can have the data of users. */
+export const HISTORY_RULES: AccessRules<HistoryServiceService> = {
+  streamActorHistory: read("contents.read", actor),
+  getPastActor: read("contents.read", actor),
+  evaluateActor: read("contents.read", actor),
+  replayActor: read("contents.read", actor),
+  findActors: read("contents.read", ofAgent),
 };
 
 const disposing: PlainRule<{ id: string }> = {

@@ -19,7 +19,7 @@ const EVENT_KIND: Readonly<Record<KernelEvent["kind"], TraceEventKind>> = {
   "dead-lettered": TraceEventKind.DEAD_LETTERED,
 };
 
-const EFFECT_KIND: Readonly<Record<TracedEffect["kind"], TraceEffectKind>> = {
+export const EFFECT_KIND: Readonly<Record<TracedEffect["kind"], TraceEffectKind>> = {
   send: TraceEffectKind.SEND,
   ask: TraceEffectKind.ASK,
   reply: TraceEffectKind.REPLY,
@@ -44,7 +44,11 @@ function particularsOf(event: KernelEvent): Partial<TraceEvent> {
       return { message: encodeMessage(message), contentBytes, causeId };
     }
     case "handled":
-      return { effects: event.effects.map(encodeEffect), open: event.open };
+      return {
+        effects: event.effects.map(encodeEffect),
+        open: event.open,
+        version: event.version ?? "",
+      };
     case "failed":
       return { ...event.failure, retryAtMs: event.retryAtMs };
     case "dead-lettered":
@@ -52,6 +56,6 @@ function particularsOf(event: KernelEvent): Partial<TraceEvent> {
   }
 }
 
-function encodeEffect({ kind, messageId = "", ...effect }: TracedEffect): TraceEffect {
-  return { ...effect, messageId, kind: EFFECT_KIND[kind] };
+function encodeEffect({ kind, messageId = "", request, ...effect }: TracedEffect): TraceEffect {
+  return { ...effect, messageId, request, kind: EFFECT_KIND[kind] };
 }

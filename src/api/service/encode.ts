@@ -140,7 +140,7 @@ export function encodeStage(stage: KernelDeployStage): DeployStage {
   };
 }
 
-const LOG_LEVEL: Readonly<Record<KernelLogLevel, LogLevel>> = {
+export const LOG_LEVEL: Readonly<Record<KernelLogLevel, LogLevel>> = {
   debug: LogLevel.DEBUG,
   info: LogLevel.INFO,
   warn: LogLevel.WARN,

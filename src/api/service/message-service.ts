@@ -12,7 +12,7 @@ import {
   TEXT_FIELDS,
   UNNAMED_CLIENT,
 } from "../../actors/index.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import { clientNameOf } from "../auth/caller.ts";
 import type {
   AskRequest,
@@ -86,11 +86,20 @@ async function trace(
       ? ({ kind: "conversation", id: conversationId } as const)
       : ({ kind: "message", id: messageId } as const);
   const wantedMs = timeoutMs === 0 ? TRACE_TIMEOUT_DEFAULT_MS : timeoutMs;
-  const { events, complete } = await api.kernel.history.trace(
-    root,
-    Math.min(wantedMs, TRACE_TIMEOUT_MAX_MS, call.remainingMs * DEADLINE_SHARE),
+  const limitMs = Math.min(TRACE_TIMEOUT_MAX_MS, call.remainingMs * DEADLINE_SHARE);
+  // Replays may take as long again as the search.
+  const signal = AbortSignal.timeout(
+    Math.max(0, Math.floor(Math.min(2 * wantedMs * DEADLINE_SHARE, limitMs))),
   );
-  return { events: events.map(encodeTraceEvent), complete };
+  const { events, ...facts } = await api.kernel.history.trace(root, Math.min(wantedMs, limitMs));
+  try {
+    const explained = await api.kernel.past.explain(events, signal);
+    return { ...facts, events: explained.map(encodeTraceEvent), replayFailure: "" };
+  } catch (error) {
+    // Only the code, because the text may name an actor that the caller must not see.
+    const replayFailure = signal.aborted ? "OVERLOADED" : asCaxtonError(error).code;
+    return { ...facts, events: events.map(encodeTraceEvent), replayFailure };
+  }
 }
 
 /** Validates a message and converts it for the kernel, without empty fields. Throws with all findings. */

@@ -7,6 +7,7 @@ import { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
 import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
+import { HistoryServiceService } from "../../gen/caxton/v1/history.ts";
 import { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import { NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
@@ -27,6 +28,7 @@ import { clusterService } from "./cluster-service.ts";
 import { deadLetterService } from "./dead-letter-service.ts";
 import { flagService } from "./flag-service.ts";
 import { type AccessRules, guard } from "./guard.ts";
+import { historyService } from "./history-service.ts";
 import { loginService } from "./login-service.ts";
 import { messageService } from "./message-service.ts";
 import type { Methods } from "./method.ts";
@@ -56,6 +58,7 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(MessageServiceService, messageService(api), rules.MESSAGE_RULES),
     serviceOf(ActorServiceService, actorService(api), rules.ACTOR_RULES),
     serviceOf(StateServiceService, stateService(api), rules.STATE_RULES),
+    serviceOf(HistoryServiceService, historyService(api), rules.HISTORY_RULES),
     serviceOf(DeadLetterServiceService, deadLetterService(api), rules.DEAD_LETTER_RULES),
     serviceOf(ScheduleServiceService, scheduleService(api), rules.SCHEDULE_RULES),
     serviceOf(FlagServiceService, flagService(api), rules.FLAG_RULES),

@@ -115,8 +115,6 @@ export interface PastPoint {
 
 /** The oldest moment of an actor that is kept. */
 export interface HistoryReach {
-  /** It is after this turn. 0 if all turns are kept. */
-  turn: number;
   timeMs: number;
 }
 
@@ -146,6 +144,8 @@ export interface HistoryStep {
   control: string;
   /** Why the turn could not run again. It then has the effects of the log, and no log lines. */
   replayFailure: string;
+  /** Id of the timer, if the input is one. */
+  timer: string;
 }
 
 export interface HistoryEffect {
@@ -226,7 +226,6 @@ export interface ActorMoment {
   address: string;
   /** The moment is after this turn. */
   turn: number;
-  /** Time of the actor's last step. 0 if that is older than the history. */
   atMs: number;
   version: string;
   reach: HistoryReach | undefined;
@@ -257,6 +256,8 @@ export interface ScriptValue {
   /** A code from docs/errors.md. */
   code: string;
   reason: string;
+  /** Parts of the value were left out, because it is too long or too deep. */
+  cut: boolean;
 }
 
 export interface EvaluateActorRequest {
@@ -268,7 +269,7 @@ export interface EvaluateActorRequest {
 
 export interface EvaluateActorResponse {
   moment: ActorMoment | undefined;
-  json: string;
+  value: ScriptValue | undefined;
 }
 
 /** Takes eval, until, or both. */
@@ -470,16 +471,13 @@ export const PastPoint: MessageFns<PastPoint> = {
 };
 
 function createBaseHistoryReach(): HistoryReach {
-  return { turn: 0, timeMs: 0 };
+  return { timeMs: 0 };
 }
 
 export const HistoryReach: MessageFns<HistoryReach> = {
   encode(message: HistoryReach, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.turn !== 0) {
-      writer.uint32(8).int64(message.turn);
-    }
     if (message.timeMs !== 0) {
-      writer.uint32(16).int64(message.timeMs);
+      writer.uint32(8).int64(message.timeMs);
     }
     return writer;
   },
@@ -499,14 +497,6 @@ export const HistoryReach: MessageFns<HistoryReach> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag !== 8) {
-              break;
-            }
-
-            message.turn = longToNumber(reader.int64());
-            continue;
-          }
-          case 2: {
-            if (tag !== 16) {
               break;
             }
 
@@ -530,7 +520,6 @@ export const HistoryReach: MessageFns<HistoryReach> = {
   },
   fromPartial(object: DeepPartial<HistoryReach>): HistoryReach {
     const message = createBaseHistoryReach();
-    message.turn = object.turn ?? 0;
     message.timeMs = object.timeMs ?? 0;
     return message;
   },
@@ -553,6 +542,7 @@ function createBaseHistoryStep(): HistoryStep {
     attempts: 0,
     control: "",
     replayFailure: "",
+    timer: "",
   };
 }
 
@@ -602,6 +592,9 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     }
     if (message.replayFailure !== "") {
       writer.uint32(122).string(message.replayFailure);
+    }
+    if (message.timer !== "") {
+      writer.uint32(130).string(message.timer);
     }
     return writer;
   },
@@ -739,6 +732,14 @@ export const HistoryStep: MessageFns<HistoryStep> = {
             message.replayFailure = reader.string();
             continue;
           }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.timer = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -775,6 +776,7 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     message.attempts = object.attempts ?? 0;
     message.control = object.control ?? "";
     message.replayFailure = object.replayFailure ?? "";
+    message.timer = object.timer ?? "";
     return message;
   },
 };
@@ -1803,7 +1805,7 @@ export const PastTimer: MessageFns<PastTimer> = {
 };
 
 function createBaseScriptValue(): ScriptValue {
-  return { json: "", code: "", reason: "" };
+  return { json: "", code: "", reason: "", cut: false };
 }
 
 export const ScriptValue: MessageFns<ScriptValue> = {
@@ -1816,6 +1818,9 @@ export const ScriptValue: MessageFns<ScriptValue> = {
     }
     if (message.reason !== "") {
       writer.uint32(26).string(message.reason);
+    }
+    if (message.cut !== false) {
+      writer.uint32(32).bool(message.cut);
     }
     return writer;
   },
@@ -1857,6 +1862,14 @@ export const ScriptValue: MessageFns<ScriptValue> = {
             message.reason = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.cut = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1877,6 +1890,7 @@ export const ScriptValue: MessageFns<ScriptValue> = {
     message.json = object.json ?? "";
     message.code = object.code ?? "";
     message.reason = object.reason ?? "";
+    message.cut = object.cut ?? false;
     return message;
   },
 };
@@ -1961,7 +1975,7 @@ export const EvaluateActorRequest: MessageFns<EvaluateActorRequest> = {
 };
 
 function createBaseEvaluateActorResponse(): EvaluateActorResponse {
-  return { moment: undefined, json: "" };
+  return { moment: undefined, value: undefined };
 }
 
 export const EvaluateActorResponse: MessageFns<EvaluateActorResponse> = {
@@ -1969,8 +1983,8 @@ export const EvaluateActorResponse: MessageFns<EvaluateActorResponse> = {
     if (message.moment !== undefined) {
       ActorMoment.encode(message.moment, writer.uint32(10).fork()).join();
     }
-    if (message.json !== "") {
-      writer.uint32(18).string(message.json);
+    if (message.value !== undefined) {
+      ScriptValue.encode(message.value, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -2001,7 +2015,7 @@ export const EvaluateActorResponse: MessageFns<EvaluateActorResponse> = {
               break;
             }
 
-            message.json = reader.string();
+            message.value = ScriptValue.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -2024,7 +2038,9 @@ export const EvaluateActorResponse: MessageFns<EvaluateActorResponse> = {
     message.moment = (object.moment !== undefined && object.moment !== null)
       ? ActorMoment.fromPartial(object.moment)
       : undefined;
-    message.json = object.json ?? "";
+    message.value = (object.value !== undefined && object.value !== null)
+      ? ScriptValue.fromPartial(object.value)
+      : undefined;
     return message;
   },
 };

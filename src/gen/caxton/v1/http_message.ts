@@ -23,8 +23,8 @@ export interface HttpMessage {
   content: Uint8Array;
   /** It continues the body of an earlier response, or asks the node for that. */
   part: boolean;
-  /** Bytes of the body that `content` lacks, because the turn could not run again. */
-  missingBytes: number;
+  /** `content` lacks a part of the body, because the turn that wrote it has not run again. */
+  incomplete: boolean;
 }
 
 export interface HttpMessage_HeadersEntry {
@@ -41,7 +41,7 @@ function createBaseHttpMessage(): HttpMessage {
     contentType: "",
     content: new Uint8Array(0),
     part: false,
-    missingBytes: 0,
+    incomplete: false,
   };
 }
 
@@ -68,8 +68,8 @@ export const HttpMessage: MessageFns<HttpMessage> = {
     if (message.part !== false) {
       writer.uint32(56).bool(message.part);
     }
-    if (message.missingBytes !== 0) {
-      writer.uint32(64).int64(message.missingBytes);
+    if (message.incomplete !== false) {
+      writer.uint32(64).bool(message.incomplete);
     }
     return writer;
   },
@@ -151,7 +151,7 @@ export const HttpMessage: MessageFns<HttpMessage> = {
               break;
             }
 
-            message.missingBytes = longToNumber(reader.int64());
+            message.incomplete = reader.bool();
             continue;
           }
         }
@@ -186,7 +186,7 @@ export const HttpMessage: MessageFns<HttpMessage> = {
     message.contentType = object.contentType ?? "";
     message.content = object.content ?? new Uint8Array(0);
     message.part = object.part ?? false;
-    message.missingBytes = object.missingBytes ?? 0;
+    message.incomplete = object.incomplete ?? false;
     return message;
   },
 };
@@ -266,17 +266,6 @@ type DeepPartial<T> = T extends Builtin ? T
   : T extends { $case: string; value: unknown } ? { $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
 
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;

@@ -20,6 +20,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { HttpMessage } from "./http_message.ts";
 
 export const TraceEventKind = {
   UNSPECIFIED: "TRACE_EVENT_KIND_UNSPECIFIED",
@@ -294,6 +295,8 @@ export interface TraceMessageResponse {
   events: TraceEvent[];
   /** The whole log was searched: neither the time nor the number of events ran out. */
   complete: boolean;
+  /** A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again. */
+  replayFailure: string;
 }
 
 export interface TraceEvent {
@@ -324,6 +327,8 @@ export interface TraceEvent {
   attempts: number;
   /** Failed: time of the next attempt. */
   retryAtMs: number;
+  /** Handled: version of the agent. Empty if the turn is older than the history of its actor. */
+  version: string;
 }
 
 export interface TraceEffect {
@@ -334,6 +339,8 @@ export interface TraceEffect {
   messageId: string;
   /** Size of the content, value or payload. */
   bytes: number;
+  /** The whole HTTP request, made again by a replay. */
+  request: HttpMessage | undefined;
 }
 
 function createBaseMessage(): Message {
@@ -1517,7 +1524,7 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
 };
 
 function createBaseTraceMessageResponse(): TraceMessageResponse {
-  return { events: [], complete: false };
+  return { events: [], complete: false, replayFailure: "" };
 }
 
 export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
@@ -1527,6 +1534,9 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     }
     if (message.complete !== false) {
       writer.uint32(16).bool(message.complete);
+    }
+    if (message.replayFailure !== "") {
+      writer.uint32(26).string(message.replayFailure);
     }
     return writer;
   },
@@ -1560,6 +1570,14 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
             message.complete = reader.bool();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.replayFailure = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1579,6 +1597,7 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     const message = createBaseTraceMessageResponse();
     message.events = object.events?.map((e) => TraceEvent.fromPartial(e)) || [];
     message.complete = object.complete ?? false;
+    message.replayFailure = object.replayFailure ?? "";
     return message;
   },
 };
@@ -1600,6 +1619,7 @@ function createBaseTraceEvent(): TraceEvent {
     reason: "",
     attempts: 0,
     retryAtMs: 0,
+    version: "",
   };
 }
 
@@ -1649,6 +1669,9 @@ export const TraceEvent: MessageFns<TraceEvent> = {
     }
     if (message.retryAtMs !== 0) {
       writer.uint32(120).int64(message.retryAtMs);
+    }
+    if (message.version !== "") {
+      writer.uint32(130).string(message.version);
     }
     return writer;
   },
@@ -1786,6 +1809,14 @@ export const TraceEvent: MessageFns<TraceEvent> = {
             message.retryAtMs = longToNumber(reader.int64());
             continue;
           }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1820,12 +1851,13 @@ export const TraceEvent: MessageFns<TraceEvent> = {
     message.reason = object.reason ?? "";
     message.attempts = object.attempts ?? 0;
     message.retryAtMs = object.retryAtMs ?? 0;
+    message.version = object.version ?? "";
     return message;
   },
 };
 
 function createBaseTraceEffect(): TraceEffect {
-  return { kind: TraceEffectKind.UNSPECIFIED, name: "", messageId: "", bytes: 0 };
+  return { kind: TraceEffectKind.UNSPECIFIED, name: "", messageId: "", bytes: 0, request: undefined };
 }
 
 export const TraceEffect: MessageFns<TraceEffect> = {
@@ -1841,6 +1873,9 @@ export const TraceEffect: MessageFns<TraceEffect> = {
     }
     if (message.bytes !== 0) {
       writer.uint32(32).int64(message.bytes);
+    }
+    if (message.request !== undefined) {
+      HttpMessage.encode(message.request, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -1890,6 +1925,14 @@ export const TraceEffect: MessageFns<TraceEffect> = {
             message.bytes = longToNumber(reader.int64());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.request = HttpMessage.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1911,6 +1954,9 @@ export const TraceEffect: MessageFns<TraceEffect> = {
     message.name = object.name ?? "";
     message.messageId = object.messageId ?? "";
     message.bytes = object.bytes ?? 0;
+    message.request = (object.request !== undefined && object.request !== null)
+      ? HttpMessage.fromPartial(object.request)
+      : undefined;
     return message;
   },
 };

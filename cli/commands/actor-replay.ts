@@ -1,0 +1,72 @@
+/** The command `actor replay` runs the logged turns of an actor again, on a copy. */
+import { Command } from "commander";
+import { EXIT } from "../../src/base/exit-codes.ts";
+import type { PastPoint, ReplayEnd, ReplayValue } from "../../src/gen/caxton/v1/history.ts";
+import { exactTimeText, many, note, type Printer } from "../output.ts";
+import { pastPoint, POINT_FORMS, reachText } from "../past-point.ts";
+import { progressNotes } from "../progress.ts";
+import { inSession, type Session } from "../session.ts";
+import { plainValue, stepLines, stepName, valueText } from "../step-text.ts";
+import { UsageError } from "../usage-error.ts";
+
+interface ReplayOptions {
+  readonly since?: PastPoint;
+  readonly to?: PastPoint;
+  readonly eval?: string;
+  readonly until?: string;
+}
+
+export function replayCommand(): Command {
+  return new Command("replay")
+    .description("run the turns of an actor again on a copy, which changes and sends nothing")
+    .argument("<address>", "namespace/agent/key; without a key: default")
+    .option("--eval <expression>", "print this after each turn")
+    .option("--until <expression>", "print the first turn after which this is true, or exit with 3")
+    .option("--since <point>", `begin here, not at the oldest turn: ${POINT_FORMS}`, pastPoint)
+    .option("--to <point>", "end here", pastPoint)
+    .action((address: string, options: ReplayOptions, own: Command) =>
+      inSession(own, (session) => replay(session, address, options)),
+    );
+}
+
+async function replay(
+  { client, printer }: Session,
+  address: string,
+  { since, to, eval: watched = "", until = "" }: ReplayOptions,
+): Promise<void> {
+  if (watched === "" && until === "") throw new UsageError("Give --eval or --until.");
+  const answers = client.history.replayActor({ address, since, to, eval: watched, until });
+  const showProgress = progressNotes();
+  for await (const { value, progress, end } of answers) {
+    if (value !== undefined) printValue(printer, value);
+    if (progress !== undefined) showProgress(`turn ${progress.done} of ${progress.total}`);
+    if (end === undefined) continue;
+    if (printer.isForPrograms) printer.event("", end);
+    else printEnd(printer, end, until);
+    if (until !== "" && end.found === undefined) process.exitCode = EXIT.notFound;
+  }
+}
+
+function printValue(printer: Printer, { step, value }: ReplayValue): void {
+  const { kind, turn, atMs, version, input } = step!;
+  const messageId = input?.id ?? "";
+  const cells = [stepName(step!), exactTimeText(atMs), ...(printer.isWide ? [messageId] : [])];
+  const answer = { kind, turn, atMs, version, messageId, ...plainValue(value!) };
+  printer.event([...cells, valueText(value!)].join("  "), answer);
+}
+
+function printEnd(printer: Printer, end: ReplayEnd, until: string): void {
+  const { found, startTurn, lastTurn, failed, firstFailure } = end;
+  if (found !== undefined) {
+    printer.lines([`${until} is true after:`]);
+    printer.drawn(stepLines(found, printer.isWide));
+  } else if (end.trueAtStart) {
+    note(`${until} was true already before turn ${startTurn + 1}, where the replay begins.`);
+  } else if (lastTurn === startTurn) note("There are no turns.");
+  else if (until !== "")
+    note(`${until} is not true after any of turns ${startTurn + 1} to ${lastTurn}.`);
+  if (firstFailure !== undefined) {
+    note(`--until failed after ${many(failed, "step")}, first with ${valueText(firstFailure)}`);
+  }
+  note(reachText(end.reach!));
+}

@@ -1,0 +1,159 @@
+/** The jobs that run scripts beside copies of actors: at one moment, after each turn, or for each actor of an agent. */
+import { CaxtonError } from "../../../base/errors.ts";
+import type {
+  MomentContents,
+  MomentRequest,
+  MomentValue,
+  SearchEnd,
+  SearchItem,
+  SearchRequest,
+  ShownMoment,
+  ValueRequest,
+  WatchEnd,
+  WatchItem,
+  WatchRequest,
+} from "../../contract/past.ts";
+import type { ScriptResult } from "../../contract/scripts.ts";
+import type { ActorPast } from "../actor-past.ts";
+import type { Past } from "../past.ts";
+import { Scripts } from "../script.ts";
+import { Pace } from "./pace.ts";
+import { rangeEnd, rangeStart } from "./step-range.ts";
+import { StepViews } from "./step-views.ts";
+
+/** Number of times that the scripts of a job may exceed their limits. Each time may take a second. */
+const EXCESSES_MAX = 3;
+
+type FailedScript = Extract<ScriptResult, { kind: "failed" }>;
+
+export async function* contents(
+  past: Past,
+  request: MomentRequest,
+): AsyncGenerator<MomentContents> {
+  const copy = await past.open(request.address, request.at);
+  const { state, timers, handlers } = copy.existing();
+  const { elapsedMs } = copy.partition.time;
+  yield {
+    moment: momentOf(copy),
+    variables: await new Scripts(past).variables(copy),
+    // The partition keeps the bytes of a key as Latin-1.
+    state: [...state.keys()].sort().map((key) => ({
+      key: Buffer.from(key, "latin1").toString(),
+      value: Uint8Array.from(state.get(key)!),
+    })),
+    timers: [...timers.values()].map(({ id, dueMs, everyMs, payload }) => ({
+      id: String(id),
+      dueInMs: dueMs === Infinity ? 0 : Math.max(0, dueMs - elapsedMs),
+      everyMs,
+      payload: Uint8Array.from(payload),
+    })),
+    openHandlers: handlers.size,
+  };
+}
+
+export async function* value(past: Past, request: ValueRequest): AsyncGenerator<MomentValue> {
+  const copy = await past.open(request.address, request.at);
+  const moment = momentOf(copy);
+  const result = await new Scripts(past).evaluate(copy, request.expression);
+  if (result.kind === "failed") throw errorOf(result);
+  yield { moment, json: result.json, isCut: result.isCut };
+}
+
+function momentOf(copy: ActorPast): ShownMoment {
+  const { address, turn, timeMs: atMs, reach } = copy;
+  return { address, turn, atMs, version: copy.existing().revision.version, reach };
+}
+
+export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<WatchItem> {
+  const { watched, condition, since = { kind: "earliest" } } = request;
+  const range = await rangeEnd(past, request);
+  const copy = yield* rangeStart(past, range, since);
+  const [evaluate, views, pace] = [evaluator(past), new StepViews(past, copy), new Pace(past)];
+  const end: WatchEnd = {
+    ...{ kind: "end", reach: range.reach, startTurn: copy.turn, lastTurn: copy.turn },
+    ...{ trueAtStart: false, evaluated: 0, failed: 0 },
+  };
+  if (condition !== undefined && copy.turn > 0)
+    end.trueAtStart = isTrue(await evaluate(copy, condition));
+  while (!end.trueAtStart && end.found === undefined) {
+    const step = await copy.next({ position: range.position });
+    if (step === undefined) break;
+    if ("failure" in step || copy.actor === undefined) continue;
+    end.lastTurn = copy.turn;
+    const result = condition === undefined ? undefined : await evaluate(copy, condition);
+    if (result !== undefined) end.evaluated++;
+    if (result?.kind === "failed" && end.failed++ === 0) end.firstFailure = result;
+    if (isTrue(result)) end.found = await views.replayed();
+    const view = end.found ?? views.logged();
+    if (watched !== undefined) {
+      const brief = { ...view, effects: [], logs: [] };
+      yield { kind: "value", step: brief, value: await evaluate(copy, watched) };
+    }
+    if (await pace.isDue()) yield { kind: "progress", done: copy.turn, total: range.turn };
+  }
+  const { firstFailure } = end;
+  if (firstFailure?.kind === "failed" && end.failed === end.evaluated) throw errorOf(firstFailure);
+  yield end;
+}
+
+export async function* search(
+  past: Past,
+  { namespace, name, where, select, limit, total }: SearchRequest & { readonly total: number },
+): AsyncGenerator<SearchItem> {
+  const [evaluate, pace] = [evaluator(past), new Pace(past)];
+  const end: SearchEnd = { kind: "end", searched: 0, found: 0, failed: 0, limited: false };
+  for await (const copy of past.present(`${namespace}/${name}`)) {
+    end.limited = end.found === limit;
+    if (end.limited) break;
+    const { address } = copy;
+    const result = await evaluate(copy, where, unreadable);
+    end.searched++;
+    if (result.kind === "failed" && end.failed++ === 0)
+      end.firstFailure = { address, value: result };
+    if (isTrue(result)) {
+      end.found++;
+      yield {
+        kind: "actor",
+        address,
+        value: select === undefined ? undefined : await evaluate(copy, select),
+      };
+    }
+    if (await pace.isDue()) {
+      yield { kind: "progress", done: end.searched, total: Math.max(total, end.searched) };
+    }
+  }
+  yield end;
+}
+
+/** Counts an actor whose memory can't be rebuilt as a failure, so that it does not end the search. */
+function unreadable(error: unknown): FailedScript {
+  if (!(error instanceof CaxtonError)) throw error;
+  return { kind: "failed", code: error.code, reason: error.message };
+}
+
+/** Returns a function that evaluates expressions. It rejects if going on would only repeat a failure. */
+function evaluator(past: Past) {
+  const scripts = new Scripts(past);
+  let excesses = 0;
+  return async (
+    copy: ActorPast,
+    expression: string,
+    onError?: typeof unreadable,
+  ): Promise<ScriptResult> => {
+    const result = await scripts.evaluate(copy, expression).catch(onError);
+    if (result.kind === "value") return result;
+    const isHopeless =
+      result.code === "SCRIPT_INVALID" ||
+      (result.code === "SCRIPT_LIMIT_EXCEEDED" && ++excesses === EXCESSES_MAX);
+    if (isHopeless) throw errorOf(result);
+    return result;
+  };
+}
+
+function isTrue(result: ScriptResult | undefined): boolean {
+  return result?.kind === "value" && result.isTruthy;
+}
+
+function errorOf({ code, reason }: FailedScript): CaxtonError {
+  return new CaxtonError(code, `The expression has failed: ${reason}`);
+}

@@ -1,0 +1,191 @@
+/** Describes the steps of one actor for people. */
+import { CaxtonError } from "../../../base/errors.ts";
+import type { TraceFailure } from "../../contract/history.ts";
+import type { EffectView, StepView } from "../../contract/past.ts";
+import { LOG_LEVELS } from "../../contract/watch.ts";
+import { keyedEffect, tracedEffect } from "../../history/logged-effects.ts";
+import {
+  EFFECT_AT_KIND,
+  EFFECT_AT_NUMBER,
+  EFFECT_AT_SHORT,
+  EFFECT_HANDLER_END,
+  EFFECT_HANDLER_HEADER_BYTES,
+  EFFECT_SHORT_REQUEST,
+  EFFECT_TIMER_AT_DELAY,
+  EFFECT_TIMER_HEADER_BYTES,
+  HANDLER_DONE,
+  HANDLER_REFUSED,
+  sentMessageAt,
+} from "../../message/effects.ts";
+import { FLAG_CANCEL, FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { AT_CORRELATION, decodeMessage, envelopeFlags } from "../../message/envelope.ts";
+import {
+  HTTP_CONTENT_TYPE,
+  RESERVED_NAMESPACE,
+  servedByNode,
+} from "../../message/served-by-node.ts";
+import type { Control } from "../../partition/control.ts";
+import type { ActorPast } from "../actor-past.ts";
+import type { Rerun } from "../past-memory.ts";
+import type { Past } from "../past.ts";
+import type { LoggedStep } from "../steps.ts";
+import { HttpCalls } from "./http-calls.ts";
+
+/** Words of the documentation for the controls that the log calls otherwise. */
+const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
+  hold: "quarantine",
+  restore: "rollback",
+  deploy: "deployment",
+  remove: "removal",
+};
+
+/** Must describe each step of its copy once, because an HTTP call spans several. */
+export class StepViews {
+  readonly #past: Past;
+  readonly #copy: ActorPast;
+  readonly #calls = new HttpCalls();
+
+  constructor(past: Past, copy: ActorPast) {
+    this.#past = past;
+    this.#copy = copy;
+    for (const { number, request } of copy.actor?.asks.values() ?? []) {
+      if (request === undefined) continue;
+      this.#calls.request(number, decodeMessage(request.envelope, 0).content, request.isShort);
+    }
+  }
+
+  /** Describes the present step from the log alone, which has no log lines, no fuel, and only the start of long requests. */
+  logged(): StepView {
+    return this.#describe(undefined);
+  }
+
+  /** Runs the present step again, and describes all of it. */
+  async replayed(): Promise<StepView> {
+    const { kind } = this.#copy.step!;
+    if (kind !== "turn" && kind !== "failed") return this.logged();
+    let rerun: Rerun;
+    try {
+      rerun = await this.#copy.rerun();
+    } catch (error) {
+      if (!(error instanceof CaxtonError)) throw error;
+      return { ...this.logged(), replayFailure: `${error.code}: ${error.message}` };
+    }
+    const view = this.#describe(rerun);
+    if (kind === "turn" || rerun.failure?.code === view.failure!.code) {
+      const logs = rerun.logs.map(({ level, text }) => ({
+        level: LOG_LEVELS[level] ?? "info",
+        text,
+      }));
+      return { ...view, logs, fuel: rerun.fuel };
+    }
+    return {
+      ...view,
+      replayFailure: "The attempt does not fail in the same way when it runs again.",
+    };
+  }
+
+  #describe(rerun: Rerun | undefined): StepView {
+    const { turn, timeMs: atMs, actor } = this.#copy;
+    const step = this.#copy.step!;
+    const version = actor?.revision.version ?? "";
+    const view = { turn, atMs, version, effects: [], logs: [], fuel: 0, open: false };
+    switch (step.kind) {
+      case "turn": {
+        const input = this.#input(step.message);
+        const bytes = rerun?.effects ?? step.effects;
+        const failure = handlerFailure(bytes);
+        // Source maps are loaded only for code that has run.
+        if (failure && rerun)
+          failure.reason = this.#past.executor.mapTrace(actor!.revision, failure.reason);
+        const effects = offsetsIn(bytes).flatMap((at) => this.#effect(bytes, at) ?? []);
+        return { ...view, kind: "turn", ...input, effects, failure, open: step.fields.open };
+      }
+      case "failed":
+      case "dead-letter": {
+        const { code, reason, attempts } = step.failure;
+        const input = decodeMessage(step.message, 0);
+        return { ...view, kind: step.kind, input, failure: { code, reason, attempts } };
+      }
+      case "upgrade":
+        if (step.fields.isReplacement !== true) return { ...view, kind: "upgrade" };
+        return { ...view, kind: "control", control: turn === 1 ? "fork" : "revert" };
+      case "control": {
+        const { control } = step;
+        const name = CONTROL_NAMES[control.kind] ?? control.kind;
+        return { ...view, kind: "control", control: name, failure: controlFailure(control) };
+      }
+    }
+  }
+
+  #input(envelope: Buffer): Pick<StepView, "input" | "response" | "timer"> {
+    const input = decodeMessage(envelope, 0);
+    const number = envelope.readBigUInt64LE(AT_CORRELATION);
+    const flags = envelopeFlags(envelope, 0);
+    if ((flags & FLAG_TIMER) !== 0) return { input, timer: String(number) };
+    if ((flags & FLAG_CANCEL) !== 0) return { input: { ...input, performative: "cancel" } };
+    const isResponse =
+      input.contentType === HTTP_CONTENT_TYPE && input.sender.startsWith(`${RESERVED_NAMESPACE}/`);
+    if (!isResponse) return { input };
+    const response = this.#calls.response(Number(number), input.content);
+    return { input: { ...input, content: new Uint8Array(0) }, response };
+  }
+
+  #effect(bytes: Buffer, at: number): EffectView | undefined {
+    const traced = tracedEffect(bytes, at);
+    if (traced === undefined) return undefined;
+    const { kind, name } = traced;
+    const envelope = sentMessageAt(bytes, at);
+    if (envelope !== undefined) {
+      const message = decodeMessage(bytes, envelope);
+      if (kind !== "ask" || servedByNode(bytes, envelope) !== "http")
+        return { kind, name, message };
+      const ask = Number(bytes.readBigUInt64LE(envelope + AT_CORRELATION));
+      const isCut = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
+      return { kind, name, request: this.#calls.request(ask, message.content, isCut) };
+    }
+    if (kind === "timer-cancel") return { kind, name };
+    if (kind !== "timer-set")
+      return { kind, name, value: Uint8Array.from(keyedEffect(bytes, at).value) };
+    const payload = at + EFFECT_TIMER_HEADER_BYTES;
+    const value = Uint8Array.from(bytes.subarray(payload, payload + traced.bytes));
+    return { kind, name, value, delayMs: bytes.readDoubleLE(at + EFFECT_TIMER_AT_DELAY) };
+  }
+}
+
+export function hasFailed(step: LoggedStep): boolean {
+  if (step.kind === "turn") return handlerFailure(step.effects) !== undefined;
+  return step.kind === "control" ? controlFailure(step.control) !== undefined : "failure" in step;
+}
+
+function offsetsIn(effects: Buffer): number[] {
+  const offsets: number[] = [];
+  for (let at = 0; at < effects.length; at += effects.readUInt32LE(at)) offsets.push(at);
+  return offsets;
+}
+
+/** Returns the failure of the first handler that a turn has ended with an exception. */
+function handlerFailure(
+  effects: Buffer,
+): { code: string; reason: string; attempts: 1 } | undefined {
+  const howOf = (at: number): number => effects.readUInt16LE(at + EFFECT_AT_SHORT);
+  const end = offsetsIn(effects).find(
+    (at) => effects[at + EFFECT_AT_KIND] === EFFECT_HANDLER_END && howOf(at) !== HANDLER_DONE,
+  );
+  if (end === undefined) return undefined;
+  const from = end + EFFECT_HANDLER_HEADER_BYTES;
+  const reason = effects.toString(
+    "utf8",
+    from,
+    from + effects.readUInt32LE(end + EFFECT_AT_NUMBER),
+  );
+  return {
+    code: howOf(end) === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED",
+    reason,
+    attempts: 1,
+  };
+}
+
+function controlFailure(control: Control): TraceFailure | undefined {
+  if (!("reason" in control)) return undefined;
+  return { code: "code" in control ? control.code : "", reason: control.reason, attempts: 0 };
+}
