@@ -11,6 +11,7 @@ import type { CaxtonError, ErrorCode, Finding } from "../../base/errors.ts";
 import type { ObservedAgent, ProcessPeaks } from "./observations.ts";
 import type { AgentCounts, NodeCounts } from "./counts.ts";
 import type { UpgradePreview } from "./upgrades.ts";
+import type { ArchiveOperations } from "./archive.ts";
 import type { EventOperations } from "./events.ts";
 import type { HistoryOperations } from "./history.ts";
 import type { PastOperations } from "./past.ts";
@@ -467,6 +468,8 @@ export interface NodeKernel {
   readonly flags: FlagOperations;
   readonly node: NodeOperations;
   readonly backups: BackupOperations;
+  /** Undefined without `backup.url`. */
+  readonly archive: ArchiveOperations | undefined;
   readonly secrets: Pick<SecretStore, "list" | "set" | "remove" | "read">;
 }
 

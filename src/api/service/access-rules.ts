@@ -5,6 +5,7 @@ import type { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import type { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
 import type { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
 import type { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
+import type { BackupServiceService } from "../../gen/caxton/v1/backup.ts";
 import type { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import type { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import type { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
@@ -294,6 +295,10 @@ export const ACCESS_RULES: AccessRules<AccessServiceService> = {
 };
 
 /** The methods leave out foreign records themselves, so that pages are full. */
+export const BACKUP_RULES: AccessRules<BackupServiceService> = {
+  getBackupStatus: read("server.view", server),
+};
+
 export const AUDIT_RULES: AccessRules<AuditServiceService> = {
   listAuditRecords: list("audit.read", selected),
   streamAuditRecords: list("audit.read", selected),

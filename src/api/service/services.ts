@@ -4,6 +4,7 @@ import { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
 import { AgentServiceService } from "../../gen/caxton/v1/agent.ts";
 import { AuditServiceService } from "../../gen/caxton/v1/audit.ts";
+import { BackupServiceService } from "../../gen/caxton/v1/backup.ts";
 import { ClusterServiceService } from "../../gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../gen/caxton/v1/dead_letter.ts";
 import { FlagServiceService } from "../../gen/caxton/v1/flag.ts";
@@ -24,6 +25,7 @@ import { accessService } from "./access-service.ts";
 import { actorService } from "./actor-service.ts";
 import { agentService } from "./agent-service.ts";
 import { auditService } from "./audit-service.ts";
+import { backupService } from "./backup-service.ts";
 import { clusterService } from "./cluster-service.ts";
 import { deadLetterService } from "./dead-letter-service.ts";
 import { flagService } from "./flag-service.ts";
@@ -71,5 +73,6 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(AccessServiceService, accessService(api), rules.ACCESS_RULES),
     serviceOf(NamespaceServiceService, namespaceService(api), rules.NAMESPACE_RULES),
     serviceOf(AuditServiceService, auditService(api), rules.AUDIT_RULES),
+    serviceOf(BackupServiceService, backupService(api), rules.BACKUP_RULES),
   ];
 }
