@@ -1,0 +1,68 @@
+/**
+ * Chooses where the log of each partition ends, so that the partitions fit together. Pure functions.
+ *
+ * Messages between partitions are numbered. A cut is consistent if, for each sender and receiver,
+ * 1. the receiver has accepted no more messages than the sender has sent. Otherwise a message would take effect without its
+ *    cause, and the sender would use its number again.
+ * 2. the receiver has accepted all messages that the sender has dropped as acknowledged. Otherwise they would be lost.
+ *
+ * All numbers only rise along a log. So there is one latest consistent cut, and one earliest that includes given frames.
+ */
+
+/** The numbers of a partition's newest messages after one frame, by other partition. */
+export interface MessageNumbers {
+  readonly sent: ArrayLike<number>;
+  readonly accepted: ArrayLike<number>;
+  /** Messages that a recovery would not send again. */
+  readonly acknowledged: ArrayLike<number>;
+}
+
+/** For each partition, the possible ends of its log, oldest first. */
+type Logs = readonly (readonly MessageNumbers[])[];
+
+/**
+ * Returns the index of each partition's end. The cut includes all of `wanted` that any consistent cut includes, and as little
+ * else as possible. Returns undefined if no cut is consistent.
+ */
+export function consistentCut(logs: Logs, wanted: readonly number[]): number[] | undefined {
+  const latest = latestCut(logs);
+  if (latest === undefined) return undefined;
+  const ends = latest.map((end, partition) => Math.min(end, wanted[partition]!));
+  for (let isChanged = true; isChanged;) {
+    isChanged = false;
+    for (const [needing, giving] of pairsOf(logs)) {
+      // Ends at the latest cut or before, because that one has all that an earlier end needs.
+      for (; lacks(logs, ends, needing, giving); isChanged = true) ends[giving]!++;
+    }
+  }
+  return ends;
+}
+
+function latestCut(logs: Logs): number[] | undefined {
+  if (logs.some((log) => log.length === 0)) return undefined;
+  const ends = logs.map((log) => log.length - 1);
+  for (let isChanged = true; isChanged;) {
+    isChanged = false;
+    for (const [needing, giving] of pairsOf(logs)) {
+      for (; lacks(logs, ends, needing, giving); isChanged = true) {
+        if (--ends[needing]! < 0) return undefined;
+      }
+    }
+  }
+  return ends;
+}
+
+/** Whether the end of one partition needs a later end of another. */
+function lacks(logs: Logs, ends: readonly number[], needing: number, giving: number): boolean {
+  const [own, other] = [logs[needing]![ends[needing]!]!, logs[giving]![ends[giving]!]!];
+  return (
+    own.accepted[giving]! > other.sent[needing]! ||
+    own.acknowledged[giving]! > other.accepted[needing]!
+  );
+}
+
+function* pairsOf({ length }: Logs): Generator<readonly [number, number]> {
+  for (let a = 0; a < length; a++) {
+    for (let b = 0; b < length; b++) if (a !== b) yield [a, b];
+  }
+}

@@ -1,0 +1,100 @@
+/** Reads the data of a consistent cut as the entries of a backup: blobs, then frames, then records. */
+import type { BackupEntry } from "../../base/backup-format.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import type { CaxtonError } from "../../base/errors.ts";
+import { withCheckpointFrame } from "../../storage/frame-header-edit.ts";
+import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
+import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
+import { blobsOfRevision } from "../deploy/retired-revisions.ts";
+import type { PastSource } from "../past/source.ts";
+import { type Cut, type CutPartition, type CutRequest, findCut } from "./find-cut.ts";
+import { fitRecords, type RecordValues } from "./fit-records.ts";
+import { isDamage, missing } from "./partition-ends.ts";
+
+export interface CutCopy extends CutRequest {
+  /** Called before a cut is copied, and again if damage needs another one. Throws if the cut does not suffice. */
+  accept(cut: Cut): void;
+  /** Returns the listings for `fitRecords`. */
+  listings(cut: Cut): Promise<readonly RecordValues[]>;
+}
+
+/** Rejects if something that the cut needs is missing or damaged, and no older start makes up for it. */
+export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
+  const { source } = copy;
+  const copied = new Set<string>();
+  async function* blobEntries(hashes: readonly string[]): AsyncGenerator<BackupEntry> {
+    for (const sha256 of hashes) {
+      if (copied.has(sha256)) continue;
+      const body = await source.blobs.get(sha256);
+      if (body === undefined) throw missing(`The blob ${sha256}`);
+      copied.add(sha256);
+      yield { head: { kind: "blob", sha256 }, body };
+    }
+  }
+  const cut = yield* startEntries(copy, blobEntries);
+  const { records, agents } = fitRecords(cut.partitions, await copy.listings(cut));
+  const revisions = await revisionsOfCut(source, cut, agents.flatMap(revisionsOf));
+  yield* blobEntries(revisions.flatMap(blobsOfRevision));
+  for (const [partition, each] of cut.partitions.entries()) yield* frames(source, partition, each);
+  for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
+  const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());
+  records.set(NEWEST_ID_KEY, Buffer.from(`${Math.max(newest, ...revisions.map(({ id }) => id))}`));
+  for (const [key, body] of records) yield { head: { kind: "record", key }, body };
+}
+
+/** Copies the checkpoints and packs of a cut, and returns it. Blobs of cuts that were given up do no harm: a node deletes them. */
+async function* startEntries(
+  copy: CutCopy,
+  blobEntries: (hashes: readonly string[]) => AsyncGenerator<BackupEntry>,
+): AsyncGenerator<BackupEntry, Cut> {
+  const unusable = new Map<string, CaxtonError>();
+  for (;;) {
+    const cut = await findCut(copy, unusable);
+    copy.accept(cut);
+    const before = unusable.size;
+    for (const { start, end } of cut.partitions) {
+      if (start.sha256 === undefined) continue;
+      try {
+        yield* blobEntries([start.sha256, ...end.dependencies.packs]);
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        unusable.set(start.sha256, error);
+      }
+    }
+    if (unusable.size === before) return cut;
+  }
+}
+
+async function revisionsOfCut(
+  source: PastSource,
+  { partitions }: Cut,
+  ofAgents: readonly number[],
+): Promise<RevisionRecord[]> {
+  const needed = new Set([...ofAgents, ...partitions.flatMap(({ end }) => end.dependencies.revisions)]);
+  const earlier = partitions.flatMap(({ earlierRevisions }) => [...earlierRevisions]);
+  const revisions: RevisionRecord[] = [];
+  for (const id of new Set([...needed, ...earlier])) {
+    const revision = await source.revision(id);
+    if (revision !== undefined) revisions.push(revision);
+    else if (needed.has(id)) throw missing(`The revision ${id} of an agent`);
+  }
+  return revisions;
+}
+
+/** The copy lacks the checkpoints after its start. So the headers of its frames lead a recovery to that start. */
+async function* frames(
+  source: PastSource,
+  partition: number,
+  { logFloor, checkpointFrameNo, end }: CutPartition,
+): AsyncGenerator<BackupEntry> {
+  if (end.frameNo === 0) return;
+  let next = logFloor;
+  for await (const { sequence, frame } of source.log.scan(partition, logFloor)) {
+    if (sequence !== next++) break;
+    const isLater = sequence > checkpointFrameNo;
+    const body = isLater ? withCheckpointFrame(asBuffer(frame), checkpointFrameNo) : frame;
+    yield { head: { kind: "frame", partition, sequence }, body };
+    if (sequence === end.frameNo) return;
+  }
+  throw missing(`A frame from ${logFloor} to ${end.frameNo} in partition ${partition}`);
+}

@@ -1,0 +1,147 @@
+/**
+ * Finds the consistent cut of a source for a time. A frame is sealed before anything in it is acknowledged, so the cut wants
+ * all frames that were sealed up to that time, by the clocks of their nodes.
+ *
+ * Only the frames around the time are compared. If no cut among them has all wanted frames, the window grows.
+ */
+import type { CaxtonError } from "../../base/errors.ts";
+import { consistentCut } from "./consistent-cut.ts";
+import {
+  type EndsRequest,
+  missing,
+  type PartitionEnds,
+  type PossibleEnd,
+  readEnds,
+} from "./partition-ends.ts";
+
+const FIRST_MARGIN_MS = 10_000;
+const MARGIN_FACTOR = 8;
+const PARTITIONS_AT_ONCE = 4;
+
+export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs" | "revisions"> {
+  /** Infinity for the latest cut. */
+  readonly toMs: number;
+  /** Time around which the cut is expected: `toMs`, or the end of the source. */
+  readonly nearMs: number;
+  /** Called after each partition. */
+  readonly progress?: (done: number) => void;
+}
+
+export interface CutPartition extends Omit<PartitionEnds, "ends" | "hasMore" | "damage"> {
+  readonly end: PossibleEnd;
+}
+
+export interface Cut {
+  readonly partitions: readonly CutPartition[];
+  /** The cut has all frames that the source has up to this time. At most `toMs`. */
+  readonly reachedMs: number;
+  /** Damage that may hide wanted frames. */
+  readonly damage: CaxtonError | undefined;
+}
+
+/** `unusable` has the damage of starts, by the hash of their checkpoint. Rejects with the damage if there is no cut at all. */
+export async function findCut(
+  request: CutRequest,
+  unusable: ReadonlyMap<string, CaxtonError> = new Map(),
+): Promise<Cut> {
+  const { toMs, nearMs } = request;
+  const revisions: EndsRequest["revisions"] = new Map();
+  for (let marginMs = FIRST_MARGIN_MS; ; marginMs *= MARGIN_FACTOR) {
+    const window = { ...request, revisions, fromMs: nearMs - marginMs, untilMs: toMs + marginMs };
+    const logs = await readAll(window, unusable);
+    const ends = logs.map((log) => log.ends);
+    const wanted = ends.map((each) =>
+      Math.max(
+        0,
+        each.findLastIndex(({ wallMs }) => wallMs <= toMs),
+      ),
+    );
+    const chosen = consistentCut(ends, wanted);
+    const hasMore = logs.some((log) => log.hasMore);
+    if (chosen !== undefined) {
+      if (hasMore && chosen.some((end, partition) => end < wanted[partition]!)) continue;
+      return cutAt(logs, chosen, toMs);
+    }
+    const damage = logs.find((log) => log.damage !== undefined)?.damage;
+    const hasEarlier = logs.some((log) => log.hasEarlier);
+    if (!hasMore && !hasEarlier) {
+      throw damage ?? missing("The start of a partition that fits the other partitions");
+    }
+  }
+}
+
+interface PartitionLog extends PartitionEnds {
+  /** Whether a wider window would give earlier ends. */
+  readonly hasEarlier: boolean;
+}
+
+async function readAll(
+  request: CutRequest & EndsRequest,
+  unusable: ReadonlyMap<string, CaxtonError>,
+): Promise<PartitionLog[]> {
+  const logs: PartitionLog[] = [];
+  let [next, done] = [0, 0];
+  const work = async (): Promise<void> => {
+    while (next < request.partitions) {
+      const partition = next++;
+      logs[partition] = await readPartition(request, partition, unusable);
+      request.progress?.(++done);
+    }
+  };
+  await Promise.all(Array.from({ length: PARTITIONS_AT_ONCE }, work));
+  return logs;
+}
+
+/** Reads from the newest start before the window. If a gap or damage is in the way, tries the newer starts, and then older ones. */
+async function readPartition(
+  request: CutRequest & EndsRequest,
+  partition: number,
+  unusable: ReadonlyMap<string, CaxtonError>,
+): Promise<PartitionLog> {
+  const all = await request.source.starts(partition);
+  const starts = all.filter(({ timeMs }, i) => i === 0 || timeMs <= request.toMs);
+  const first = Math.max(
+    0,
+    starts.findLastIndex(({ timeMs }) => timeMs <= request.fromMs),
+  );
+  const lastOf = (log?: PartitionEnds): number => log?.ends.at(-1)?.frameNo ?? -1;
+  let best: PartitionEnds | undefined;
+  let damage = missing(`A start of partition ${partition}`);
+  for (const start of [...starts.slice(first), ...starts.slice(0, first).reverse()]) {
+    const known = unusable.get(start.sha256 ?? "");
+    const log = known === undefined ? await readEnds(request, partition, start) : undefined;
+    damage = known ?? log?.damage ?? damage;
+    if (lastOf(log) > lastOf(best)) best = log;
+    const isOlder = starts.indexOf(start) < first;
+    if (lastOf(best) >= starts.at(-1)!.stateFrameNo || (isOlder && best !== undefined)) break;
+  }
+  if (best === undefined) throw damage;
+  // A later start shows that frames are missing, although the ones that were read end without an error.
+  const isShort = lastOf(best) < starts.at(-1)!.stateFrameNo && !best.hasMore;
+  return {
+    ...best,
+    ...(isShort && { damage: best.damage ?? damage }),
+    hasEarlier: starts[0]!.timeMs <= request.fromMs,
+  };
+}
+
+function cutAt(logs: readonly PartitionEnds[], chosen: readonly number[], toMs: number): Cut {
+  let reachedMs = toMs;
+  for (const [partition, { ends, damage }] of logs.entries()) {
+    const lacking = ends.slice(chosen[partition]! + 1).map(({ wallMs }) => wallMs);
+    // The frame after the damage may have the same time as the one before it.
+    if (damage !== undefined) lacking.push(ends.at(-1)!.wallMs);
+    for (const wallMs of lacking) reachedMs = Math.min(reachedMs, wallMs - 1);
+  }
+  return {
+    partitions: logs.map((log, partition) => ({
+      start: log.start,
+      logFloor: log.logFloor,
+      checkpointFrameNo: log.checkpointFrameNo,
+      earlierRevisions: log.earlierRevisions,
+      end: log.ends[chosen[partition]!]!,
+    })),
+    reachedMs,
+    damage: reachedMs < toMs ? logs.find(({ damage }) => damage !== undefined)?.damage : undefined,
+  };
+}

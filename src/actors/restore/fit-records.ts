@@ -1,0 +1,96 @@
+/**
+ * Makes records fit a cut. Pure functions.
+ *
+ * Records are not read at the moment of the cut, and an agent's record decides: a node would finish a deployment or a
+ * deletion from after the cut, and would undo one that the record lacks. So the partitions' logs choose among the forms of a record.
+ */
+import { decodeJson, encodeJson } from "../../storage/index.ts";
+import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
+import type { CutPartition } from "./find-cut.ts";
+import type { LoggedAgent } from "./partition-ends.ts";
+
+/** Values by key. */
+export type RecordValues = ReadonlyMap<string, Uint8Array>;
+
+const AGENT_PREFIX = "agents/";
+const NAMESPACES_KEY = "namespaces";
+const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
+/** Revisions are added by the caller. Kept history references frames and blobs that the cut lacks. */
+const LEFT_OUT = /^(agents|environments|retired|history)\//;
+
+/** `listings` begins with the records that were read next after the cut. Earlier ones follow, the newest first. */
+export function fitRecords(
+  partitions: readonly Pick<CutPartition, "end">[],
+  listings: readonly RecordValues[],
+): { readonly records: Map<string, Uint8Array>; readonly agents: readonly AgentRecord[] } {
+  const records = new Map([...listings[0]!].filter(([key]) => !LEFT_OUT.test(key)));
+  const logged = partitions.map(({ end }) => end.dependencies);
+  const formsOf = (key: string): Uint8Array[] => listings.flatMap((each) => each.get(key) ?? []);
+  const agents: AgentRecord[] = [];
+  for (const name of new Set(logged.flatMap((each) => [...each.agents.keys()]))) {
+    const key = AGENT_PREFIX + name;
+    const shares = logged.flatMap((each) => each.agents.get(name) ?? []);
+    const isBeingDeleted = shares.length < logged.length && !listings[0]!.has(key);
+    const record = isBeingDeleted ? undefined : fitAgent(formsOf(key).map(readAgent), shares);
+    if (record === undefined) continue;
+    agents.push(record);
+    records.set(key, writeAgent(record));
+  }
+  const generation = Math.max(...logged.map((each) => each.namespaceGeneration));
+  const namespaces = formsOf(NAMESPACES_KEY).find(
+    (value) => decodeJson<{ generation: number }>(value).generation === generation,
+  );
+  if (namespaces !== undefined) records.set(NAMESPACES_KEY, namespaces);
+  if (generation === 0) records.delete(NAMESPACES_KEY);
+  for (const [key, value] of records) {
+    const end = partitions[Number(EVENT_CURSOR.exec(key)?.[1])]?.end;
+    if (end === undefined) continue;
+    // A cursor beyond the end would skip the first events of the restored server.
+    const frame = Math.min(decodeJson<{ frame: number }>(value).frame, end.frameNo);
+    records.set(key, encodeJson({ frame }));
+  }
+  return { records, agents };
+}
+
+function fitAgent(
+  forms: readonly AgentRecord[],
+  shares: readonly LoggedAgent[],
+): AgentRecord | undefined {
+  const newest = shares.reduce((a, b) =>
+    (b.generation - a.generation || b.revision - a.revision) > 0 ? b : a,
+  );
+  const same = forms.find(
+    ({ generation = 0, revision }) => generation === newest.generation && revision === newest.revision,
+  );
+  const record = same ?? (forms[0] && withVersionOf(newest, forms[0]));
+  return record && withFlags(withStatus(record, shares), shares);
+}
+
+/** For an agent that was changed twice between two listings. A rollout can't be rebuilt from the log, so it ends. */
+function withVersionOf(logged: LoggedAgent, other: AgentRecord): AgentRecord {
+  const { canary: _, rollout: __, restore: ___, generation: ____, earlier = [], ...record } = other;
+  const { revision, generation, canary } = logged;
+  const { rolledBack: _____, ...kept } = earlier.find((each) => each.revision === revision) ?? {};
+  return {
+    ...record,
+    ...kept,
+    revision,
+    resetMemory: false,
+    earlier: earlier.filter((each) => each.revision < revision),
+    ...(generation > 0 && { generation: generation + (canary === undefined ? 0 : 1) }),
+  };
+}
+
+function withStatus(record: AgentRecord, shares: readonly LoggedAgent[]): AgentRecord {
+  const isSuspended = record.status === "suspended";
+  if (shares.some(({ suspended }) => (suspended !== undefined) === isSuspended)) return record;
+  const status = isSuspended ? "running" : "suspended";
+  return { ...record, status, reason: shares[0]!.suspended, isSuspendedByNode: false };
+}
+
+function withFlags({ flags: _, ...record }: AgentRecord, shares: readonly LoggedAgent[]): AgentRecord {
+  const [flags] = shares
+    .flatMap((share) => share.flags ?? [])
+    .sort((a, b) => b.generation - a.generation);
+  return { ...record, ...(flags && { flags }) };
+}

@@ -1,0 +1,264 @@
+/**
+ * Finds the frames at which a partition's log could end, by recovering the partition from one of its starts. So each
+ * of these ends is known to be one that a node can recover.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { CaxtonError, ERRORS } from "../../base/errors.ts";
+import { type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
+import {
+  checkpointOf,
+  IGNORED_ENTRIES,
+  namesRevision,
+  visitEntries,
+} from "../../storage/frame-entries.ts";
+import type { FlagOverrides } from "../agent/flags.ts";
+import type { AgentRecord, RevisionRecord } from "../deploy/agent-records.ts";
+import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import { decodeControl } from "../partition/control.ts";
+import { PartitionState } from "../partition/state/partition-state.ts";
+import type { HistoryStart, PastSource } from "../past/source.ts";
+import type { MessageNumbers } from "./consistent-cut.ts";
+
+/** The part of an agent's record that one partition has logged. */
+export interface LoggedAgent extends Pick<AgentRecord, "revision" | "canary"> {
+  readonly generation: number;
+  readonly suspended: string | undefined;
+  readonly flags: FlagOverrides | undefined;
+}
+
+/** The data outside its log that a partition depends on. */
+export interface Dependencies {
+  readonly agents: ReadonlyMap<string, LoggedAgent>;
+  readonly namespaceGeneration: number;
+  readonly revisions: readonly number[];
+  readonly packs: readonly string[];
+}
+
+export interface PossibleEnd extends MessageNumbers {
+  readonly frameNo: number;
+  readonly wallMs: number;
+  /** Size of the frames from the log floor up to this one. */
+  readonly logBytes: number;
+  readonly dependencies: Dependencies;
+}
+
+export interface PartitionEnds {
+  readonly start: HistoryStart;
+  readonly logFloor: number;
+  /** Number of the frame that references the start's checkpoint. 0 for the empty state. */
+  readonly checkpointFrameNo: number;
+  /** Revisions of the turns before the start. Replays may need those that still exist. */
+  readonly earlierRevisions: ReadonlySet<number>;
+  /** Consecutive frames. Empty if the start can't be used. */
+  readonly ends: readonly PossibleEnd[];
+  /** Whether the source has more frames that could be read. */
+  readonly hasMore: boolean;
+  /** The damage at which the reading has stopped. */
+  readonly damage: CaxtonError | undefined;
+}
+
+export interface EndsRequest {
+  readonly source: PastSource;
+  readonly partitions: number;
+  readonly incarnation: number;
+  readonly limits: NodeLimits;
+  /** Revisions that were read already. Shared by all partitions. */
+  readonly revisions: Map<number, RevisionRecord>;
+  /** Of the frames up to this time, only the last is an end. That saves memory. */
+  readonly fromMs: number;
+  /** The reading stops at the first frame after this time. */
+  readonly untilMs: number;
+}
+
+/** Whether an error says that stored data is missing or damaged, so that a repeat would fail too. */
+export function isDamage(error: unknown): error is CaxtonError {
+  return error instanceof CaxtonError && ERRORS[error.code].grpc === "DATA_LOSS";
+}
+
+export function missing(what: string): CaxtonError {
+  return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
+}
+
+class RevisionNeeded extends Error {
+  readonly id: number;
+
+  constructor(id: number) {
+    super(`revision ${id} was not read`);
+    this.id = id;
+  }
+}
+
+export async function readEnds(
+  request: EndsRequest,
+  partition: number,
+  start: HistoryStart,
+): Promise<PartitionEnds> {
+  const reader = new EndsReader(request, partition, start);
+  try {
+    const hasMore = await reader.read();
+    return reader.result(hasMore, undefined);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return reader.result(false, error);
+  }
+}
+
+class EndsReader {
+  readonly #request: EndsRequest;
+  readonly #partition: number;
+  readonly #start: HistoryStart;
+  readonly #earlierRevisions = new Set<number>();
+  readonly #ends: PossibleEnd[] = [];
+  #recovery: PartitionRecovery;
+  #logFloor = 1;
+  #logBytes = 0;
+  #checkpointFrameNo: number | undefined;
+  /** The newest frame, if it is a possible end that `#ends` does not have yet. */
+  #unlisted: Pick<PossibleEnd, "frameNo" | "wallMs" | "logBytes"> | undefined;
+  #dependencies: Dependencies | undefined;
+
+  constructor(request: EndsRequest, partition: number, start: HistoryStart) {
+    [this.#request, this.#partition, this.#start] = [request, partition, start];
+    this.#recovery = this.#newRecovery();
+  }
+
+  /** Returns true if it has stopped before the source's last frame. A gap in the frames counts as their end. */
+  async read(): Promise<boolean> {
+    await this.#begin();
+    const { source, fromMs, untilMs } = this.#request;
+    let next = this.#logFloor;
+    for await (const record of source.log.scan(this.#partition, next)) {
+      if (record.sequence !== next++) break;
+      const frame = asBuffer(record.frame);
+      const header = readFrameHeader(frame);
+      this.#logBytes += frame.length;
+      if (record.sequence <= this.#start.stateFrameNo) {
+        const turn = ({ revision }: { revision: number }): void =>
+          void this.#earlierRevisions.add(revision);
+        visitEntries(frame, header, { ...IGNORED_ENTRIES, turn, upgrade: turn });
+        continue;
+      }
+      if (header.wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
+      await this.#apply(record.sequence, frame, header);
+      if (header.wallMs > untilMs && this.#checkpointFrameNo !== undefined) return true;
+    }
+    if (this.#checkpointFrameNo !== undefined) return false;
+    throw missing(`A frame from ${this.#logFloor} on in partition ${this.#partition}`);
+  }
+
+  result(hasMore: boolean, damage: CaxtonError | undefined): PartitionEnds {
+    this.#listNewest();
+    return {
+      start: this.#start,
+      logFloor: this.#logFloor,
+      checkpointFrameNo: this.#checkpointFrameNo ?? 0,
+      earlierRevisions: this.#earlierRevisions,
+      ends: this.#ends,
+      hasMore,
+      damage,
+    };
+  }
+
+  #newRecovery(): PartitionRecovery {
+    const { partitions, incarnation, limits, revisions } = this.#request;
+    // The log may retry a dead letter that a lower limit than the writer's would have evicted.
+    const unlimited = { ...limits, deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
+    const state = new PartitionState({ id: this.#partition, partitions, incarnation }, unlimited);
+    return new PartitionRecovery(state, (id) => {
+      const revision = revisions.get(id);
+      if (revision === undefined) throw new RevisionNeeded(id);
+      return revision;
+    });
+  }
+
+  async #begin(): Promise<void> {
+    const { sha256 } = this.#start;
+    if (sha256 === undefined) {
+      this.#checkpointFrameNo = 0;
+      this.#unlisted = { frameNo: 0, wallMs: -Infinity, logBytes: 0 };
+      return;
+    }
+    const content = await this.#request.source.blobs.get(sha256);
+    if (content === undefined) throw missing(`The checkpoint ${sha256}`);
+    for (;;) {
+      try {
+        this.#recovery.begin(sha256, asBuffer(content));
+        this.#logFloor = this.#recovery.state.logFloor;
+        return;
+      } catch (error) {
+        if (!(error instanceof RevisionNeeded)) throw error;
+        await this.#load(error.id);
+        this.#recovery = this.#newRecovery();
+      }
+    }
+  }
+
+  async #load(id: number): Promise<void> {
+    const { source, revisions } = this.#request;
+    const revision = revisions.get(id) ?? (await source.revision(id));
+    if (revision === undefined) throw missing(`The revision ${id} of an agent`);
+    revisions.set(id, revision);
+  }
+
+  async #apply(frameNo: number, frame: Buffer, header: FrameHeader): Promise<void> {
+    const hasControl = namesRevision(frame);
+    for (const id of hasControl ? revisionsIn(frame, header) : []) await this.#load(id);
+    this.#recovery.apply(frameNo, frame);
+    if (hasControl) this.#dependencies = undefined;
+    if (this.#checkpointFrameNo === undefined) {
+      if (checkpointOf(frame)?.sha256 !== this.#start.sha256) return;
+      this.#checkpointFrameNo = frameNo;
+    }
+    this.#unlisted = { frameNo, wallMs: header.wallMs, logBytes: this.#logBytes };
+  }
+
+  #listNewest(): void {
+    if (this.#unlisted === undefined) return;
+    const { state } = this.#recovery;
+    const numbers = (): number[] => Array<number>(state.partitions).fill(0);
+    const [sent, accepted, acknowledged] = [numbers(), numbers(), numbers()];
+    for (const [source, n] of state.cursors) accepted[source] = n;
+    for (const [destination, { firstN, newestN }] of state.outboxes) {
+      sent[destination] = newestN;
+      acknowledged[destination] = firstN - 1;
+    }
+    const dependencies = (this.#dependencies ??= dependenciesOf(state));
+    this.#ends.push({ ...this.#unlisted, sent, accepted, acknowledged, dependencies });
+    this.#unlisted = undefined;
+  }
+}
+
+function revisionsIn(frame: Buffer, header: FrameHeader): number[] {
+  const ids: number[] = [];
+  visitEntries(frame, header, {
+    ...IGNORED_ENTRIES,
+    upgrade: ({ revision }) => void ids.push(revision),
+    control: (json) => {
+      const control = decodeControl(json);
+      if (control.kind === "upgrade-failed") return;
+      if ("revision" in control && control.revision !== undefined) ids.push(control.revision);
+      if (control.kind === "deploy" && control.canary) ids.push(control.canary.revision);
+    },
+  });
+  return ids;
+}
+
+function dependenciesOf(state: PartitionState): Dependencies {
+  const agents = new Map<string, LoggedAgent>();
+  for (const [name, { revision, canary, generation, suspended, flags }] of state.agents) {
+    agents.set(name, {
+      revision: revision.id,
+      ...(canary && { canary: { revision: canary.revision.id, percent: canary.percent } }),
+      generation,
+      suspended,
+      flags: flags?.overrides,
+    });
+  }
+  return {
+    agents,
+    namespaceGeneration: state.namespaceGeneration,
+    revisions: state.revisions.ids,
+    packs: state.images.unused(new Map()).map(({ sha256 }) => sha256!),
+  };
+}
