@@ -2,7 +2,7 @@
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { CaxtonError } from "../../base/errors.ts";
-import { withCheckpointFrame } from "../../storage/frame-header-edit.ts";
+import { withCheckpointFrame } from "../../storage/index.ts";
 import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
 import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";

@@ -23,6 +23,11 @@ export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs" | "re
   readonly toMs: number;
   /** Time around which the cut is expected: `toMs`, or the end of the source. */
   readonly nearMs: number;
+  /**
+   * Called if the frame after `end` can't be read. Returns a time up to which the partition is known to have no later frame.
+   * Without it, that frame may have the same time as `end`.
+   */
+  readonly idleUntilMs?: (partition: number, end: PossibleEnd) => Promise<number>;
   /** Called after each partition. */
   readonly progress?: (done: number) => void;
 }
@@ -60,7 +65,7 @@ export async function findCut(
     const hasMore = logs.some((log) => log.hasMore);
     if (chosen !== undefined) {
       if (hasMore && chosen.some((end, partition) => end < wanted[partition]!)) continue;
-      return cutAt(logs, chosen, toMs);
+      return cutAt(logs, chosen, request);
     }
     const damage = logs.find((log) => log.damage !== undefined)?.damage;
     const hasEarlier = logs.some((log) => log.hasEarlier);
@@ -125,12 +130,14 @@ async function readPartition(
   };
 }
 
-function cutAt(logs: readonly PartitionEnds[], chosen: readonly number[], toMs: number): Cut {
+async function cutAt(logs: readonly PartitionEnds[], chosen: readonly number[], { toMs, idleUntilMs }: CutRequest): Promise<Cut> {
   let reachedMs = toMs;
   for (const [partition, { ends, damage }] of logs.entries()) {
     const lacking = ends.slice(chosen[partition]! + 1).map(({ wallMs }) => wallMs);
-    // The frame after the damage may have the same time as the one before it.
-    if (damage !== undefined) lacking.push(ends.at(-1)!.wallMs);
+    const last = ends.at(-1)!;
+    if (damage !== undefined && last.wallMs <= toMs) {
+      lacking.push(Math.max(last.wallMs, (await idleUntilMs?.(partition, last)) ?? 0));
+    }
     for (const wallMs of lacking) reachedMs = Math.min(reachedMs, wallMs - 1);
   }
   return {

@@ -1,16 +1,11 @@
-/**
- * Marks the target of a restore until the restore is complete, so that no node starts on a part of the data.
- *
- * The file marks a data directory, from before its first byte. The record marks a storage that other machines share.
- */
+/** Marks a data directory until a restore into it is complete, so that no node starts on a part of the data. */
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CaxtonError } from "../base/errors.ts";
-import { lockDirectory } from "./embedded/directory-lock.ts";
-import { directoryError, nodeFileSystem, writeFileDurably } from "./embedded/file-system.ts";
+import { CaxtonError, invalidConfig } from "../../base/errors.ts";
+import { lockDirectory } from "./directory-lock.ts";
+import { directoryError, nodeFileSystem, writeFileDurably } from "./file-system.ts";
 
 const MARK_FILE = "RESTORING";
-export const RESTORING_RECORD = "node/restoring";
 
 export function refuseUnfinishedRestore(directory: string): void {
   if (!existsSync(join(directory, MARK_FILE))) return;
@@ -21,12 +16,11 @@ export function refuseUnfinishedRestore(directory: string): void {
 export function checkRestoreTarget(directory: string): void {
   const names = namesIn(directory).filter((name) => name !== `${MARK_FILE}.tmp`);
   if (names.length === 0 || names.includes(MARK_FILE)) return;
-  const finding = {
+  throw invalidConfig({
     at: "--to-directory",
     message: `${directory} is not empty`,
     hint: "Choose a new directory. A restore never replaces data.",
-  };
-  throw new CaxtonError("INVALID_CONFIG", undefined, { findings: [finding] });
+  });
 }
 
 /**

@@ -1,0 +1,184 @@
+/** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
+import type { BackupEntry } from "../../base/backup-format.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { encodeJson } from "../../storage/index.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ArchiveReader } from "../archive/archive-reader.ts";
+import { type BatchHead, hourOf, type Timeline, type TimelineParent } from "../archive/layout.ts";
+import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
+import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
+import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
+import { cutEntries } from "./cut-entries.ts";
+import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
+import type { RecordValues } from "./fit-records.ts";
+import { isDamage, type PossibleEnd } from "./partition-ends.ts";
+
+/** Times before the cut at which records are read too, in case an agent was changed just after it. */
+const EARLIER_LISTINGS_MS = [1000, 10_000];
+/** Number of earlier times that are tried to name one that works. */
+const SUGGESTIONS_MAX = 3;
+
+export interface RestoreWish {
+  readonly timeline: string | undefined;
+  /** Undefined for the end of the timeline. */
+  readonly toMs: number | undefined;
+  readonly limits: NodeLimits;
+  /** Called with the number of partitions that were read to find the cut, and the number of all. */
+  readonly progress: (done: number, of: number) => void;
+}
+
+export class ArchiveRestore {
+  readonly timeline: Timeline;
+  /** A time after the restores from which other timelines came. Message ids begin with it, also if this clock is behind. */
+  readonly notBeforeMs: number;
+  readonly #index: TimelineIndex;
+  readonly #reader: ArchiveReader;
+  readonly #span: ArchiveSpan;
+  readonly #toMs: number;
+  readonly #wish: RestoreWish;
+  #cut: Cut;
+
+  private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
+    const { timeline, span, toMs } = chooseTimeline(timelines, wish);
+    [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
+    this.#index = new TimelineIndex(archive.objects, timeline);
+    this.#reader = new ArchiveReader(this.#index);
+    this.notBeforeMs = timelines.at(-1)!.createdAtMs + 1000;
+    this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
+  }
+
+  static async open(archive: Archive, wish: RestoreWish): Promise<ArchiveRestore> {
+    const timelines: SpannedTimeline[] = [];
+    for (const timeline of await archive.timelines()) {
+      const span = await archive.reader(timeline).span().catch((error: unknown) => {
+        // Another timeline may be damaged, or have another key.
+        const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
+        if (isMeant || !(error instanceof CaxtonError)) throw error;
+        return undefined;
+      });
+      timelines.push({ ...timeline, span });
+    }
+    return new ArchiveRestore(archive, timelines, wish);
+  }
+
+  /** The cut that is being read. It has no partitions before the first entry. */
+  get cut(): Cut {
+    return this.#cut;
+  }
+
+  /** Rejects with ARCHIVE_DAMAGED, and the latest time that still works, if an object is missing or damaged. */
+  async *entries(): AsyncGenerator<BackupEntry> {
+    try {
+      yield* this.#entriesAt(this.#toMs, (cut) => (this.#cut = cut));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      const workingMs = await this.#latestWorkingMs();
+      const advice =
+        workingMs === undefined
+          ? "No earlier time was found that works."
+          : `The latest time before it that can be restored is ${isoTime(workingMs)}.`;
+      throw new CaxtonError("ARCHIVE_DAMAGED", `${error.message} ${advice}`, { cause: error });
+    }
+  }
+
+  /** The record from which the restored server begins its own timeline. Complete after the last entry. */
+  get parentRecord(): readonly [key: string, value: Uint8Array] {
+    const cut = this.#cut.partitions.map(({ end }) => end.frameNo);
+    const parent: TimelineParent = { timeline: this.timeline.id, atMs: this.#cut.reachedMs, cut };
+    return [TIMELINE_PARENT_KEY, encodeJson(parent)];
+  }
+
+  #request(toMs: number): CutRequest {
+    const { partitions, incarnation } = this.timeline;
+    const { limits, progress } = this.#wish;
+    return {
+      ...{ source: this.#reader, partitions, incarnation, limits, toMs, nearMs: toMs },
+      idleUntilMs: (partition, end) => this.#idleUntilMs(partition, end, toMs),
+      progress: (done) => progress(done, partitions),
+    };
+  }
+
+  #entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
+    return cutEntries({
+      ...this.#request(toMs),
+      accept: (cut) => {
+        if (cut.damage !== undefined) throw cut.damage;
+        chosen(cut);
+      },
+      listings: async ({ partitions }) => {
+        const lastMs = Math.max(...partitions.map(({ end }) => end.wallMs));
+        const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
+        const listings = await Promise.all(others.map((ms) => this.#recordsIfIntact(ms)));
+        return [await this.#records(toMs), ...listings.filter((each) => each !== undefined)];
+      },
+    });
+  }
+
+  async #records(atMs: number): Promise<RecordValues> {
+    return new Map((await this.#reader.records(atMs)).map(({ key, value }) => [key, value]));
+  }
+
+  #recordsIfIntact(atMs: number): Promise<RecordValues | undefined> {
+    return this.#records(atMs).catch(undefinedIfDamaged);
+  }
+
+  /** Asks the batches after a frame, each of which says up to when the archive had all frames of a partition. */
+  async #idleUntilMs(partition: number, last: PossibleEnd, toMs: number): Promise<number> {
+    const fromMs = Math.max(0, last.wallMs);
+    let untilMs = 0;
+    for (const hour of (await this.#index.list("log")).filter((each) => each >= hourOf(fromMs))) {
+      for (const { name, atMs } of await this.#index.batches(hour)) {
+        if (atMs < fromMs) continue;
+        const batch = await this.#index.open<BatchHead>(name).catch(undefinedIfDamaged);
+        const end = new Map(batch?.head.ends).get(partition);
+        if (end === undefined) continue;
+        if (end.frameNo > last.frameNo || untilMs > toMs) return untilMs;
+        untilMs = Math.max(untilMs, end.untilMs);
+      }
+    }
+    return untilMs;
+  }
+
+  /** Returns a time only after it has read everything that a restore to this time needs. */
+  async #latestWorkingMs(): Promise<number | undefined> {
+    let toMs = this.#toMs;
+    for (let tries = 0; tries < SUGGESTIONS_MAX; tries++) {
+      toMs = await this.#beforeDamage(toMs);
+      toMs = this.#span.gaps.find((gap) => gap.fromMs < toMs && toMs < gap.toMs)?.fromMs ?? toMs;
+      if (toMs < this.#span.fromMs) return undefined;
+      try {
+        for await (const _ of this.#entriesAt(toMs, () => undefined));
+        return toMs;
+      } catch (error) {
+        undefinedIfDamaged(error);
+      }
+    }
+    return undefined;
+  }
+
+  /** Returns the latest time before `failedMs` that the frames and the records reach, or else one before the newest revision. */
+  async #beforeDamage(failedMs: number): Promise<number> {
+    const cut = await findCut(this.#request(failedMs)).catch(undefinedIfDamaged);
+    let [low, high] = [this.#span.fromMs - 1, cut?.reachedMs ?? 0];
+    if (await this.#recordsIfIntact(high)) low = high;
+    while (low + 1 < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (await this.#recordsIfIntact(middle)) low = middle;
+      else high = middle;
+    }
+    return low < failedMs ? low : beforeNewestDeployment(cut!);
+  }
+}
+
+/** Called if frames and records are intact, so that the damage is in a blob. Most likely, only the newest code needs it. */
+function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
+  const agents = partitions.flatMap(({ end }) => [...end.dependencies.agents.values()]);
+  // A generation is the time of its deployment, unless a clock went back.
+  return Math.min(reachedMs, Math.max(0, ...agents.map(({ generation }) => generation))) - 1;
+}
+
+function undefinedIfDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}

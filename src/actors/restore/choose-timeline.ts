@@ -1,0 +1,71 @@
+/**
+ * Chooses the timeline of a restore. Pure functions.
+ *
+ * An archive can't tell a drill from the server that has replaced the original: both begin a timeline. So a timeline is chosen
+ * without the operator only if no other one existed at the wanted time.
+ */
+import { CaxtonError } from "../../base/errors.ts";
+import type { Timeline } from "../archive/layout.ts";
+import type { ArchiveSpan } from "../archive/timeline-index.ts";
+
+export interface SpannedTimeline extends Timeline {
+  /** Undefined if no time can be restored. */
+  readonly span: ArchiveSpan | undefined;
+}
+
+export function isoTime(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
+/** Returns the timeline that has the time, and the time. `timelines` has the oldest first. */
+export function chooseTimeline(
+  timelines: readonly SpannedTimeline[],
+  wanted: { readonly timeline: string | undefined; readonly toMs: number | undefined },
+): { readonly timeline: Timeline; readonly span: ArchiveSpan; readonly toMs: number } {
+  const { toMs } = wanted;
+  let timeline = wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
+  // Up to its fork, a timeline has the past of its parent.
+  while (toMs !== undefined && timeline.parent !== undefined && toMs <= timeline.parent.atMs) {
+    const parent = timelines.find(({ id }) => id === timeline.parent!.timeline);
+    if (parent === undefined) break;
+    timeline = parent;
+  }
+  const { id, span } = timeline;
+  if (span === undefined) {
+    throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", `Timeline ${id} has no complete base yet.`);
+  }
+  const why = toMs === undefined ? undefined : refusalOf(span, toMs);
+  if (why === undefined) return { timeline, span, toMs: toMs ?? span.toMs };
+  const text = `${isoTime(toMs!)} is ${why}. Timeline ${id} ${spanText(timeline)}.`;
+  throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);
+}
+
+function only(timelines: readonly SpannedTimeline[], toMs = Infinity): SpannedTimeline {
+  const existing = timelines.filter(({ createdAtMs }, i) => i === 0 || createdAtMs <= toMs);
+  if (existing.length === 1) return existing[0]!;
+  const text = `The archive has ${existing.length} timelines that could be meant.`;
+  throw new CaxtonError("RESTORE_TIMELINE_NEEDED", text, { findings: findingsOf(existing) });
+}
+
+function named(timelines: readonly SpannedTimeline[], id: string): SpannedTimeline {
+  const found = timelines.find((timeline) => timeline.id === id);
+  if (found !== undefined) return found;
+  const text = `The archive has no timeline ${id}.`;
+  throw new CaxtonError("ARCHIVE_NOT_FOUND", text, { findings: findingsOf(timelines) });
+}
+
+function findingsOf(timelines: readonly SpannedTimeline[]) {
+  return timelines.map((timeline) => ({ at: timeline.id, message: spanText(timeline) }));
+}
+
+function spanText({ span, parent }: SpannedTimeline): string {
+  const reach = span ? `reaches from ${isoTime(span.fromMs)} to ${isoTime(span.toMs)}` : "has no complete base";
+  return parent ? `${reach}, and was restored from ${parent.timeline} as of ${isoTime(parent.atMs)}` : reach;
+}
+
+function refusalOf({ fromMs, toMs: endMs, gaps }: ArchiveSpan, toMs: number): string | undefined {
+  if (toMs < fromMs) return "before the start of the timeline";
+  if (toMs > endMs) return "after the end of the timeline";
+  const gap = gaps.find((each) => each.fromMs < toMs && toMs < each.toMs);
+  return gap && `in a gap: nothing was archived between ${isoTime(gap.fromMs)} and ${isoTime(gap.toMs)}`;
+}
