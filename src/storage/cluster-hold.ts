@@ -7,7 +7,7 @@
  * must therefore check that it got all that it needs.
  */
 import { pause, type Scheduler } from "../base/scheduler.ts";
-import type { Hold, StorageHold } from "./storage-hold.ts";
+import type { StorageHold } from "./storage-hold.ts";
 
 const HOLD_RECORD = "backup/hold";
 const RENEW_MS = 2000;
@@ -27,31 +27,26 @@ export class ClusterHold {
     own.beforeRemoval = () => this.#look();
   }
 
-  /** Resolves when the record is durable. The caller must end the hold. */
-  async hold(): Promise<Pick<Hold, "end">> {
+  /** `begun` resolves when the record is durable. The caller must end the hold, also if `begun` rejects. */
+  hold(): { readonly begun: Promise<void>; end(): Promise<void> } {
     const { records } = this.#own.storage;
-    const write = () => records.put(HOLD_RECORD, Buffer.from("held"), null);
-    let { revision } = await write();
-    let renewed = Promise.resolve();
+    let revision = 0;
     let cancel = (): void => undefined;
-    const renewLater = (): void => {
-      cancel = this.#scheduler.after(RENEW_MS, () => {
-        renewLater();
-        // Ignores a failure, because the next attempt follows.
-        renewed = write().then(
-          (written) => void (revision = written.revision),
-          () => undefined,
-        );
+    let written = Promise.resolve();
+    const write = (): Promise<void> => {
+      // Ignores the failure of a later write, because the next one follows.
+      cancel = this.#scheduler.after(RENEW_MS, () => void write().catch(() => undefined));
+      written = records.put(HOLD_RECORD, Buffer.from("held"), null).then((result) => {
+        revision = result.revision;
       });
+      return written;
     };
-    renewLater();
     const end = async (): Promise<void> => {
       cancel();
-      await renewed;
       // A record that stays expires.
-      await records.delete(HOLD_RECORD, revision).catch(() => undefined);
+      await written.then(() => records.delete(HOLD_RECORD, revision)).catch(() => undefined);
     };
-    return { end };
+    return { begun: write(), end };
   }
 
   async #look(): Promise<void> {

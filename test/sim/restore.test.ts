@@ -5,9 +5,10 @@ import { newestCheckpoint } from "../../src/actors/log/newest-checkpoint.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { sequenceOf } from "../../src/actors/partition/state/turn-index.ts";
+import { PastCode } from "../../src/actors/past/past-code.ts";
 import type { HistoryStart, PastSource } from "../../src/actors/past/source.ts";
 import { cutEntries } from "../../src/actors/restore/cut-entries.ts";
-import type { Cut } from "../../src/actors/restore/find-cut.ts";
+import { type Cut, findCut } from "../../src/actors/restore/find-cut.ts";
 import { asBuffer } from "../../src/base/bytes.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
@@ -78,10 +79,11 @@ async function restore(run: Run, source: PastSource, toMs: number) {
   const { partitions, limits } = run.swarm;
   const logs = run.logs.map((): LogRecord[] => []);
   const blobs = new Map<string, Uint8Array>();
+  const ports = { source, code: new PastCode(source), partitions, limits, incarnation: INCARNATION };
   let cut: Cut | undefined;
   for await (const { head, body } of cutEntries({
-    ...{ source, partitions, limits, incarnation: INCARNATION, toMs, nearMs: toMs + 10_000 },
-    accept: (found) => (cut = found),
+    source,
+    find: async () => (cut = await findCut({ ...ports, toMs, nearMs: toMs + 10_000 })),
     listings: () => Promise.resolve([new Map()]),
   })) {
     if (head.kind === "blob") blobs.set(head.sha256, body);

@@ -8,6 +8,7 @@ import { ArchiveReader } from "../archive/archive-reader.ts";
 import { type BatchHead, hourOf, type Timeline, type TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
+import { PastCode } from "../past/past-code.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
@@ -93,7 +94,8 @@ export class ArchiveRestore {
     const { partitions, incarnation } = this.timeline;
     const { limits, progress } = this.#wish;
     return {
-      ...{ source: this.#reader, partitions, incarnation, limits, toMs, nearMs: toMs },
+      ...{ source: this.#reader, code: new PastCode(this.#reader) },
+      ...{ partitions, incarnation, limits, toMs, nearMs: toMs },
       idleUntilMs: (partition, end) => this.#idleUntilMs(partition, end, toMs),
       progress: (done) => progress(done, partitions),
     };
@@ -101,10 +103,12 @@ export class ArchiveRestore {
 
   #entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
     return cutEntries({
-      ...this.#request(toMs),
-      accept: (cut) => {
+      source: this.#reader,
+      find: async (unusable) => {
+        const cut = await findCut(this.#request(toMs), unusable);
         if (cut.damage !== undefined) throw cut.damage;
         chosen(cut);
+        return cut;
       },
       listings: async ({ partitions }) => {
         const lastMs = Math.max(...partitions.map(({ end }) => end.wallMs));

@@ -4,76 +4,94 @@
  * The ends of the logs are read one after the other, so they need not fit together. But all that one end depends on was
  * durable before it. So the logs that are read afterwards have a consistent cut that includes these ends.
  */
-import type { BackupEntry } from "../../base/backup-format.ts";
-import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { type BackupBegin, type BackupEntry, BackupWriter } from "../../base/backup-format.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import type { NodeIdentity, Storage } from "../../storage/index.ts";
-import { readRevision } from "../deploy/agent-records.ts";
-import { revisionKey } from "../deploy/agent-registry.ts";
-import { retiredKey } from "../deploy/retired-revisions.ts";
+import type { ClusterHold, Storage } from "../../storage/index.ts";
+import type { BackupOperations } from "../contract/kernel.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
-import type { HistoryStart, PastSource } from "../past/source.ts";
+import type { Inspector } from "../past/inspector.ts";
+import type { HistoryStart } from "../past/source.ts";
+import { storedSource } from "../past/stored-source.ts";
 import { cutEntries } from "./cut-entries.ts";
 import type { RecordValues } from "./fit-records.ts";
-import { isDamage, missing } from "./partition-ends.ts";
+import { isDamage } from "./partition-ends.ts";
 
-/** Attempts before anything is copied. A deletion that began before the hold can spoil the first one. */
+/** Attempts before a frame is copied. A deletion that began before the hold can spoil the first ones. */
 const ATTEMPTS_MAX = 5;
 
-/** The caller holds the storage of all nodes. Rejects with BACKUP_UNAVAILABLE if they remove data nevertheless. */
-export async function* clusterEntries(
-  storage: Storage,
-  identity: NodeIdentity,
-  limits: NodeLimits,
-): AsyncGenerator<BackupEntry> {
-  for (let attempt = 1; ; attempt++) {
-    let hasFrames = false;
-    try {
-      for await (const entry of await attemptEntries(storage, identity, limits)) {
-        hasFrames ||= entry.head.kind !== "blob";
-        yield entry;
-      }
-      return;
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      if (!hasFrames && attempt < ATTEMPTS_MAX) continue;
-      const text = `The backup could not read all data of the cluster. ${error.message}`;
-      throw new CaxtonError("BACKUP_UNAVAILABLE", text, { cause: error });
-    }
-  }
+export interface ClusterBackupPorts {
+  readonly storage: Storage;
+  readonly hold: ClusterHold;
+  readonly inspector: Pick<Inspector, "first">;
+  readonly begin: () => BackupBegin;
 }
 
-async function attemptEntries(
-  { log, blobs, records }: Storage,
-  { partitions, incarnation }: NodeIdentity,
-  limits: NodeLimits,
-): Promise<AsyncIterable<BackupEntry>> {
-  const list = async (): Promise<RecordValues> =>
-    new Map((await records.list("")).map(({ key, value }) => [key, value]));
-  const before = await list();
-  const ends: number[] = [];
-  const starts: HistoryStart[] = [];
-  for (let partition = 0; partition < partitions; partition++) {
-    ends.push(await log.lastSequence(partition));
-    const { stateFrameNo = 0, sha256 } =
-      (await newestCheckpoint(log, blobs, partition, ends[partition]!)) ?? {};
-    starts.push({ stateFrameNo, sha256, timeMs: 0 });
+export class ClusterBackup implements BackupOperations {
+  readonly #ports: ClusterBackupPorts;
+  #isRunning = false;
+
+  constructor(ports: ClusterBackupPorts) {
+    this.#ports = ports;
   }
-  const source: PastSource = {
-    ...{ log, blobs },
-    starts: (partition) => Promise.resolve([starts[partition]!]),
-    revision: async (id) => {
-      const stored = (await records.get(revisionKey(id))) ?? (await records.get(retiredKey(id)));
-      const value = stored?.value ?? before.get(revisionKey(id));
-      return value && readRevision(value);
-    },
-  };
-  return cutEntries({
-    ...{ source, partitions, incarnation, limits, toMs: Infinity, nearMs: 0 },
-    accept: (cut) => {
-      const short = cut.partitions.findIndex(({ end }, i) => end.frameNo < ends[i]!);
-      if (short >= 0) throw cut.damage ?? missing(`A frame of partition ${short}`);
-    },
-    listings: async () => [await list(), before],
-  });
+
+  /** Rejects with BACKUP_UNAVAILABLE if nodes remove data although it is held. */
+  async *read(): AsyncGenerator<Buffer, void, undefined> {
+    if (this.#isRunning) throw new CaxtonError("OVERLOADED", "Another backup is running.");
+    this.#isRunning = true;
+    const hold = this.#ports.hold.hold();
+    try {
+      await hold.begun;
+      const [begin, writer] = [this.#ports.begin(), new BackupWriter()];
+      yield writer.begin(begin);
+      for await (const { head, body } of this.#entries(begin.partitions)) {
+        yield writer.entry(head, body);
+      }
+      yield writer.end();
+    } finally {
+      this.#isRunning = false;
+      await hold.end();
+    }
+  }
+
+  async *#entries(partitions: number): AsyncGenerator<BackupEntry> {
+    for (let attempt = 1; ; attempt++) {
+      let hasFrames = false;
+      try {
+        for await (const entry of await this.#attempt(partitions)) {
+          hasFrames ||= entry.head.kind !== "blob";
+          yield entry;
+        }
+        return;
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        if (!hasFrames && attempt < ATTEMPTS_MAX) continue;
+        const text = `The backup could not read all data of the cluster. ${error.message}`;
+        throw new CaxtonError("BACKUP_UNAVAILABLE", text, { cause: error });
+      }
+    }
+  }
+
+  async #attempt(partitions: number): Promise<AsyncIterable<BackupEntry>> {
+    const { storage, inspector } = this.#ports;
+    const { log, blobs, records } = storage;
+    const list = async (): Promise<RecordValues> =>
+      new Map((await records.list("")).map(({ key, value }) => [key, value]));
+    const before = await list();
+    const ends: number[] = [];
+    const starts: HistoryStart[] = [];
+    for (let partition = 0; partition < partitions; partition++) {
+      ends.push(await log.lastSequence(partition));
+      const checkpoint = await newestCheckpoint(log, blobs, partition, ends[partition]!);
+      const { stateFrameNo = 0, sha256 } = checkpoint ?? {};
+      starts.push({ stateFrameNo, sha256, timeMs: 0 });
+    }
+    const cut = await inspector.first("latestCut", { starts, ends });
+    const after = await list();
+    return cutEntries({
+      source: storedSource(storage),
+      // The cluster has no other start to offer, so the next attempt must read newer ones.
+      find: ([damage]) => (damage === undefined ? Promise.resolve(cut) : Promise.reject(damage[1])),
+      listings: () => Promise.resolve([after, before]),
+    });
+  }
 }

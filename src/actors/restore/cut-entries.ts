@@ -7,13 +7,14 @@ import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent
 import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import type { PastSource } from "../past/source.ts";
-import { type Cut, type CutPartition, type CutRequest, findCut } from "./find-cut.ts";
+import type { Cut, CutPartition } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
 import { isDamage, missing } from "./partition-ends.ts";
 
-export interface CutCopy extends CutRequest {
-  /** Called before a cut is copied, and again if damage needs another one. Throws if the cut does not suffice. */
-  accept(cut: Cut): void;
+export interface CutCopy {
+  readonly source: PastSource;
+  /** Calls `findCut`, and rejects if the cut does not suffice. Called again if the blobs of a start are damaged. */
+  find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
   /** Returns the listings for `fitRecords`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
 }
@@ -49,8 +50,7 @@ async function* startEntries(
 ): AsyncGenerator<BackupEntry, Cut> {
   const unusable = new Map<string, CaxtonError>();
   for (;;) {
-    const cut = await findCut(copy, unusable);
-    copy.accept(cut);
+    const cut = await copy.find(unusable);
     const before = unusable.size;
     for (const { start, end } of cut.partitions) {
       if (start.sha256 === undefined) continue;

@@ -18,7 +18,7 @@ const FIRST_MARGIN_MS = 10_000;
 const MARGIN_FACTOR = 8;
 const PARTITIONS_AT_ONCE = 4;
 
-export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs" | "revisions"> {
+export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs"> {
   /** Infinity for the latest cut. */
   readonly toMs: number;
   /** Time around which the cut is expected: `toMs`, or the end of the source. */
@@ -50,9 +50,8 @@ export async function findCut(
   unusable: ReadonlyMap<string, CaxtonError> = new Map(),
 ): Promise<Cut> {
   const { toMs, nearMs } = request;
-  const revisions: EndsRequest["revisions"] = new Map();
   for (let marginMs = FIRST_MARGIN_MS; ; marginMs *= MARGIN_FACTOR) {
-    const window = { ...request, revisions, fromMs: nearMs - marginMs, untilMs: toMs + marginMs };
+    const window = { ...request, fromMs: nearMs - marginMs, untilMs: toMs + marginMs };
     const logs = await readAll(window, unusable);
     const ends = logs.map((log) => log.ends);
     const wanted = ends.map((each) =>

@@ -3,7 +3,6 @@
  * of these ends is known to be one that a node can recover.
  */
 import { asBuffer } from "../../base/bytes.ts";
-import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
 import { type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
 import {
@@ -13,11 +12,11 @@ import {
   visitEntries,
 } from "../../storage/frame-entries.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
-import type { AgentRecord, RevisionRecord } from "../deploy/agent-records.ts";
+import type { AgentRecord } from "../deploy/agent-records.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
-import { decodeControl } from "../partition/control.ts";
 import { PartitionState } from "../partition/state/partition-state.ts";
-import type { HistoryStart, PastSource } from "../past/source.ts";
+import { type CursorPorts, revisionsIn } from "../past/partition-cursor.ts";
+import type { HistoryStart } from "../past/source.ts";
 import type { MessageNumbers } from "./consistent-cut.ts";
 
 /** The part of an agent's record that one partition has logged. */
@@ -58,13 +57,7 @@ export interface PartitionEnds {
   readonly damage: CaxtonError | undefined;
 }
 
-export interface EndsRequest {
-  readonly source: PastSource;
-  readonly partitions: number;
-  readonly incarnation: number;
-  readonly limits: NodeLimits;
-  /** Revisions that were read already. Shared by all partitions. */
-  readonly revisions: Map<number, RevisionRecord>;
+export interface EndsRequest extends CursorPorts {
   /** Of the frames up to this time, only the last is an end. That saves memory. */
   readonly fromMs: number;
   /** The reading stops at the first frame after this time. */
@@ -73,20 +66,12 @@ export interface EndsRequest {
 
 /** Whether an error says that stored data is missing or damaged, so that a repeat would fail too. */
 export function isDamage(error: unknown): error is CaxtonError {
-  return error instanceof CaxtonError && ERRORS[error.code].grpc === "DATA_LOSS";
+  if (!(error instanceof CaxtonError)) return false;
+  return ERRORS[error.code].grpc === "DATA_LOSS" || error.code === "HISTORY_UNAVAILABLE";
 }
 
 export function missing(what: string): CaxtonError {
   return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
-}
-
-class RevisionNeeded extends Error {
-  readonly id: number;
-
-  constructor(id: number) {
-    super(`revision ${id} was not read`);
-    this.id = id;
-  }
 }
 
 export async function readEnds(
@@ -161,15 +146,11 @@ class EndsReader {
   }
 
   #newRecovery(): PartitionRecovery {
-    const { partitions, incarnation, limits, revisions } = this.#request;
+    const { partitions, incarnation, limits, code } = this.#request;
     // The log may retry a dead letter that a lower limit than the writer's would have evicted.
     const unlimited = { ...limits, deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
     const state = new PartitionState({ id: this.#partition, partitions, incarnation }, unlimited);
-    return new PartitionRecovery(state, (id) => {
-      const revision = revisions.get(id);
-      if (revision === undefined) throw new RevisionNeeded(id);
-      return revision;
-    });
+    return new PartitionRecovery(state, code.revision);
   }
 
   async #begin(): Promise<void> {
@@ -181,29 +162,16 @@ class EndsReader {
     }
     const content = await this.#request.source.blobs.get(sha256);
     if (content === undefined) throw missing(`The checkpoint ${sha256}`);
-    for (;;) {
-      try {
-        this.#recovery.begin(sha256, asBuffer(content));
-        this.#logFloor = this.#recovery.state.logFloor;
-        return;
-      } catch (error) {
-        if (!(error instanceof RevisionNeeded)) throw error;
-        await this.#load(error.id);
-        this.#recovery = this.#newRecovery();
-      }
-    }
-  }
-
-  async #load(id: number): Promise<void> {
-    const { source, revisions } = this.#request;
-    const revision = revisions.get(id) ?? (await source.revision(id));
-    if (revision === undefined) throw missing(`The revision ${id} of an agent`);
-    revisions.set(id, revision);
+    await this.#request.code.withRevisions(() => {
+      this.#recovery = this.#newRecovery();
+      this.#recovery.begin(sha256, asBuffer(content));
+    });
+    this.#logFloor = this.#recovery.state.logFloor;
   }
 
   async #apply(frameNo: number, frame: Buffer, header: FrameHeader): Promise<void> {
     const hasControl = namesRevision(frame);
-    for (const id of hasControl ? revisionsIn(frame, header) : []) await this.#load(id);
+    for (const id of hasControl ? revisionsIn(frame) : []) await this.#request.code.fetch(id);
     this.#recovery.apply(frameNo, frame);
     if (hasControl) this.#dependencies = undefined;
     if (this.#checkpointFrameNo === undefined) {
@@ -227,21 +195,6 @@ class EndsReader {
     this.#ends.push({ ...this.#unlisted, sent, accepted, acknowledged, dependencies });
     this.#unlisted = undefined;
   }
-}
-
-function revisionsIn(frame: Buffer, header: FrameHeader): number[] {
-  const ids: number[] = [];
-  visitEntries(frame, header, {
-    ...IGNORED_ENTRIES,
-    upgrade: ({ revision }) => void ids.push(revision),
-    control: (json) => {
-      const control = decodeControl(json);
-      if (control.kind === "upgrade-failed") return;
-      if ("revision" in control && control.revision !== undefined) ids.push(control.revision);
-      if (control.kind === "deploy" && control.canary) ids.push(control.canary.revision);
-    },
-  });
-  return ids;
 }
 
 function dependenciesOf(state: PartitionState): Dependencies {
