@@ -6,6 +6,7 @@
  */
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
 import type { CutPartition } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";
 
@@ -14,6 +15,7 @@ export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
 const AGENT_PREFIX = "agents/";
 const NAMESPACES_KEY = "namespaces";
+const MARKS_PREFIX = "erasure/marks/";
 const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
 /** Revisions are added by the caller. Kept history references frames and blobs that the cut lacks. */
 const LEFT_OUT = /^(agents|environments|retired|history)\//;
@@ -42,14 +44,25 @@ export function fitRecords(
   );
   if (namespaces !== undefined) records.set(NAMESPACES_KEY, namespaces);
   if (generation === 0) records.delete(NAMESPACES_KEY);
-  for (const [key, value] of records) {
-    const end = partitions[Number(EVENT_CURSOR.exec(key)?.[1])]?.end;
-    if (end === undefined) continue;
-    // A cursor beyond the end would skip the first events of the restored server.
-    const frame = Math.min(decodeJson<{ frame: number }>(value).frame, end.frameNo);
-    records.set(key, encodeJson({ frame }));
-  }
+  const ends = partitions.map(({ end }) => end.frameNo);
+  for (const [key, value] of records) records.set(key, withinLogs(key, value, ends));
   return { records, agents };
+}
+
+/** Moves positions back to the ends of the logs, because the restored server writes other frames after them. */
+function withinLogs(key: string, value: Uint8Array, ends: readonly number[]): Uint8Array {
+  const end = ends[Number(EVENT_CURSOR.exec(key)?.[1])];
+  if (end !== undefined) {
+    return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });
+  }
+  if (!key.startsWith(MARKS_PREFIX)) return value;
+  const marks = decodeJson<Record<string, { positions: Record<number, number> }>>(value);
+  for (const { positions } of Object.values(marks)) {
+    for (const partition of Object.keys(positions).map(Number)) {
+      positions[partition] = Math.min(positions[partition]!, logPosition(ends[partition]! + 1, 0));
+    }
+  }
+  return encodeJson(marks);
 }
 
 function fitAgent(
