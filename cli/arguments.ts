@@ -1,20 +1,7 @@
 /** Parsers for values on the command line. */
 import { InvalidArgumentError } from "commander";
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
-export function durationMs(text: string): number {
-  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
-  const factor = unit === undefined ? undefined : UNIT_MS[unit];
-  if (factor === undefined) throw new InvalidArgumentError("Write it like 500ms, 30s or 2m.");
-  return Math.round(Number(amount) * factor);
-}
+export { durationMs } from "../src/base/time-arguments.ts";
 
 export function positiveInteger(text: string): number {
   return integerFrom(1, text);

@@ -1,15 +1,13 @@
 /** Parses points in the past of an actor, and says how far back its history reaches. */
 import { InvalidArgumentError } from "commander";
+import { isTime, timeMs } from "../src/base/time-arguments.ts";
 import type { HistoryReach, PastPoint } from "../src/gen/caxton/v1/history.ts";
-import { durationMs, wholeNumber } from "./arguments.ts";
+import { wholeNumber } from "./arguments.ts";
 import { exactTimeText } from "./output.ts";
 
 /** Forms of a point, for the help of options. */
 export const POINT_FORMS =
   "a turn's number, a time (2026-12-26T14:00:00Z, or 2h for two hours ago), a message id, or earliest; turn:, time: or message: before it says which";
-
-const AGO = /^([\d.]+(?:ms|s|m|h|d))(?: ago)?$/;
-const DATE = /^\d{4}-\d\d-\d\d(?:$|[T ])/;
 
 export function pastPoint(text: string): PastPoint {
   if (text === "now") return { point: undefined };
@@ -24,17 +22,10 @@ export function pastPoint(text: string): PastPoint {
 
 function formOf(text: string): string {
   if (/^-?\d+$/.test(text)) return "turn";
-  return AGO.test(text) || DATE.test(text) ? "time" : "message";
+  return isTime(text) ? "time" : "message";
 }
 
-/** Parses a date, a time, or a duration before now. A time without a zone is local. */
-export function timeMs(text: string): number {
-  const [, ago] = AGO.exec(text) ?? [];
-  if (ago !== undefined) return Math.max(1, Date.now() - durationMs(ago));
-  const ms = DATE.test(text) ? Date.parse(text) : NaN;
-  if (ms > 0) return ms;
-  throw new InvalidArgumentError("Write it like 30m, 7d, 2026-12-01 or 2026-12-01T10:00Z.");
-}
+export { timeMs };
 
 export function reachText(reach: HistoryReach): string {
   return `History reaches back to ${exactTimeText(reach.timeMs)}.`;

@@ -157,3 +157,6 @@ export {
 export type { ObservedAgent, Peaks, ProcessPeaks } from "./contract/observations.ts";
 export type { AgentLimits } from "./agent/manifest.ts";
 export { checkSourceBytes, sourceBytes } from "./deploy/size-refusals.ts";
+export { ArchiveRestore } from "./restore/archive-restore.ts";
+export { isoTime } from "./restore/choose-timeline.ts";
+export { openArchive } from "./archive/archive.ts";

@@ -1,8 +1,9 @@
 /** The kernel of one node: the operations that it offers to the API, on the partitions that node-runtime.ts runs. */
 import { systemClock } from "../base/clock.ts";
-import { CaxtonError } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import { withTimeout } from "../base/with-timeout.ts";
+import { VERSION } from "../base/version.ts";
+import { ClusterHold } from "../storage/index.ts";
 import { ActorAdmin } from "./admin/actor-admin.ts";
 import { AgentAdmin } from "./admin/agent-admin.ts";
 import type { AgentLog } from "./admin/agent-log.ts";
@@ -19,7 +20,7 @@ import { ReleaseAdmin } from "./admin/release-admin.ts";
 import { RolloutDriver } from "./admin/rollout-driver.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
-import type { MessageOperations, NodeKernel } from "./contract/kernel.ts";
+import type { BackupOperations, MessageOperations, NodeKernel } from "./contract/kernel.ts";
 import type { AgentLogPart, AgentLogRequest } from "./contract/watch.ts";
 import { AgentController } from "./deploy/agent-controller.ts";
 import { Deployer } from "./deploy/deployer.ts";
@@ -37,6 +38,7 @@ import { Outputs } from "./outputs/outputs.ts";
 import type { Inspector } from "./past/inspector.ts";
 import { openInspector } from "./past/node-inspector.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
+import { ClusterBackup } from "./restore/cluster-backup.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
 
 const MARKS_WAIT_MS = 500;
@@ -61,7 +63,7 @@ export class LocalKernel implements RunningKernel {
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
   readonly node: NodeAdmin;
-  readonly backups: OnlineBackup;
+  readonly backups: BackupOperations;
   readonly #options: KernelOptions;
   readonly #data: KernelData;
   readonly #runtime: NodeRuntime;
@@ -74,7 +76,7 @@ export class LocalKernel implements RunningKernel {
 
   constructor(options: KernelOptions, data: KernelData, agentLogs: AgentLog) {
     const { config, log, storage, watcher, faultPoint = () => undefined } = options;
-    const { registry, namespaces, hold } = data;
+    const { registry, namespaces } = data;
     [this.#options, this.#data, this.agentLogs] = [options, data, agentLogs];
     const builds = (this.#builds = new BuildProcesses(config.limits));
     this.#runtime = new NodeRuntime(options, data, {
@@ -125,9 +127,28 @@ export class LocalKernel implements RunningKernel {
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
     this.node = new NodeAdmin(options, pool, own, health, cluster);
-    this.backups = new OnlineBackup(hold, config.node.id, systemClock, () => {
-      if (options.join !== undefined) throw new CaxtonError("BACKUP_UNAVAILABLE");
-      return this.#runtime.appender.durable(partitions.count);
+    this.backups = this.#createBackups();
+  }
+
+  #createBackups(): BackupOperations {
+    const { storage, config, join } = this.#options;
+    const { hold } = this.#data;
+    const [nodeId, partitions] = [config.node.id, config.partitions.count];
+    if (join === undefined) {
+      const durable = (): readonly number[] => this.#runtime.appender.durable(partitions);
+      return new OnlineBackup(hold, nodeId, systemClock, durable);
+    }
+    return new ClusterBackup({
+      storage,
+      hold: new ClusterHold(hold, systemScheduler),
+      inspector: this.#inspector,
+      begin: () => ({
+        kind: "begin",
+        nodeId,
+        version: VERSION,
+        atMs: systemClock.wallMs(),
+        partitions,
+      }),
     });
   }
 

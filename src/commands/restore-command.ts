@@ -1,45 +1,204 @@
-/** `caxton backup restore`: creates a data directory from a backup. */
-import { existsSync, readdirSync } from "node:fs";
-import type { Command } from "commander";
-import { readBackupFile, verifyBackup } from "../base/backup-format.ts";
+/** `caxton backup restore`: creates the data of a node or a cluster from a backup or an archive. */
+import { type Command, Option } from "commander";
+import { ArchiveRestore, isoTime, openArchive } from "../actors/index.ts";
+import { type BackupEntry, readBackupFile, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
-import { invalidConfig } from "../base/errors.ts";
-import { createLogger } from "../base/log/log.ts";
-import { openEmbeddedStorage, restoreBackup } from "../storage/index.ts";
+import type { Config } from "../base/config/config-schema.ts";
+import { printable } from "../base/printable.ts";
+import { rareNotes } from "../base/progress-notes.ts";
+import { timeMs } from "../base/time-arguments.ts";
+import { faultPoint } from "../fault-point.ts";
+import {
+  beginRestore,
+  checkRestoreTarget,
+  encodeJson,
+  openStorage,
+  restoreBackup,
+} from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
+import { ENGINES, offlineOptions } from "./storage-command.ts";
+
+const PAUSE_RECORD = "node/pause";
 
 interface RestoreOptions extends ConfigOptions {
-  readonly toDirectory: string;
+  readonly from?: string;
+  readonly toTime?: number;
+  readonly timeline?: string;
+  readonly dryRun?: true;
+  readonly paused?: boolean;
+  readonly to: (typeof ENGINES)[number];
+  readonly toDirectory?: string;
+}
+
+/** A backup file, or a moment of an archive. */
+interface Origin {
+  readonly partitions: number;
+  /** The restore counts as no earlier than this. */
+  readonly notBeforeMs: number;
+  entries(): AsyncIterable<BackupEntry>;
+  /** Size of all frames, or 0 while it is unknown. */
+  logBytes(): number;
+  /** Called after the last entry. `records` are added to the restored ones. */
+  result(): { name: string; atMs: number; records: readonly (readonly [string, Uint8Array])[] };
 }
 
 export function restoreCommand(): Command {
   const command = createProgram("caxton backup restore")
-    .description("Create a data directory from a backup.")
-    .argument("<file>", "file written by 'caxton backup create'")
-    .requiredOption("--to-directory <directory>", "new or empty directory, for storage.directory")
+    .description("Create the data of a node or a new cluster from a backup or an archive.")
+    .argument("[file]", "file written by 'caxton backup create'")
+    .option("--from <url>", "archive to restore from: a folder, or s3://bucket/prefix")
+    .option(
+      "--to-time <time>",
+      "moment of the archive, such as 2026-12-01T10:00:00Z, or 30m for 30 minutes ago; default: its end",
+      timeMs,
+    )
+    .option("--timeline <id>", "timeline of the archive, if it has several")
+    .option("--dry-run", "read and check everything, and write nothing")
+    .option("--paused", "run no timers, schedules or HTTP calls until resumed; default with --from")
+    .option("--no-paused", "run them at once")
+    .addOption(
+      new Option("--to <engine>", "storage engine to restore to; jetstream for a cluster")
+        .choices(ENGINES)
+        .default("embedded"),
+    )
+    .option("--to-directory <directory>", "new or empty directory, for storage.directory")
     .action(restore);
-  return withConfig(command, "configuration of the node; only storage.sizeBytesMax is used");
+  return withConfig(command, "configuration of the restored node");
 }
 
-async function restore(file: string, options: RestoreOptions): Promise<void> {
-  const { toDirectory: directory } = options;
-  const config = loadConfig({ file: options.config, env: process.env, sets: options.set });
-  if (existsSync(directory) && readdirSync(directory).length > 0) {
-    const message = `${directory} is not empty`;
-    throw invalidConfig({ at: "--to-directory", message, hint: "Choose a new directory." });
+function usageFault(file: string | undefined, options: RestoreOptions): string | undefined {
+  if ((file === undefined) === (options.from === undefined) || options.from === "") {
+    return "name either a file or an archive with --from";
   }
-  // Checks the whole backup before anything is written.
-  const begin = (await verifyBackup(file)).begin;
-  const log = createLogger(config.log);
-  const storage = await openEmbeddedStorage({
-    directory,
-    sizeBytesMax: config.storage.sizeBytesMax,
-    onFailed: (err) => log.fatal({ err }, "storage failed"),
-  });
-  await restoreBackup(readBackupFile(file), storage, Date.now());
-  await storage.close();
-  process.stdout.write(
-    `Restored node ${begin.nodeId} as of ${new Date(begin.atMs).toISOString()}\n` +
-      `Start it with storage.directory=${directory} and partitions.count=${begin.partitions}\n`,
+  if (file !== undefined && (options.toTime ?? options.timeline) !== undefined) {
+    return "--to-time and --timeline need --from, because a file has only one moment";
+  }
+  const hasTarget = options.dryRun === true || (options.toDirectory ?? "") !== "";
+  return hasTarget ? undefined : "required option '--to-directory <directory>' not specified";
+}
+
+async function restore(
+  file: string | undefined,
+  options: RestoreOptions,
+  command: Command,
+): Promise<void> {
+  const fault = usageFault(file, options);
+  if (fault !== undefined) command.error(`error: ${fault}`);
+  const { to: engine, toDirectory: directory, set = [] } = options;
+  const sets = engine === "jetstream" ? [...set, "storage.engine=jetstream"] : set;
+  const config = loadConfig({ file: options.config, env: process.env, sets });
+  if (directory !== undefined) checkRestoreTarget(directory);
+  const note = rareNotes((text) => process.stderr.write(`${text}\n`));
+  const origin =
+    file === undefined ? await archiveOrigin(config, options, note) : await fileOrigin(file);
+  const read = { blob: 0, frame: 0, record: 0, bytes: 0, logBytes: 0 };
+  async function* counted(): AsyncGenerator<BackupEntry> {
+    for await (const entry of origin.entries()) {
+      const { head, body } = entry;
+      if (head.kind !== "begin" && head.kind !== "end") read[head.kind]++;
+      read.bytes += body.length;
+      if (head.kind === "frame") read.logBytes += body.length;
+      const share =
+        origin.logBytes() > 0
+          ? `, ${Math.floor((100 * read.logBytes) / origin.logBytes())} % of the log`
+          : "";
+      note(`Read ${read.blob} blobs and ${read.frame} frames (${read.bytes} bytes)${share}`);
+      yield entry;
+    }
+  }
+  // The backup of a paused server stays paused, unless the operator says otherwise.
+  const isPaused = options.paused ?? (file === undefined ? true : undefined);
+  if (options.dryRun === true) for await (const _ of counted());
+  else
+    await write(
+      origin,
+      counted(),
+      { ...config, storage: { ...config.storage, engine, directory: directory! } },
+      isPaused,
+    );
+  const { name, atMs } = origin.result();
+  const parts = `${origin.partitions} partitions, ${read.frame} frames, ${read.blob} blobs and ${read.record} records (${read.bytes} bytes)`;
+  const lines =
+    options.dryRun === true
+      ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
+      : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
+  lines.push(
+    "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again",
   );
+  if (isPaused === true && options.dryRun !== true)
+    lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
+  process.stdout.write(printable(`${lines.join("\n")}\n`));
+}
+
+function startAdvice({ to, toDirectory }: RestoreOptions, partitions: number): string {
+  const engine = to === "embedded" ? "" : `storage.engine=${to}, `;
+  return `Start it with ${engine}storage.directory=${toDirectory!} and partitions.count=${partitions}`;
+}
+
+async function fileOrigin(file: string): Promise<Origin> {
+  // Checks the whole backup before anything is written.
+  const { partitions, nodeId, atMs } = (await verifyBackup(file)).begin;
+  return {
+    partitions,
+    notBeforeMs: atMs,
+    entries: () => readBackupFile(file),
+    logBytes: () => 0,
+    result: () => ({ name: `node ${nodeId}`, atMs, records: [] }),
+  };
+}
+
+async function archiveOrigin(
+  { backup, limits }: Config,
+  { from, timeline, toTime }: RestoreOptions,
+  note: (text: string) => void,
+): Promise<Origin> {
+  const progress = (done: number, of: number): void =>
+    note(`Searched ${done} of ${of} partitions for the cut`);
+  const archive = await openArchive({ ...backup, url: from! });
+  const moment = await ArchiveRestore.open(archive, { timeline, toMs: toTime, limits, progress });
+  return {
+    partitions: moment.timeline.partitions,
+    notBeforeMs: moment.notBeforeMs,
+    entries: () => moment.entries(),
+    logBytes: () => moment.cut.partitions.reduce((sum, { end }) => sum + end.logBytes, 0),
+    result: () => ({
+      name: `timeline ${moment.timeline.id}`,
+      atMs: moment.cut.reachedMs,
+      records: [moment.parentRecord],
+    }),
+  };
+}
+
+async function write(
+  origin: Origin,
+  entries: AsyncGenerator<BackupEntry>,
+  config: Config,
+  isPaused: boolean | undefined,
+): Promise<void> {
+  // The first entry follows the search for the cut. So most faults of an archive show before the target is touched.
+  const first = await entries.next();
+  async function* all(): AsyncGenerator<BackupEntry> {
+    if (first.done !== true) yield first.value;
+    yield* entries;
+  }
+  const finish = await beginRestore(config.storage.directory);
+  const options = offlineOptions({ ...config, partitions: { count: origin.partitions } });
+  const target = await openStorage({ ...options, isRestoring: true });
+  const nowMs = Math.max(Date.now(), origin.notBeforeMs);
+  const edit = (records: Map<string, Uint8Array>): void => {
+    const { name, atMs, records: added } = origin.result();
+    for (const [key, value] of added) records.set(key, value);
+    const reason = `restored from ${name} as of ${isoTime(atMs)}`;
+    if (isPaused === true) records.set(PAUSE_RECORD, encodeJson({ atMs: nowMs, reason }));
+    if (isPaused === false) records.delete(PAUSE_RECORD);
+  };
+  const { partitions } = origin;
+  await restoreBackup(all(), target.storage, {
+    partitions,
+    nowMs,
+    edit,
+    ...faultPoint(process.env),
+  });
+  await target.close();
+  await finish();
 }

@@ -19,7 +19,7 @@ import {
 import { ageOf } from "../storage/older-frames.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 
-const ENGINES = ["embedded", "jetstream"] as const;
+export const ENGINES = ["embedded", "jetstream"] as const;
 type Engine = (typeof ENGINES)[number];
 
 interface CopyCommand extends ConfigOptions {
@@ -72,7 +72,7 @@ async function serve(options: ConfigOptions): Promise<void> {
   };
   process.once("SIGTERM", stop).once("SIGINT", stop);
   process.stdout.write("Running the nats-server of this node until you stop it with Ctrl+C\n");
-  await serveStorage(optionsFor(config), stopRequest.signal);
+  await serveStorage(offlineOptions(config), stopRequest.signal);
 }
 
 async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise<void> {
@@ -129,10 +129,10 @@ function refuseCluster(): CaxtonError {
 
 function open(config: Config, engine: Engine, directory: string): Promise<OpenedStorage> {
   const storage = { ...config.storage, engine, directory };
-  return openStorage(optionsFor({ ...config, storage }));
+  return openStorage(offlineOptions({ ...config, storage }));
 }
 
-function optionsFor(config: Config): StorageOptions {
+export function offlineOptions(config: Config): StorageOptions {
   const log = createLogger({ ...config.log, level: "warn" });
   const onFailed = (err: CaxtonError): void => log.fatal({ err }, "storage failed");
   return { config, log, env: process.env, onFailed };

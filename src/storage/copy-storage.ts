@@ -80,7 +80,7 @@ export async function partitionsOf({ records }: Storage): Promise<number> {
   return decodeJson<NodeIdentity>(identity.value).partitions;
 }
 
-async function refuseUnlessEmpty(to: Storage, partitions: number): Promise<void> {
+export async function refuseUnlessEmpty(to: Storage, partitions: number): Promise<void> {
   const found: string[] = [];
   const records = (await to.records.list("")).length;
   const blobs = (await to.blobs.list()).length;

@@ -8,6 +8,7 @@ import { CaxtonError, ensureError, invalidConfig } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import { lockDirectory } from "./embedded/directory-lock.ts";
 import { directoryError, makeDirectory } from "./embedded/file-system.ts";
+import { refuseUnfinishedRestore } from "./embedded/restore-mark.ts";
 import { markRunning, refuseCopyOfRunning } from "./embedded/running-marker.ts";
 import { openEmbeddedStorage } from "./embedded/open-embedded-storage.ts";
 import { openJetStreamStorage } from "./jetstream/open-jetstream-storage.ts";
@@ -24,6 +25,8 @@ export interface StorageOptions {
   /** Called once, when a failure has stopped all writes of the engine. */
   readonly onFailed: (error: CaxtonError) => void;
   readonly faultPoint?: (name: string) => void;
+  /** Set by the restore that has marked the directory. */
+  readonly isRestoring?: true;
 }
 
 export interface OpenedStorage {
@@ -55,6 +58,7 @@ export interface OpenedNats extends Pick<
 
 export async function openStorage(options: StorageOptions): Promise<OpenedStorage> {
   const { directory } = options.config.storage;
+  if (options.isRestoring !== true) refuseUnfinishedRestore(directory);
   refuseCopyOfRunning(directory);
   const opened = await openEngine(options);
   const stopped = markRunning(directory);

@@ -1,43 +1,113 @@
 /**
- * Restores a node's data from a backup.
+ * Writes the entries of a backup into a storage.
  *
- * 1. The identity record is written last: a node refuses to start without this record, so no node starts on unfinished
- *    data.
- * 2. The identity record contains the time of the restore, because the original node may have continued after the
- *    backup.
+ * 1. A record marks the storage from before the first entry until after the last one. No node starts meanwhile.
+ * 2. A restore continues one that did not finish, if the frames that exist begin its own. NATS servers on other machines
+ *    have copies of them, so the operator could not simply delete a directory.
+ * 3. The identity record contains the time of the restore, because the original node may have continued after the backup.
  */
 import type { BackupEntry } from "../base/backup-format.ts";
+import { CaxtonError } from "../base/errors.ts";
 import { AppendWindow } from "./append-window.ts";
+import { refuseUnlessEmpty } from "./copy-storage.ts";
 import { decodeJson, encodeJson } from "./json-record.ts";
-import { type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
+import { type Log, type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
 
-/**
- * Restores a backup into the storage `to`, which must be empty. Rejects if the backup is incomplete. The data then has
- * no identity record, so no node starts on it.
- */
+export const RESTORING_RECORD = "node/restoring";
+/** Records about the nodes of the old server, its deployments in flight, and its place in an archive. */
+const OF_OLD_SERVER = /^(cluster|deploying|backup)\//;
+
+export interface RestoreRequest {
+  readonly partitions: number;
+  readonly nowMs: number;
+  /** Changes the records before they are written. Called after the last entry. */
+  edit(records: Map<string, Uint8Array>): void;
+  readonly faultPoint?: (name: string) => void;
+}
+
+/** Rejects with INVALID_CONFIG if `to` has other data than that of an unfinished restore. */
 export async function restoreBackup(
   entries: AsyncIterable<BackupEntry>,
   to: Storage,
-  nowMs: number,
+  request: RestoreRequest,
 ): Promise<void> {
-  const window = new AppendWindow(to);
-  const started = new Set<number>();
-  let identity: Uint8Array | undefined;
+  const { partitions, nowMs, faultPoint } = request;
+  if ((await to.records.get(RESTORING_RECORD)) === undefined)
+    await refuseUnlessEmpty(to, partitions);
+  await to.records.put(RESTORING_RECORD, encodeJson({ atMs: nowMs }), null);
+  const frames = await RestoredFrames.open(to, partitions);
+  const records = new Map<string, Uint8Array>();
   for await (const { head, body } of entries) {
     if (head.kind === "blob") await to.blobs.put(body);
-    if (head.kind === "frame") {
-      const { partition, sequence } = head;
-      if (!started.has(partition)) await to.log.setFirstSequence(partition, sequence);
-      started.add(partition);
-      await window.add(partition, sequence, body);
-    }
-    if (head.kind === "record") {
-      if (head.key === NODE_RECORD) identity = body;
-      else await to.records.put(head.key, body, 0);
-    }
+    if (head.kind === "frame") await frames.add(head.partition, head.sequence, body);
+    if (head.kind === "record" && !OF_OLD_SERVER.test(head.key)) records.set(head.key, body);
+    faultPoint?.(`restore.after-${head.kind}`);
   }
-  await window.written();
-  const backedUp = decodeJson<NodeIdentity>(identity!);
-  const restored: NodeIdentity = { ...backedUp, restoredAtS: Math.floor(nowMs / 1000) };
-  await to.records.put(NODE_RECORD, encodeJson(restored), 0);
+  await frames.finish();
+  faultPoint?.("restore.before-records");
+  const identity = decodeJson<NodeIdentity>(records.get(NODE_RECORD)!);
+  // Message ids begin with this time, so it must rise also if the clock is behind.
+  const restoredAtS = Math.max(Math.floor(nowMs / 1000), (identity.restoredAtS ?? 0) + 1);
+  records.delete(NODE_RECORD);
+  request.edit(records);
+  for (const { key } of await to.records.list("")) {
+    if (key !== RESTORING_RECORD) await to.records.delete(key, null);
+  }
+  for (const [key, value] of records) await to.records.put(key, value, null);
+  // Earlier releases don't know the mark, but refuse logs without an identity.
+  await to.records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS }), null);
+  await to.records.delete(RESTORING_RECORD, null);
+}
+
+/** Appends the frames that an earlier attempt has not written. */
+class RestoredFrames {
+  readonly #log: Log;
+  readonly #window: AppendWindow;
+  readonly #started = new Set<number>();
+  /** The newest frame of the earlier attempt, for each partition that has not reached it yet. */
+  readonly #existing: Map<number, number>;
+
+  private constructor(to: Storage, existing: Map<number, number>) {
+    [this.#log, this.#window, this.#existing] = [to.log, new AppendWindow(to), existing];
+  }
+
+  static async open(to: Storage, partitions: number): Promise<RestoredFrames> {
+    const existing = new Map<number, number>();
+    for (let partition = 0; partition < partitions; partition++) {
+      const last = await to.log.lastSequence(partition);
+      if (last > 0) existing.set(partition, last);
+    }
+    return new RestoredFrames(to, existing);
+  }
+
+  async add(partition: number, sequence: number, frame: Uint8Array): Promise<void> {
+    const isFirst = !this.#started.has(partition);
+    this.#started.add(partition);
+    const last = this.#existing.get(partition);
+    if (last === undefined) {
+      if (isFirst) await this.#log.setFirstSequence(partition, sequence);
+      return this.#window.add(partition, sequence, frame);
+    }
+    if (!isFirst && sequence < last) return;
+    if (!(await this.#has(partition, sequence, frame))) throw otherRestore();
+    if (sequence === last) this.#existing.delete(partition);
+  }
+
+  async finish(): Promise<void> {
+    await this.#window.written();
+    if (this.#existing.size > 0) throw otherRestore();
+  }
+
+  async #has(partition: number, sequence: number, frame: Uint8Array): Promise<boolean> {
+    for await (const found of this.#log.scan(partition, sequence)) {
+      return found.sequence === sequence && Buffer.compare(found.frame, frame) === 0;
+    }
+    return false;
+  }
+}
+
+function otherRestore(): CaxtonError {
+  const text =
+    "The NATS servers have a part of a restore to another moment. Repeat that one, or delete their data.";
+  return new CaxtonError("RESTORE_UNFINISHED", text);
 }

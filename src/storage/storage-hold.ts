@@ -36,6 +36,9 @@ export class StorageHold {
   /** Resolves when the postponed deletion that is running has ended. */
   #deleting: Promise<undefined> | undefined;
 
+  /** Called before each trim and deletion. It may take a hold, for a backup on another node. */
+  beforeRemoval: (() => Promise<void>) | undefined;
+
   constructor(inner: Storage) {
     this.#inner = inner;
     const { log, blobs } = inner;
@@ -93,6 +96,7 @@ export class StorageHold {
   }
 
   async #trim(partition: number, below: number): Promise<void> {
+    if (this.beforeRemoval) await this.beforeRemoval();
     if (!this.isHeld) {
       await this.#inner.log.trim(partition, below);
       return;
@@ -119,6 +123,7 @@ export class StorageHold {
   }
 
   async #delete(sha256: string, position: number | undefined): Promise<void> {
+    if (this.beforeRemoval) await this.beforeRemoval();
     if (this.isHeld) this.#deletions.add(sha256);
     else await this.#inner.blobs.delete(sha256, position);
   }

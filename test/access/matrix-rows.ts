@@ -113,7 +113,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     GetConfig: { needs: "server.view" },
     ReloadConfig: { needs: "server.operate" },
     GetDiagnostics: { needs: "server.operate" },
-    CreateBackup: { needs: "server.backup", ...(isCluster && { fails: "BACKUP_UNAVAILABLE" }) },
+    CreateBackup: { needs: "server.backup" },
     GetAdvice: { needs: "agents.view", isFiltered: true },
     GetVersion: { needs: "login" },
     GetCluster: { needs: "server.view" },

@@ -81,7 +81,8 @@ export class DrillBank {
   /** Reads all accounts of a server without load, again and again until no money is on its way. */
   async audit(client: ClusterClient): Promise<BankAudit> {
     const deadlineMs = performance.now() + SETTLE_MS;
-    for (; ; await sleep(100)) {
+    for (let pauseMs = 0; ; pauseMs = 100) {
+      await sleep(pauseMs);
       const accounts = await this.#read(client);
       const faults = this.#faultsOf(accounts);
       if (faults.length > 0 && performance.now() < deadlineMs) continue;
@@ -100,7 +101,11 @@ export class DrillBank {
     let next = 0;
     const readOn = async (): Promise<void> => {
       while (next < this.#accounts) {
-        const report = await client.ask(`default/bank/${next++}`, "report", `read-${this.#reads++}`);
+        const report = await client.ask(
+          `default/bank/${next++}`,
+          "report",
+          `read-${this.#reads++}`,
+        );
         accounts.push(JSON.parse(report) as Account);
       }
     };
@@ -115,7 +120,9 @@ export class DrillBank {
     const half = new Set(paid).symmetricDifference(new Set(received)).size;
     const twice = paid.length + received.length - new Set(paid).size - new Set(received).size;
     return [
-      ...(total === START * this.#accounts ? [] : [`the total is ${total}, not ${START * this.#accounts}`]),
+      ...(total === START * this.#accounts
+        ? []
+        : [`the total is ${total}, not ${START * this.#accounts}`]),
       ...(half === 0 ? [] : [`${half} transfers have reached only one account`]),
       ...(twice === 0 ? [] : [`${twice} transfers were booked twice`]),
     ];

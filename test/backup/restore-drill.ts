@@ -89,7 +89,9 @@ class RestoreDrill {
     await old.setAddresses(61);
     await old.start(...IDS);
     const clientOf = (first: number) => new ClusterClient(old.running, first, signal);
-    await clientOf(0).untilAnswered((wire) => wire.deployTypeScript(manifest("bank"), { "index.ts": BANK_SOURCE }));
+    await clientOf(0).untilAnswered((wire) =>
+      wire.deployTypeScript(manifest("bank"), { "index.ts": BANK_SOURCE }),
+    );
     // The span of the archive begins when each partition has a base.
     while ((await restore(["--from", this.#archive, "--dry-run"])).code !== 0);
     const fromMs = Date.now();
@@ -112,7 +114,9 @@ class RestoreDrill {
     this.#load.abort();
     await Promise.all(load);
     for (const { directory } of old.options.values()) rmSync(directory, { recursive: true });
-    report(`lost all nodes and disks after ${bank.acknowledged} transfers in ${lostMs - fromMs} ms`);
+    report(
+      `lost all nodes and disks after ${bank.acknowledged} transfers in ${lostMs - fromMs} ms`,
+    );
     return { fromMs, lostMs };
   }
 
@@ -129,7 +133,14 @@ class RestoreDrill {
     const serving = others.map(({ directory, sets = [], env }) =>
       startOffline(["storage", "serve"], [...sets, `storage.directory=${directory!}`], env),
     );
-    const args = ["--from", this.#archive, "--to", "jetstream", "--to-directory", first!.directory!];
+    const args = [
+      "--from",
+      this.#archive,
+      "--to",
+      "jetstream",
+      "--to-directory",
+      first!.directory!,
+    ];
     const { code, output } = await restore(args, first!.sets, first!.env);
     for (const { child } of serving) child.kill("SIGTERM");
     await Promise.all(serving.map(({ finished }) => finished));
@@ -140,13 +151,21 @@ class RestoreDrill {
 
   async #restoreNode(toMs: number): Promise<void> {
     const directory = join(temporaryFolder(), "data");
-    const { code, output } = await restore(["--from", this.#archive, ...toTime(toMs), "--to-directory", directory], [SIZE]);
-    if (code !== 0) throw new Error(`the restore to ${new Date(toMs).toISOString()} failed:\n${output}`);
+    const { code, output } = await restore(
+      ["--from", this.#archive, ...toTime(toMs), "--to-directory", directory],
+      [SIZE],
+    );
+    if (code !== 0)
+      throw new Error(`the restore to ${new Date(toMs).toISOString()} failed:\n${output}`);
     const server = await startServerProcess({ directory, sets: [SIZE, ...this.#plan.sets] });
     const wire = new Wire(server.endpoint);
     try {
       const nodes = new Map([["single", { id: "single", server, wire }]]);
-      this.#check("a single node", toMs, await this.#bank.audit(new ClusterClient(nodes, 0, NEVER)));
+      this.#check(
+        "a single node",
+        toMs,
+        await this.#bank.audit(new ClusterClient(nodes, 0, NEVER)),
+      );
     } finally {
       wire.close();
       await server.dispose();
@@ -158,11 +177,16 @@ class RestoreDrill {
     const name = `${target} as of ${new Date(toMs).toISOString()}`;
     const faults = [...audit.faults];
     if (audit.firstMissingMs < toMs) {
-      faults.push(`it lacks a transfer that was acknowledged ${toMs - audit.firstMissingMs} ms before`);
+      faults.push(
+        `it lacks a transfer that was acknowledged ${toMs - audit.firstMissingMs} ms before`,
+      );
     }
     // All nodes have the same clock, so nothing makes the cut go further.
-    if (audit.newestMs > toMs) faults.push(`it has a transfer from ${audit.newestMs - toMs} ms later`);
-    this.#plan.report(`${name}: ${audit.transfers} transfers, ${faults.join("; ") || "exact total"}`);
+    if (audit.newestMs > toMs)
+      faults.push(`it has a transfer from ${audit.newestMs - toMs} ms later`);
+    this.#plan.report(
+      `${name}: ${audit.transfers} transfers, ${faults.join("; ") || "exact total"}`,
+    );
     this.#faults.push(...faults.map((fault) => `${name}: ${fault}`));
   }
 }

@@ -1,6 +1,14 @@
 /** Restores from the archive of one server, which keeps running meanwhile. The tests build on each other. */
 import { randomBytes } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openArchive } from "../../src/actors/archive/archive.ts";
@@ -34,7 +42,11 @@ async function start(directory: string, sets: readonly string[] = []) {
 }
 
 async function add(wire: Wire, amount: number, receiver = ADDER): Promise<number> {
-  const { reply } = await wire.ask({ receiver, contentType: "text/plain", content: bytes(`${amount}`) });
+  const { reply } = await wire.ask({
+    receiver,
+    contentType: "text/plain",
+    content: bytes(`${amount}`),
+  });
   replyIds.push(reply!.id);
   return Number.parseInt(Buffer.from(reply!.content).toString());
 }
@@ -103,7 +115,10 @@ test("refuses wrong times, keys, archives and targets, and touches nothing", asy
   writeFileSync(join(folder, "other-key"), randomBytes(32).toString("hex"));
   mkdirSync(join(folder, "used"));
   writeFileSync(join(folder, "used/notes"), "mine");
-  const silent = [`backup.s3.endpoint=http://127.0.0.1:${await freePort()}`, "backup.s3.timeoutMs=500"];
+  const silent = [
+    `backup.s3.endpoint=http://127.0.0.1:${await freePort()}`,
+    "backup.s3.timeoutMs=500",
+  ];
   const login = ["backup.s3.accessKeyId=test", `backup.s3.secretAccessKeyFile=${keyFile}`];
   const cases: [expected: RegExp, args: string[], sets?: string[]][] = [
     [/before the start.*reaches from.*RESTORE_TIME_UNAVAILABLE/s, into("none", "--to-time", "1h")],
@@ -150,18 +165,21 @@ test.each([
 test.each([
   ["embedded", "restore.after-blob"],
   ["jetstream", "restore.before-records"],
-])("no node starts on a restore to %s that was killed, and a second try works", async (engine, point) => {
-  const args = into(engine, "--to", engine, ...toTime(firstMs));
-  const killed = await restore(args, KEY, { CAXTON_FAULT_POINT: point });
-  expect(killed).toMatchObject({ signal: "SIGKILL" });
-  const [directory, sets] = [join(folder, engine), [`storage.engine=${engine}`]];
-  expect((await runServerToItsEnd({ directory, sets })).stderr).toContain("RESTORE_UNFINISHED");
-  expect(await restore(args, KEY)).toMatchObject({ code: EXIT.ok });
-  const { server, wire } = await start(engine, sets);
-  expect(await add(wire, 0)).toBe(1);
-  expect((await refusal(add(wire, 0, "default/other/a"))).detail?.code).toBe("AGENT_NOT_FOUND");
-  await server.kill("SIGTERM");
-});
+])(
+  "no node starts on a restore to %s that was killed, and a second try works",
+  async (engine, point) => {
+    const args = into(engine, "--to", engine, ...toTime(firstMs));
+    const killed = await restore(args, KEY, { CAXTON_FAULT_POINT: point });
+    expect(killed).toMatchObject({ signal: "SIGKILL" });
+    const [directory, sets] = [join(folder, engine), [`storage.engine=${engine}`]];
+    expect((await runServerToItsEnd({ directory, sets })).stderr).toContain("RESTORE_UNFINISHED");
+    expect(await restore(args, KEY)).toMatchObject({ code: EXIT.ok });
+    const { server, wire } = await start(engine, sets);
+    expect(await add(wire, 0)).toBe(1);
+    expect((await refusal(add(wire, 0, "default/other/a"))).detail?.code).toBe("AGENT_NOT_FOUND");
+    await server.kill("SIGTERM");
+  },
+);
 
 test("a drill has the agents of its time, and gets a timeline that is never chosen by itself", async () => {
   const { output } = await restore(into("drill", ...toTime(secondMs)), KEY);
@@ -176,7 +194,9 @@ test("a drill has the agents of its time, and gets a timeline that is never chos
 
   const unsure = await restore(into("none"), KEY);
   expect(unsure.output).toContain("RESTORE_TIMELINE_NEEDED");
-  expect(unsure.output).toContain(`restored from ${timeline} as of ${new Date(secondMs).toISOString()}`);
+  expect(unsure.output).toContain(
+    `restored from ${timeline} as of ${new Date(secondMs).toISOString()}`,
+  );
   expect(await sumAfterRestore("emergency", "--timeline", timeline)).toBe(200);
   expect(await sumAfterRestore("second", "--timeline", drill)).toBe(1011);
   expect(await sumAfterRestore("before-fork", "--timeline", drill, ...toTime(firstMs))).toBe(1);

@@ -48,7 +48,6 @@ async function runOf(seed: number): Promise<Run | undefined> {
 }
 
 function logOf(logs: readonly (readonly LogRecord[])[]): Log {
-  // oxlint-disable-next-line typescript/require-await
   async function* scan(partition: number, from: number) {
     yield* logs[partition]!.filter(({ sequence }) => sequence >= from);
   }
@@ -57,12 +56,16 @@ function logOf(logs: readonly (readonly LogRecord[])[]): Log {
 
 /** An archive of the run, with only some of its checkpoints, and with the first `lengths` frames. */
 function archiveOf(run: Run, lengths: readonly number[], random: SeededRandom): PastSource {
-  const logs = run.logs.map((log, p) => log.slice(0, lengths[p]).map((frame, i) => ({ sequence: i + 1, frame })));
+  const logs = run.logs.map((log, p) =>
+    log.slice(0, lengths[p]).map((frame, i) => ({ sequence: i + 1, frame })),
+  );
   const starts = logs.map((log): HistoryStart[] => [
     { stateFrameNo: 0, sha256: undefined, timeMs: 0 },
     ...log.flatMap(({ frame }) => {
       const checkpoint = checkpointOf(frame);
-      return checkpoint && random.chance(0.5) ? { ...checkpoint, timeMs: readFrameHeader(frame).timeMs } : [];
+      return checkpoint && random.chance(0.5)
+        ? { ...checkpoint, timeMs: readFrameHeader(frame).timeMs }
+        : [];
     }),
   ]);
   // Simulated agents have no modules.
@@ -79,7 +82,13 @@ async function restore(run: Run, source: PastSource, toMs: number) {
   const { partitions, limits } = run.swarm;
   const logs = run.logs.map((): LogRecord[] => []);
   const blobs = new Map<string, Uint8Array>();
-  const ports = { source, code: new PastCode(source), partitions, limits, incarnation: INCARNATION };
+  const ports = {
+    source,
+    code: new PastCode(source),
+    partitions,
+    limits,
+    incarnation: INCARNATION,
+  };
   let cut: Cut | undefined;
   for await (const { head, body } of cutEntries({
     source,
@@ -119,7 +128,8 @@ function checkRestored(run: Run, { cut, logs, states }: Awaited<ReturnType<typeo
       // The sender can send exactly those messages again that the receiver lacks.
       const lacking = outbox.from(accepted + 1, Infinity);
       expect(lacking.length).toBe(outbox.newestN - accepted);
-      for (const { position } of lacking) expect(sequenceOf(position)).toBeGreaterThanOrEqual(logs[id]![0]!.sequence);
+      for (const { position } of lacking)
+        expect(sequenceOf(position)).toBeGreaterThanOrEqual(logs[id]![0]!.sequence);
     }
   }
 }
@@ -144,10 +154,18 @@ test("a restore to any time loses and repeats no message between partitions", as
         if (end.wallMs > toMs) seen.add("extended");
         if (end.frameNo < Math.min(wanted, lengths[id]!)) seen.add("shrunk");
         if (start.sha256 !== undefined) seen.add("from a checkpoint");
-        const later = run.logs[id]!.slice(restored.cut.partitions[id]!.checkpointFrameNo, end.frameNo);
+        const later = run.logs[id]!.slice(
+          restored.cut.partitions[id]!.checkpointFrameNo,
+          end.frameNo,
+        );
         if (later.some((frame) => checkpointOf(frame))) seen.add("past a checkpoint");
       }
     }
   }
-  expect([...seen].sort()).toEqual(["extended", "from a checkpoint", "past a checkpoint", "shrunk"]);
+  expect([...seen].sort()).toEqual([
+    "extended",
+    "from a checkpoint",
+    "past a checkpoint",
+    "shrunk",
+  ]);
 });

@@ -3,7 +3,6 @@ import type { Records, StoredRecord } from "../../src/storage/port.ts";
 
 export function recordsInMemory(): Records {
   const records = new Map<string, StoredRecord>();
-  const notUsed = (): Promise<never> => Promise.reject(new Error("not used"));
   return {
     get: async (key) => records.get(key),
     put: async (key, value, expected) => {
@@ -12,7 +11,12 @@ export function recordsInMemory(): Records {
       records.set(key, { key, value, revision: revision + 1 });
       return { kind: "written", revision: revision + 1 };
     },
-    delete: notUsed,
+    delete: async (key, expected) => {
+      const revision = records.get(key)?.revision ?? 0;
+      if (expected !== null && expected !== revision) return { kind: "conflict", revision };
+      records.delete(key);
+      return { kind: "written", revision };
+    },
     list: async (prefix) => [...records.values()].filter(({ key }) => key.startsWith(prefix)),
   };
 }

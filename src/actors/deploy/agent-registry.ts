@@ -34,7 +34,7 @@ export type { AgentRecord };
 
 const AGENT_PREFIX = "agents/";
 export const REVISION_PREFIX = "environments/";
-const NEWEST_ID_KEY = "newest-revision";
+export const NEWEST_ID_KEY = "newest-revision";
 const DEPLOYING_PREFIX = "deploying/";
 
 interface StoredAgent {

@@ -4,7 +4,13 @@
  */
 import { randomBytes } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";
-import { JsonRecord, type NodeIdentity, NODE_RECORD, type Storage } from "../../storage/index.ts";
+import {
+  JsonRecord,
+  type NodeIdentity,
+  NODE_RECORD,
+  RESTORING_RECORD,
+  type Storage,
+} from "../../storage/index.ts";
 import { sendNoOf } from "../message/message-id.ts";
 
 /**
@@ -20,6 +26,7 @@ const IDENTITY = new JsonRecord<Omit<NodeIdentity, "eventKey"> & Partial<NodeIde
 );
 
 export async function nodeIdentity(storage: Storage, partitions: number): Promise<NodeIdentity> {
+  if (await storage.records.get(RESTORING_RECORD)) throw new CaxtonError("RESTORE_UNFINISHED");
   const { value: identity, revision } = await IDENTITY.read(storage);
   const eventKey = randomBytes(EVENT_KEY_BYTES).toString("base64url");
   if (identity === undefined) {

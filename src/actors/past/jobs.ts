@@ -2,6 +2,7 @@
  * The work that runs on the inspector's thread. A job gets a `Past` and a request, and yields items. Requests and items are plain
  * data; a Buffer arrives as a Uint8Array.
  */
+import { latestCut } from "../restore/latest-cut.ts";
 import type { ActorSnapshot } from "./actor-past.ts";
 import type { Past } from "./past.ts";
 import { copyActor } from "./replacement/copy-actor.ts";
@@ -19,6 +20,7 @@ async function* snapshot(
 }
 
 export const JOBS = {
+  latestCut,
   snapshot,
   steps,
   contents,

@@ -144,7 +144,7 @@ export class PartitionCursor {
   }
 }
 
-function revisionsIn(frame: Buffer): number[] {
+export function revisionsIn(frame: Buffer): number[] {
   const ids: number[] = [];
   visitEntries(frame, readFrameHeader(frame), {
     ...IGNORED_ENTRIES,

@@ -52,12 +52,15 @@ export class ArchiveRestore {
   static async open(archive: Archive, wish: RestoreWish): Promise<ArchiveRestore> {
     const timelines: SpannedTimeline[] = [];
     for (const timeline of await archive.timelines()) {
-      const span = await archive.reader(timeline).span().catch((error: unknown) => {
-        // Another timeline may be damaged, or have another key.
-        const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
-        if (isMeant || !(error instanceof CaxtonError)) throw error;
-        return undefined;
-      });
+      const span = await archive
+        .reader(timeline)
+        .span()
+        .catch((error: unknown) => {
+          // Another timeline may be damaged, or have another key.
+          const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
+          if (isMeant || !(error instanceof CaxtonError)) throw error;
+          return undefined;
+        });
       timelines.push({ ...timeline, span });
     }
     return new ArchiveRestore(archive, timelines, wish);

@@ -23,7 +23,8 @@ export function chooseTimeline(
   wanted: { readonly timeline: string | undefined; readonly toMs: number | undefined },
 ): { readonly timeline: Timeline; readonly span: ArchiveSpan; readonly toMs: number } {
   const { toMs } = wanted;
-  let timeline = wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
+  let timeline =
+    wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
   // Up to its fork, a timeline has the past of its parent.
   while (toMs !== undefined && timeline.parent !== undefined && toMs <= timeline.parent.atMs) {
     const parent = timelines.find(({ id }) => id === timeline.parent!.timeline);
@@ -59,13 +60,19 @@ function findingsOf(timelines: readonly SpannedTimeline[]) {
 }
 
 function spanText({ span, parent }: SpannedTimeline): string {
-  const reach = span ? `reaches from ${isoTime(span.fromMs)} to ${isoTime(span.toMs)}` : "has no complete base";
-  return parent ? `${reach}, and was restored from ${parent.timeline} as of ${isoTime(parent.atMs)}` : reach;
+  const reach = span
+    ? `reaches from ${isoTime(span.fromMs)} to ${isoTime(span.toMs)}`
+    : "has no complete base";
+  return parent
+    ? `${reach}, and was restored from ${parent.timeline} as of ${isoTime(parent.atMs)}`
+    : reach;
 }
 
 function refusalOf({ fromMs, toMs: endMs, gaps }: ArchiveSpan, toMs: number): string | undefined {
   if (toMs < fromMs) return "before the start of the timeline";
   if (toMs > endMs) return "after the end of the timeline";
   const gap = gaps.find((each) => each.fromMs < toMs && toMs < each.toMs);
-  return gap && `in a gap: nothing was archived between ${isoTime(gap.fromMs)} and ${isoTime(gap.toMs)}`;
+  return (
+    gap && `in a gap: nothing was archived between ${isoTime(gap.fromMs)} and ${isoTime(gap.toMs)}`
+  );
 }

@@ -70,7 +70,10 @@ async function revisionsOfCut(
   { partitions }: Cut,
   ofAgents: readonly number[],
 ): Promise<RevisionRecord[]> {
-  const needed = new Set([...ofAgents, ...partitions.flatMap(({ end }) => end.dependencies.revisions)]);
+  const needed = new Set([
+    ...ofAgents,
+    ...partitions.flatMap(({ end }) => end.dependencies.revisions),
+  ]);
   const earlier = partitions.flatMap(({ earlierRevisions }) => [...earlierRevisions]);
   const revisions: RevisionRecord[] = [];
   for (const id of new Set([...needed, ...earlier])) {

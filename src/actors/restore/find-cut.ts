@@ -129,7 +129,11 @@ async function readPartition(
   };
 }
 
-async function cutAt(logs: readonly PartitionEnds[], chosen: readonly number[], { toMs, idleUntilMs }: CutRequest): Promise<Cut> {
+async function cutAt(
+  logs: readonly PartitionEnds[],
+  chosen: readonly number[],
+  { toMs, idleUntilMs }: CutRequest,
+): Promise<Cut> {
   let reachedMs = toMs;
   for (const [partition, { ends, damage }] of logs.entries()) {
     const lacking = ends.slice(chosen[partition]! + 1).map(({ wallMs }) => wallMs);

@@ -73,7 +73,8 @@ function fitAgent(
     (b.generation - a.generation || b.revision - a.revision) > 0 ? b : a,
   );
   const same = forms.find(
-    ({ generation = 0, revision }) => generation === newest.generation && revision === newest.revision,
+    ({ generation = 0, revision }) =>
+      generation === newest.generation && revision === newest.revision,
   );
   const record = same ?? (forms[0] && withVersionOf(newest, forms[0]));
   return record && withFlags(withStatus(record, shares), shares);
@@ -101,7 +102,10 @@ function withStatus(record: AgentRecord, shares: readonly LoggedAgent[]): AgentR
   return { ...record, status, reason: shares[0]!.suspended, isSuspendedByNode: false };
 }
 
-function withFlags({ flags: _, ...record }: AgentRecord, shares: readonly LoggedAgent[]): AgentRecord {
+function withFlags(
+  { flags: _, ...record }: AgentRecord,
+  shares: readonly LoggedAgent[],
+): AgentRecord {
   const [flags] = shares
     .flatMap((share) => share.flags ?? [])
     .sort((a, b) => b.generation - a.generation);

@@ -166,12 +166,6 @@ test("transfers the leadership, but not to a node that does not exist", async ()
   expect(refused.stderr).toContain("NODE_NOT_FOUND");
 });
 
-test("refuses a backup, because a node has only a part of the partitions", async () => {
-  const refused = await run("a", ["backup", "create", "cluster.caxton"]);
-  expect(refused.code).toBe(EXIT.conflict);
-  expect(refused.stderr).toContain("BACKUP_UNAVAILABLE");
-});
-
 test("names a node that does not answer, and moves its partitions evenly to the others", async () => {
   await cluster.kill("c");
   await expect

@@ -23,7 +23,11 @@ async function heldCluster() {
   const removed: unknown[] = [];
   const remove = (what: unknown) => Promise.resolve(void removed.push(what));
   const log = { trim: remove, usage: () => ({ fullShare: 0 }) };
-  const storage = { records: recordsInMemory(), log, blobs: { delete: remove } } as unknown as Storage;
+  const storage = {
+    records: recordsInMemory(),
+    log,
+    blobs: { delete: remove },
+  } as unknown as Storage;
   const [reader, other] = [nodeOn(storage), nodeOn(storage)];
   const hold = reader.cluster.hold();
   await hold.begun;

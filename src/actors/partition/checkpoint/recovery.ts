@@ -288,7 +288,8 @@ export class PartitionRecovery implements EntryVisitor {
 
   /** Records the checkpoint that a log entry references. The entry does not change the state. */
   checkpoint({ sha256 }: CheckpointFields): void {
-    this.checkpointSha256 = sha256;
+    // A restored log has entries for checkpoints that were not restored. The headers of their frames reference an older one.
+    if (this.checkpointFrameNo === this.lastFrameNo) this.checkpointSha256 = sha256;
   }
 
   upgrade(

@@ -1,9 +1,17 @@
 import { expect, test } from "vitest";
-import { chooseTimeline, type SpannedTimeline } from "../../../../src/actors/restore/choose-timeline.ts";
+import {
+  chooseTimeline,
+  type SpannedTimeline,
+} from "../../../../src/actors/restore/choose-timeline.ts";
 
 const server = { incarnation: 1, partitions: 1 };
 const gaps = [{ fromMs: 2000, toMs: 3000, partitions: [0] }];
-const original: SpannedTimeline = { ...server, id: "original", createdAtMs: 900, span: { fromMs: 1000, toMs: 6000, gaps } };
+const original: SpannedTimeline = {
+  ...server,
+  id: "original",
+  createdAtMs: 900,
+  span: { fromMs: 1000, toMs: 6000, gaps },
+};
 const drill: SpannedTimeline = {
   ...server,
   id: "drill",
@@ -34,12 +42,17 @@ test("never takes a drill by itself, although it is newer and the original has e
 
 test("follows a timeline to its parent up to the fork, and no further", () => {
   expect(chosen([original, drill], 4000, "drill")).toBe("original 4000");
-  expect(chosen([original, drill], 4001, "drill")).toMatch(/^RESTORE_TIME_UNAVAILABLE .*before the start/);
+  expect(chosen([original, drill], 4001, "drill")).toMatch(
+    /^RESTORE_TIME_UNAVAILABLE .*before the start/,
+  );
 });
 
 test.each([
   [999, "before the start"],
-  [2500, "in a gap: nothing was archived between 1970-01-01T00:00:02.000Z and 1970-01-01T00:00:03.000Z"],
+  [
+    2500,
+    "in a gap: nothing was archived between 1970-01-01T00:00:02.000Z and 1970-01-01T00:00:03.000Z",
+  ],
   [6001, "after the end"],
 ])("refuses the time %d, and names the span", (toMs, why) => {
   const refusal = chosen([original], toMs);

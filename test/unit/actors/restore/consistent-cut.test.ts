@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { consistentCut, type MessageNumbers } from "../../../../src/actors/restore/consistent-cut.ts";
+import {
+  consistentCut,
+  type MessageNumbers,
+} from "../../../../src/actors/restore/consistent-cut.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
 
 const PARTITIONS = [0, 1, 2];
@@ -8,7 +11,9 @@ type Log = { sent: number[]; accepted: number[]; acknowledged: number[] }[];
 
 /** Runs partitions that send, accept and acknowledge at random. Then each log loses a part of its start and of its end. */
 function randomLogs(random: SeededRandom): Log[] {
-  const logs: Log[] = PARTITIONS.map(() => [{ sent: [0, 0, 0], accepted: [0, 0, 0], acknowledged: [0, 0, 0] }]);
+  const logs: Log[] = PARTITIONS.map(() => [
+    { sent: [0, 0, 0], accepted: [0, 0, 0], acknowledged: [0, 0, 0] },
+  ]);
   for (let step = 0; step < 24; step++) {
     const own = random.below(3);
     const next = structuredClone(logs[own]!.at(-1)!);
@@ -39,7 +44,10 @@ test("chooses the earliest consistent cut that has all it can have of the wanted
     const logs = randomLogs(random);
     const wanted = logs.map(({ length }) => random.below(Math.max(1, length)));
     const all = logs
-      .reduce<number[][]>((cuts, log) => cuts.flatMap((cut) => log.map((_, end) => [...cut, end])), [[]])
+      .reduce<number[][]>(
+        (cuts, log) => cuts.flatMap((cut) => log.map((_, end) => [...cut, end])),
+        [[]],
+      )
       .filter((cut) => isConsistent(cut.map((end, partition) => logs[partition]![end]!)));
     const reachable = wanted.map((end, p) => Math.min(end, Math.max(...all.map((cut) => cut[p]!))));
     const enough = all.filter((cut) => cut.every((end, p) => end >= reachable[p]!));

@@ -8,8 +8,20 @@ import { decodeJson, encodeJson } from "../../../../src/storage/index.ts";
 
 function record(revision: number, others: Partial<AgentRecord> = {}): AgentRecord {
   return {
-    ...{ namespace: "default", name: "cart", revision, generation: revision * 10, resetMemory: false },
-    ...{ deployedAtMs: revision, status: "running", reason: undefined, language: "typescript", moduleBytes: 1 },
+    ...{
+      namespace: "default",
+      name: "cart",
+      revision,
+      generation: revision * 10,
+      resetMemory: false,
+    },
+    ...{
+      deployedAtMs: revision,
+      status: "running",
+      reason: undefined,
+      language: "typescript",
+      moduleBytes: 1,
+    },
     ...others,
   };
 }
@@ -21,12 +33,16 @@ function share(revision: number): LoggedAgent {
 function partitionsWith(shares: (LoggedAgent | undefined)[], namespaceGeneration = 0) {
   return shares.map((each) => {
     const agents = new Map(each && [["default/cart", each]]);
-    return { end: { frameNo: 7, dependencies: { agents, namespaceGeneration } } as unknown as PossibleEnd };
+    return {
+      end: { frameNo: 7, dependencies: { agents, namespaceGeneration } } as unknown as PossibleEnd,
+    };
   });
 }
 
 function fitted(shares: (LoggedAgent | undefined)[], ...forms: (AgentRecord | undefined)[]) {
-  const listings = forms.map((form) => new Map(form && [["agents/default/cart", writeAgent(form)]]));
+  const listings = forms.map(
+    (form) => new Map(form && [["agents/default/cart", writeAgent(form)]]),
+  );
   return fitRecords(partitionsWith(shares), listings).agents[0];
 }
 
@@ -36,7 +52,9 @@ test("leaves a node nothing to do about changes from after the cut", () => {
   for (const forms of [[later, record(1)], [later], [record(1, { status: "suspended", flags })]]) {
     const found = fitted([share(1), share(1)], ...forms)!;
     expect(found).toMatchObject({ revision: 1, resetMemory: false });
-    expect(missingEntries(found, "default/cart", share(1) as unknown as AgentShareInfo)).toEqual([]);
+    expect(missingEntries(found, "default/cart", share(1) as unknown as AgentShareInfo)).toEqual(
+      [],
+    );
   }
 });
 
