@@ -46,7 +46,8 @@ const SEGMENT_BYTES_MIN = 2 * 1024 * 1024;
 /** Minimum number of segments: one in use, one being prepared and one as the reserve. */
 const SEGMENTS_MIN = 3;
 /** Names of files that an interrupted creation of the directory may have left. */
-const CREATED_BEFORE_FORMAT = /^(lock\.db|records\.db(-wal|-shm)?|log(\.tmp)?|blobs|FORMAT\.tmp)$/;
+const CREATED_BEFORE_FORMAT =
+  /^(RESTORING|lock\.db|records\.db(-wal|-shm)?|log(\.tmp)?|blobs|FORMAT\.tmp)$/;
 
 interface Settings {
   readonly files: FileSystem;

@@ -52,7 +52,9 @@ export async function beginRestore(directory: string): Promise<() => Promise<voi
 
 function namesIn(directory: string): string[] {
   try {
-    return existsSync(directory) ? readdirSync(directory) : [];
+    return (existsSync(directory) ? readdirSync(directory) : []).filter(
+      (name) => name !== "lost+found",
+    );
   } catch (error) {
     throw directoryError(directory, error);
   }
