@@ -45,6 +45,9 @@ function heading(step: HistoryStep, firstTurn: number): string {
     exactTimeText(step.atMs),
     `version ${step.version.slice(0, 12)}`,
     ...(step.fuel === 0 ? [] : [`fuel ${step.fuel}`]),
+    ...(step.handler === "" || step.handler === step.input?.id
+      ? []
+      : [`for message ${step.handler}`]),
     ...(step.open ? ["then waits"] : []),
   ];
   return `${bold(step.code === "" ? name : styled("red", name))}  ${facts.join("  ")}`;
@@ -54,8 +57,11 @@ function inputLines(input: Message, { response, timer }: HistoryStep, isWide: bo
   if (response !== undefined) return httpLines(response, isWide);
   if (timer !== "") return entry("input", `timer ${timer}`, bodyLines(input.content));
   const { performative, sender, id, conversationId } = input;
-  const from = sender === "" ? performative : `${performative} from ${sender}`;
-  const facts = [from, id && `id ${id}`, conversationId && `conversation ${conversationId}`];
+  // Failures and cancellations of the node have the actor itself as their sender.
+  const isOwn = id === "" && sender === input.receiver;
+  const from = isOwn ? performative : `${performative} from ${sender}`;
+  const code = input.headers["caxton-error-code"] ?? "";
+  const facts = [from, code, id && `id ${id}`, conversationId && `conversation ${conversationId}`];
   const title = facts.filter((fact) => fact !== "").join(", ");
   return entry("input", title, [
     ...(isWide ? headerLines(input) : []),

@@ -44,11 +44,13 @@ async function printHistory(
   try {
     for await (const { step, progress, end } of answers) {
       if (progress !== undefined) showProgress(`read up to turn ${progress.done}`);
-      else if (!printer.isTable) printer.event(String(step?.turn ?? ""), step ?? end);
-      else if (step !== undefined) blocks.add(step);
+      else if (printer.isForPrograms) printer.event("", step ?? end);
+      else if (step !== undefined && printer.isTable) blocks.add(step);
+      else if (step !== undefined) printer.event(String(step.turn), step);
       else if (end !== undefined) {
         blocks.flush();
-        if (blocks.isEmpty) note(failed ? "Nothing has failed." : "There are no turns.");
+        if (printer.isTable && blocks.isEmpty)
+          note(failed ? "Nothing has failed." : "There are no turns.");
         const side = since === undefined ? "earlier" : "later";
         if (end.limited) note(`There are ${side} steps: use --limit, --since or --to.`);
         note(reachText(end.reach!));
@@ -72,7 +74,9 @@ class StepBlocks {
   add(step: HistoryStep): void {
     const last = this.#steps.at(-1);
     if (last === undefined || this.#printer.isWide || !continues(last, step)) this.flush();
-    this.#steps.push(step);
+    this.#steps.push(
+      repeats(last, step) ? { ...step, input: undefined, code: "", reason: "" } : step,
+    );
   }
 
   flush(): void {
@@ -83,6 +87,16 @@ class StepBlocks {
     this.#printer.drawn(this.isEmpty ? lines : ["", ...lines]);
     this.isEmpty = false;
   }
+}
+
+/** Whether a dead letter would only repeat the input and the error of the attempt before it. */
+function repeats(last: HistoryStep | undefined, step: HistoryStep): boolean {
+  if (last?.kind !== "HISTORY_STEP_KIND_FAILED") return false;
+  return (
+    step.kind === "HISTORY_STEP_KIND_DEAD_LETTER" &&
+    step.handler === last.handler &&
+    step.reason === last.reason
+  );
 }
 
 function continues(last: HistoryStep, { kind, response }: HistoryStep): boolean {

@@ -48,8 +48,7 @@ async function replay(
 }
 
 function printValue(printer: Printer, { step, value }: ReplayValue): void {
-  const { kind, turn, atMs, version, input } = step!;
-  const messageId = input?.id ?? "";
+  const { kind, turn, atMs, version, handler: messageId } = step!;
   const cells = [stepName(step!), exactTimeText(atMs), ...(printer.isWide ? [messageId] : [])];
   const answer = { kind, turn, atMs, version, messageId, ...plainValue(value!) };
   printer.event([...cells, valueText(value!)].join("  "), answer);

@@ -173,7 +173,7 @@ describe("actor history", () => {
     await deploy("other");
     const address = "default/other/x";
     for (const each of ["add 1", "throw", "add 2", "late"])
-      await client.ask(address, each).catch(() => "");
+      await client.ask(address, each, { id: each.replace(" ", "-") }).catch(() => "");
     const { agent } = await deploy("other", "cart.items.push(1);");
     await client.ask(address, "add 3");
     await client.actors.resetActor({ address });
@@ -186,7 +186,11 @@ describe("actor history", () => {
       input: { content: "throw" },
       logs: [{ text: "about to fail" }],
     });
-    expect(failures.at(-1)!.reason).toContain("index.ts");
+    expect(failures.at(-1)).toMatchObject({
+      reason: expect.stringContaining("index.ts"),
+      handler: "late",
+      response: { url: `${url}/chat`, status: 200 },
+    });
     expect((await lines("actor", "history", address, "--limit", "3")).slice(0, -1)).toMatchObject([
       { kind: "upgrade", version: agent!.version },
       { kind: "turn", input: { content: "add 3" } },

@@ -41,6 +41,8 @@ export interface StepView {
   readonly input?: Message | undefined;
   /** Replaces the content of an input that is an HTTP response. */
   readonly response?: HttpView | undefined;
+  /** Id of the message that began the handler. */
+  readonly handler?: string | undefined;
   /** Id of the timer, if the input is one. */
   readonly timer?: string | undefined;
   readonly effects: readonly EffectView[];

@@ -44,6 +44,7 @@ export function encodeStep(step: StepView): HistoryStep {
     response: step.response,
     control,
     timer,
+    handler: step.handler ?? "",
     replayFailure,
   };
 }

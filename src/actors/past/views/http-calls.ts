@@ -44,8 +44,13 @@ export class HttpCalls {
     return { ...parsed, ...call, ...body, status: 0 };
   }
 
+  /** Called when a turn has consumed the answer to an ask. A failed attempt leaves it for the next one. */
+  answered(ask: number): void {
+    this.#asks.delete(ask);
+  }
+
   response(ask: number, message: Uint8Array): HttpView {
-    const { body, ...call } = take(this.#asks, ask) ?? { ...UNKNOWN_CALL, body: undefined };
+    const { body, ...call } = this.#asks.get(ask) ?? { ...UNKNOWN_CALL, body: undefined };
     const { firstLine, own, ...parsed } = split(message);
     const [rest, bodyUrl] = [own.get(REST_HEADER), own.get(BODY_HEADER)];
     if (rest !== undefined) this.#rests.set(rest, call);

@@ -17,8 +17,13 @@ import {
   HANDLER_REFUSED,
   sentMessageAt,
 } from "../../message/effects.ts";
-import { FLAG_CANCEL, FLAG_TIMER } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION, decodeMessage, envelopeFlags } from "../../message/envelope.ts";
+import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
+import {
+  AT_CORRELATION,
+  decodeMessage,
+  envelopeFlags,
+  envelopeParts,
+} from "../../message/envelope.ts";
 import {
   HTTP_CONTENT_TYPE,
   RESERVED_NAMESPACE,
@@ -44,6 +49,7 @@ export class StepViews {
   readonly #past: Past;
   readonly #copy: ActorPast;
   readonly #calls = new HttpCalls();
+  #exhausted = 0;
 
   constructor(past: Past, copy: ActorPast) {
     this.#past = past;
@@ -61,8 +67,14 @@ export class StepViews {
 
   /** Runs the present step again, and describes all of it. */
   async replayed(): Promise<StepView> {
-    const { kind } = this.#copy.step!;
+    const step = this.#copy.step!;
+    const { kind } = step;
     if (kind !== "turn" && kind !== "failed") return this.logged();
+    if (kind === "failed" && step.failure.code === "FUEL_EXHAUSTED" && this.#exhausted++ > 0) {
+      const replayFailure =
+        "Of the attempts without fuel, only the first runs again, because they take long.";
+      return { ...this.logged(), replayFailure };
+    }
     let rerun: Rerun;
     try {
       rerun = await this.#copy.rerun();
@@ -91,20 +103,25 @@ export class StepViews {
     const view = { turn, atMs, version, effects: [], logs: [], fuel: 0, open: false };
     switch (step.kind) {
       case "turn": {
-        const input = this.#input(step.message);
+        const input = this.#input(step);
+        if (isAnswer(step.message)) this.#calls.answered(Number(numberOf(step.message)));
         const bytes = rerun?.effects ?? step.effects;
         const failure = handlerFailure(bytes);
         // Source maps are loaded only for code that has run.
         if (failure && rerun)
           failure.reason = this.#past.executor.mapTrace(actor!.revision, failure.reason);
         const effects = offsetsIn(bytes).flatMap((at) => this.#effect(bytes, at) ?? []);
-        return { ...view, kind: "turn", ...input, effects, failure, open: step.fields.open };
+        return { ...view, ...input, kind: "turn", effects, failure, open: step.fields.open };
       }
       case "failed":
       case "dead-letter": {
         const { code, reason, attempts } = step.failure;
-        const input = decodeMessage(step.message, 0);
-        return { ...view, kind: step.kind, input, failure: { code, reason, attempts } };
+        return {
+          ...view,
+          ...this.#input(step),
+          kind: step.kind,
+          failure: { code, reason, attempts },
+        };
       }
       case "upgrade":
         if (step.fields.isReplacement !== true) return { ...view, kind: "upgrade" };
@@ -117,9 +134,20 @@ export class StepViews {
     }
   }
 
-  #input(envelope: Buffer): Pick<StepView, "input" | "response" | "timer"> {
+  #input({
+    message,
+    root,
+  }: {
+    readonly message: Buffer;
+    readonly root: Buffer;
+  }): Pick<StepView, "input" | "response" | "timer" | "handler"> {
+    const { id, sender } = envelopeParts(root, 0);
+    return { ...this.#message(message), handler: root.toString("utf8", id, sender) };
+  }
+
+  #message(envelope: Buffer): Pick<StepView, "input" | "response" | "timer"> {
     const input = decodeMessage(envelope, 0);
-    const number = envelope.readBigUInt64LE(AT_CORRELATION);
+    const number = numberOf(envelope);
     const flags = envelopeFlags(envelope, 0);
     if ((flags & FLAG_TIMER) !== 0) return { input, timer: String(number) };
     if ((flags & FLAG_CANCEL) !== 0) return { input: { ...input, performative: "cancel" } };
@@ -155,6 +183,15 @@ export class StepViews {
 export function hasFailed(step: LoggedStep): boolean {
   if (step.kind === "turn") return handlerFailure(step.effects) !== undefined;
   return step.kind === "control" ? controlFailure(step.control) !== undefined : "failure" in step;
+}
+
+/** Returns the number of the ask or the timer that a message belongs to. */
+function numberOf(envelope: Buffer): bigint {
+  return envelope.readBigUInt64LE(AT_CORRELATION);
+}
+
+function isAnswer(envelope: Buffer): boolean {
+  return (envelopeFlags(envelope, 0) & (FLAG_REPLY | FLAG_FAILURE)) !== 0;
 }
 
 function offsetsIn(effects: Buffer): number[] {

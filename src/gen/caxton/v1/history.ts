@@ -146,6 +146,8 @@ export interface HistoryStep {
   replayFailure: string;
   /** Id of the timer, if the input is one. */
   timer: string;
+  /** Id of the message that began the handler. */
+  handler: string;
 }
 
 export interface HistoryEffect {
@@ -543,6 +545,7 @@ function createBaseHistoryStep(): HistoryStep {
     control: "",
     replayFailure: "",
     timer: "",
+    handler: "",
   };
 }
 
@@ -595,6 +598,9 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     }
     if (message.timer !== "") {
       writer.uint32(130).string(message.timer);
+    }
+    if (message.handler !== "") {
+      writer.uint32(138).string(message.handler);
     }
     return writer;
   },
@@ -740,6 +746,14 @@ export const HistoryStep: MessageFns<HistoryStep> = {
             message.timer = reader.string();
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.handler = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -777,6 +791,7 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     message.control = object.control ?? "";
     message.replayFailure = object.replayFailure ?? "";
     message.timer = object.timer ?? "";
+    message.handler = object.handler ?? "";
     return message;
   },
 };
