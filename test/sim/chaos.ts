@@ -46,6 +46,7 @@ export class Chaos {
   start(): void {
     this.scheduleFault();
     this.scheduleRelease();
+    this.scheduleDeletion();
     this.scheduleDeclaration();
     this.scheduleRevert();
   }
@@ -67,6 +68,16 @@ export class Chaos {
       if (this.hasEnded) return;
       operator.release();
       this.scheduleRelease();
+    });
+  }
+
+  private scheduleDeletion(): void {
+    const { swarm, timeline, operator } = this.ports;
+    if (!swarm.hasDeletions) return;
+    timeline.after(swarm.loadMs / 30, () => {
+      if (this.hasEnded) return;
+      operator.erase();
+      this.scheduleDeletion();
     });
   }
 

@@ -168,7 +168,9 @@ export class Checks {
   }
 
   private checkEnded(token: string): void {
-    const isDead = this.shadows.some(({ deadLettered }) => deadLettered.has(token));
+    const isDead = this.shadows.some(
+      ({ deadLettered, removed }) => deadLettered.has(token) || removed.has(token),
+    );
     promise(
       isDead || this.ledger.handled.has(token),
       () => `${token} was neither handled nor is it a dead letter`,

@@ -280,7 +280,9 @@ export class Clients {
   private told(request: Request, duplicate: boolean, outcome: string): void {
     const { coverage } = this.ports;
     if (duplicate) coverage.hit("client told duplicate");
-    const isFinal = !this.ports.isRetried(request.token);
+    const isDeleted = outcome.startsWith("failure ACTOR_DELETED");
+    if (isDeleted) coverage.hit("client told that the actor was deleted");
+    const isFinal = !this.ports.isRetried(request.token) && !isDeleted;
     if (isFinal && this.isInWindow(request) && request.outcome !== undefined) {
       promise(
         duplicate && outcome === request.outcome,

@@ -148,6 +148,8 @@ export const EXPECTED = [
   "actor held",
   "actor released",
   "actor reset",
+  "actor deleted",
+  "client told that the actor was deleted",
   "actor reverted",
   "actor forked",
   "revert or fork refused",

@@ -121,6 +121,8 @@ export class Ledger {
   private readonly runsSinceMs = new Set<number>();
   readonly drifted = new Set<string>();
   private readonly removed = new Set<string>();
+  /** Actors that were deleted. Their successors number their messages from the start, but the ids of clients stay known. */
+  private readonly deleted = new Set<string>();
   hash = 0;
   /**
    * True while the ledger is rebuilt after the log end was lost. During this time, an accepted message may be missing
@@ -393,11 +395,7 @@ export class Ledger {
     actor.nowMs = note.nowMs;
     if (note.drifts) this.drifted.add(address);
     if (note.place === undefined || this.ports.isEphemeral(note.sender)) return;
-    if (
-      before !== undefined ||
-      this.ports.isOutOfOrder(token) ||
-      this.removed.has(agentOf(note.sender))
-    )
+    if (before !== undefined || this.ports.isOutOfOrder(token) || this.hasStartedOver(note.sender))
       return;
     const place = actor.places.get(note.sender) ?? -1;
     promise(note.place > place, () => `${where}: ${token} of ${note.sender} came after ${place}`);
@@ -415,7 +413,11 @@ export class Ledger {
     if (this.retries > 0 && this.opened.has(token)) return true;
     if (this.repeated.has(token)) return true;
     if (this.books.some(({ replacements }) => replacements.mayRecur(token))) return true;
-    return this.repeated.has(rootOf(token)) && this.removed.has(agentOf(sender));
+    return this.repeated.has(rootOf(token)) && this.hasStartedOver(sender);
+  }
+
+  private hasStartedOver(actor: string): boolean {
+    return this.removed.has(agentOf(actor)) || this.deleted.has(actor);
   }
 
   private send(partition: number, book: Book, envelope: Buffer, unnumbered: boolean): void {
@@ -450,6 +452,10 @@ export class Ledger {
         for (const address of actors.keys()) {
           if (agentOf(address) === control.agent) actors.delete(address);
         }
+        return;
+      case "delete":
+        if (actors.delete(control.actor)) coverage.hit("actor deleted");
+        this.deleted.add(control.actor);
         return;
       case "reset":
         coverage.hit("actor reset");

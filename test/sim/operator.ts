@@ -1,7 +1,8 @@
 /**
- * Simulated operators. They suspend, quarantine, reset, deploy, roll out, roll back, pin, set flags, remove and retry at
+ * Simulated operators. They suspend, quarantine, reset, delete, deploy, roll out, roll back, pin, set flags, remove and retry at
  * random, and repair everything at the end.
  */
+import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
@@ -126,6 +127,23 @@ export class Operator {
       isSkipped,
     } as const;
     for (let times = random.chance(0.3) ? 2 : 1; times > 0; times--) this.do(partition, run);
+  }
+
+  /** Deletes actors, most often busy ones. Some deletions arrive twice. */
+  erase(): void {
+    const { random, swarm } = this.ports;
+    const partition = random.below(swarm.partitions);
+    const state = this.ports.at(partition)?.processor(partition)?.state;
+    if (state === undefined || state.clusterVersion < HISTORY_CLUSTER_VERSION) return;
+    const actors = [...state.actors];
+    const busy = actors.filter(({ phase, handlers }) => phase.kind !== "idle" || handlers.size > 0);
+    for (const among of [busy, actors].filter(({ length }) => length > 0)) {
+      const control = { kind: "delete", actor: pick(random, among).address } as const;
+      for (let times = random.chance(0.2) ? 2 : 1; times > 0; times--) this.do(partition, control);
+    }
+    const node = this.ports.at(partition);
+    const name = String(random.below(2));
+    node?.attempt(node.query({ kind: "renew", partition, name, replacesPacks: true }));
   }
 
   private handle(partition: number, actor: string): void {

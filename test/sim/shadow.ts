@@ -21,6 +21,8 @@ export class Shadow {
   frames = 0;
   /** All messages that ever became dead letters, by token. */
   readonly deadLettered = new Map<string, DeadLettered>();
+  /** Tokens of the messages that were in the mailbox of an actor when it was removed. */
+  readonly removed = new Set<string>();
   private readonly recovery: PartitionRecovery;
 
   constructor(
@@ -38,6 +40,14 @@ export class Shadow {
       const { bytes, offset, crashMarkers } = message;
       this.deadLettered.set(tokenOf(bytes, offset), { code: rest[2], crashMarkers });
       deadLetter(message, ...rest);
+    };
+    if (!swarm.hasDeletions) return;
+    const removeActor = state.removeActor.bind(state);
+    state.removeActor = (actor) => {
+      const left = removeActor(actor);
+      for (const { bytes, offset } of left.filter(isLetter))
+        this.removed.add(tokenOf(bytes, offset));
+      return left;
     };
   }
 

@@ -77,6 +77,8 @@ export interface Swarm {
   readonly hasNamespaces: boolean;
   /** True if agents and declared namespaces have quotas. */
   readonly hasQuotas: boolean;
+  /** True if operators delete actors, and have partitions renew their checkpoints. */
+  readonly hasDeletions: boolean;
   /** True if an operator reverts and forks actors. */
   readonly hasReverts: boolean;
   readonly appendMs: number;
@@ -138,6 +140,7 @@ export function drawSwarm(seed: number): Swarm {
     hasNamespaces: Math.floor(seed / 10) % 10 === 2,
     hasQuotas: [5, 8].includes(Math.floor(seed / 5) % 20),
     hasReverts: (seed + 6) % 100 < 10,
+    hasDeletions: Math.floor(seed / 100) % 10 === 9,
     appendMs: pick(random, [0.2, 1, 5, 30]),
     limits: {
       messageBytesMax: 4096,
