@@ -16,7 +16,11 @@ const CIPHER = "aes-256-gcm";
 const TAG_BYTES = 16;
 /** Size of the first read of an object. Most heads fit, and so do small objects as a whole. */
 const FIRST_READ_BYTES = 8192;
-const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 65_536 };
+/** A table that fits the processor's first cache saves a fifth of the time. Logs repeat themselves at short distances. */
+const COMPRESSION = {
+  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_hashLog]: 11 },
+  chunkSize: 65_536,
+};
 
 export interface OpenObject<Head> {
   readonly name: string;

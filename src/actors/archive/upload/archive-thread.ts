@@ -35,13 +35,13 @@ export class ArchiveThread {
   async call<M extends keyof ArchiveWriter>(
     method: M,
     args: Parameters<ArchiveWriter[M]>,
-    transfer: readonly ArrayBufferLike[] = [],
+    transfer: readonly ArrayBuffer[] = [],
   ): Promise<Awaited<ReturnType<ArchiveWriter[M]>>> {
     if (this.#isStopped) throw new CaxtonError("NOT_READY", "The node is stopping.");
     const no = ++this.#lastNo;
     const answer = Promise.withResolvers<unknown>();
     this.#worker ??= this.#start();
-    this.#worker.postMessage({ no, method, args } satisfies WriterCall, transfer as ArrayBuffer[]);
+    this.#worker.postMessage({ no, method, args } satisfies WriterCall, [...transfer]);
     this.#open.set(no, answer);
     return (await answer.promise) as Awaited<ReturnType<ArchiveWriter[M]>>;
   }

@@ -105,7 +105,7 @@ export class Archiver implements ArchiveOperations {
       this.#recentOf(partition).add(frameNo, frame);
     }
     const bytes = this.#recentBytes;
-    if (bytes > RECENT_BYTES_MAX) for (const each of this.#recent.values()) each.take();
+    if (bytes > RECENT_BYTES_MAX) for (const each of this.#recent.values()) each.clear();
     else if (bytes > EARLY_BYTES && !this.#failing.has("log")) this.#beginRound();
   }
 

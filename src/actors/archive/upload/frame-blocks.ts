@@ -5,9 +5,29 @@ import type { FrameRun } from "../layout.ts";
 /** Most tracks have little to upload, so the first block is small. */
 const FIRST_BLOCK_BYTES = 32 * 1024;
 const BLOCK_BYTES = 512 * 1024;
+const SPARE_BLOCKS_MAX = 64;
+
+/**
+ * Memory of uploaded blocks, which is shared with the archive's thread. New memory for each block would cost as much as the
+ * compression, in page faults and garbage collections.
+ */
+const spare: SharedArrayBuffer[] = [];
+
+function memoryFor(needed: number, isFirst: boolean): Buffer {
+  if (needed > BLOCK_BYTES) return Buffer.allocUnsafeSlow(needed);
+  if (isFirst && needed <= FIRST_BLOCK_BYTES) return Buffer.allocUnsafeSlow(FIRST_BLOCK_BYTES);
+  return Buffer.from(spare.pop() ?? new SharedArrayBuffer(BLOCK_BYTES));
+}
+
+/** Called with blocks that no thread reads any more. */
+export function recycleBlocks(blocks: readonly FrameBlock[]): void {
+  for (const { buffer } of blocks.map(({ bytes }) => bytes)) {
+    if (buffer instanceof SharedArrayBuffer && spare.length < SPARE_BLOCKS_MAX) spare.push(buffer);
+  }
+}
 
 export interface FrameBlock extends FrameRun {
-  /** Has a buffer of its own, which can be transferred. */
+  /** Has a buffer of its own, which is shared or can be transferred. */
   readonly bytes: Buffer;
   readonly lastFrame: Buffer;
 }
@@ -36,12 +56,11 @@ export class FrameBlocks {
 
   /** Forgets the earlier frames if this one does not follow them. */
   add(sequence: number, frame: Uint8Array): void {
-    if (this.#blocks.at(-1)?.last !== sequence - 1) this.take();
+    if (this.#blocks.at(-1)?.last !== sequence - 1) this.clear();
     const needed = 4 + frame.length;
     let block = this.#blocks.at(-1);
     if (block === undefined || block.length + needed > block.memory.length) {
-      const size = Math.max(needed, block === undefined ? FIRST_BLOCK_BYTES : BLOCK_BYTES);
-      const memory = Buffer.allocUnsafeSlow(size);
+      const memory = memoryFor(needed, block === undefined);
       this.#blocks.push((block = { memory, first: sequence, last: 0, lastAt: 0, length: 0 }));
     }
     block.lastAt = block.memory.writeUInt32LE(frame.length, block.length);
@@ -49,6 +68,10 @@ export class FrameBlocks {
     block.last = sequence;
     block.length += needed;
     this.bytes += needed;
+  }
+
+  clear(): void {
+    recycleBlocks(this.take());
   }
 
   /** Removes all blocks and returns them. */

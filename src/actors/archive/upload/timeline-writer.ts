@@ -18,7 +18,7 @@ import {
   type Timeline,
 } from "../layout.ts";
 import type { ArchiveThread } from "./archive-thread.ts";
-import { type FrameBlock, FrameBlocks } from "./frame-blocks.ts";
+import { type FrameBlock, FrameBlocks, recycleBlocks } from "./frame-blocks.ts";
 
 const BASE_PART_BYTES = 8 * 1024 * 1024;
 /** With two marks, a reader that lists during a replacement still finds one. */
@@ -108,11 +108,13 @@ export class TimelineWriter {
   #writeFrames(name: string, blocks: readonly FrameBlock[], ends: BatchHead["ends"]) {
     const runs = blocks.map(({ track, first, last }) => ({ track, first, last }));
     const contents = blocks.map(({ bytes }) => bytes);
-    return this.#write(name, { runs, ends } satisfies BatchHead, contents);
+    return this.#write(name, { runs, ends } satisfies BatchHead, contents).finally(() =>
+      recycleBlocks(blocks),
+    );
   }
 
   async #write(name: string, head: unknown, blocks: readonly Buffer[] = []): Promise<void> {
-    const buffers = blocks.map(({ buffer }) => buffer);
+    const buffers = blocks.flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []));
     const path = `${this.timeline.id}/${name}`;
     this.#count(await this.#ports.thread.call("write", [path, head, blocks], buffers));
   }
