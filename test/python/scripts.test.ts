@@ -5,7 +5,7 @@ import { actorAfter } from "./guest.ts";
 
 const FILES = {
   "agent.py": `
-import asyncio, collections, dataclasses, datetime, decimal, enum, typing
+import asyncio, collections, dataclasses, datetime, decimal, enum, logging, typing
 import other, state
 from state import prices
 class Plan(enum.Enum): PRO = 1
@@ -100,6 +100,10 @@ test("values that JSON lacks stay readable, and long ones are cut", async () => 
       { $function: "loop" },
       { $promise: "pending" },
       { $error: "KeyError", args: [1] },
+    ],
+    "logging.getLogger('shop'), asyncio.get_running_loop()": [
+      { $class: "Logger", value: expect.stringContaining("shop") },
+      { $class: expect.any(String) },
     ],
     "(a := [], a.append({'a': a}))[0]": [{ a: { $cycle: 2 } }],
     '"\\ud800\\n😀"': "\ud800\n😀",

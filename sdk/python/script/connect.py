@@ -45,6 +45,8 @@ def _list() -> list[tuple[str, str, bool]]:
         value = variable.get()
         is_code = issubclass(type(value), (type, FunctionType)) or type(value).__module__ in ("typing", "types", "functools")
         is_code &= type(value) is not SimpleNamespace
+        # pydantic gives each model this attribute.
+        is_code |= variable.name.endswith(".model_config")
         is_declaration = value is variable.initial and (is_code or variable.origin is not None)
         if value is not initial.ABSENT and not is_declaration and variable not in initial.parked:
             is_of_package = not (initial.is_own(type(value)) or initial.is_standard(type(value).__module__))

@@ -1,7 +1,7 @@
 """Writes a value as JSON for people. docs/debugging.md lists the forms, and sdk/agent/runtime/script writes the same ones."""
 
 import json
-from asyncio import Future
+from asyncio import AbstractEventLoop, Future
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable
 from enum import Enum
@@ -15,7 +15,7 @@ _SAFE_INTEGER_MAX = 2**53 - 1
 # Python refuses to write integers of more than 4,300 decimal digits.
 _DECIMAL_BITS_MAX = 14_000
 # Modules whose objects are best known by their text.
-_TEXTUAL = ("datetime", "decimal", "fractions", "ipaddress", "pathlib", "re", "uuid", "zoneinfo")
+_TEXTUAL = ("datetime", "decimal", "fractions", "ipaddress", "logging", "pathlib", "re", "uuid", "zoneinfo")
 
 Member = tuple[str, Any]
 
@@ -96,7 +96,7 @@ class ValueText:
             members += [("id", value.id), ("sender", value.sender), ("text", value.text)]
         elif issubclass(cls, BaseException):
             members = [("$error", cls.__name__), ("args", value.args), *_attributes_of(value)]
-        else:
+        elif AbstractEventLoop not in cls.__mro__:
             members += _attributes_of(value)
         return self._members(members, len(members))
 
