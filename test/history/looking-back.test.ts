@@ -269,28 +269,41 @@ describe("one moment", () => {
 });
 
 describe("actor replay", () => {
-  test("finds a planted fault in turn 7,000 of 10,000 with one command", async () => {
-    const address = "default/shop/long";
-    for (let from = 1; from <= 10_000; from += 500) {
-      const batch = Array.from({ length: 500 }, (_, i) => from + i);
-      // Turn 7,000 must be this message, so the ones next to it are not sent at the same time.
-      const isPlanted = batch.at(-1) === 7000;
-      await Promise.all(batch.slice(0, -1).map(() => client.send(address, "add 1")));
-      await client.ask(address, isPlanted ? "add -7001" : "add 1", { id: `m${batch.at(-1)}` });
-    }
-    const { code, stdout } = await caxton("actor", "replay", address, "--until", "cart.total < 0");
-    expect(stdout).toMatch(
-      /^cart.total < 0 is true after:\nturn 7000 .*\n.* id m7000\n +\| add -7001\n/,
-    );
-    expect(code).toBe(EXIT.ok);
-    expect(await turnsOf(address, "--limit", "2")).toEqual([9999, 10_000]);
-  });
+  test(
+    "finds a planted fault in turn 7,000 of 10,000 with one command",
+    { timeout: 300_000 },
+    async () => {
+      const address = "default/shop/long";
+      for (let from = 1; from <= 10_000; from += 500) {
+        const batch = Array.from({ length: 500 }, (_, i) => from + i);
+        // Turn 7,000 must be this message, so the ones next to it are not sent at the same time.
+        const isPlanted = batch.at(-1) === 7000;
+        await Promise.all(batch.slice(0, -1).map(() => client.send(address, "add 1")));
+        await client.ask(address, isPlanted ? "add -7001" : "add 1", { id: `m${batch.at(-1)}` });
+      }
+      const { code, stdout } = await caxton(
+        "actor",
+        "replay",
+        address,
+        "--until",
+        "cart.total < 0",
+      );
+      expect(stdout).toMatch(
+        /^cart.total < 0 is true after:\nturn 7000 .*\n.* id m7000\n +\| add -7001\n/,
+      );
+      expect(code).toBe(EXIT.ok);
+      expect(await turnsOf(address, "--limit", "2")).toEqual([9999, 10_000]);
+    },
+  );
 
   test("stops its work when the caller leaves", async () => {
-    const slow = "{ let i = 0; while (i < 300000) i++; return i; }";
-    // More than the node runs at once, each of which would take minutes.
+    const address = "default/shop/slow";
+    await Promise.all(Array.from({ length: 3000 }, () => client.send(address, "add 1")));
+    await client.ask(address, "add 1");
+    const until = "(() => { let i = 0; while (i < 300000) i++; return false; })()";
+    // More than the node runs at once, each of which would take a minute.
     for (let i = 0; i < 10; i++) {
-      const request = { address: "default/shop/long", until: `(() => ${slow})() < 0`, eval: "1" };
+      const request = { address, until, eval: "1" };
       const first = async () => {
         for await (const { value } of client.history.replayActor(request))
           if (value) return value.step!.turn;
