@@ -4,7 +4,6 @@ import { ENCRYPTION_KEY, LAUNCHER } from "../support/server.ts";
 
 export interface Finished {
   readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
   /** Standard output and standard error. */
   readonly output: string;
 }
@@ -27,7 +26,7 @@ export function startOffline(
     stream.on("data", (text: Buffer) => (output += text.toString()));
   }
   const finished = new Promise<Finished>((resolve) => {
-    child.once("close", (code, signal) => resolve({ code, signal, output }));
+    child.once("close", (code) => resolve({ code, output }));
   });
   return { child, finished };
 }

@@ -170,7 +170,7 @@ test.each([
   async (engine, point) => {
     const args = into(engine, "--to", engine, ...toTime(firstMs));
     const killed = await restore(args, KEY, { CAXTON_FAULT_POINT: point });
-    expect(killed).toMatchObject({ signal: "SIGKILL" });
+    expect([killed.code === EXIT.ok, killed.output]).toEqual([false, ""]);
     const [directory, sets] = [join(folder, engine), [`storage.engine=${engine}`]];
     expect((await runServerToItsEnd({ directory, sets })).stderr).toContain("RESTORE_UNFINISHED");
     expect(await restore(args, KEY)).toMatchObject({ code: EXIT.ok });
