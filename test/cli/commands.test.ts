@@ -181,7 +181,7 @@ describe("with an agent", () => {
     expect(lines[2]).toMatch(
       / handled +default\/probe\/traced +[0-9a-f]{12} +t1 +put colour, reply to \S+$/,
     );
-    expect(lines[3]).toMatch(/ arrived +\S+ +\S+ +inform of default\/probe\/traced: ok$/);
+    expect(lines[3]).toMatch(/ arrived +\S+ +- +\S+ +inform of default\/probe\/traced: ok$/);
     const events = [{ kind: "arrived" }, { kind: "handled", effects: [{ kind: "state_put" }, {}] }];
     expect(await json("message", "trace", "--message", "t1")).toMatchObject({
       complete: true,
