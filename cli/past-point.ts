@@ -30,3 +30,9 @@ export { timeMs };
 export function reachText(reach: HistoryReach): string {
   return `History reaches back to ${exactTimeText(reach.timeMs)}.`;
 }
+
+/** Says how far back the log reaches, for traces and changes of state. */
+export function logReachText(reachMs: number): string {
+  if (reachMs === 0) return "The log reaches back to the creation of the server.";
+  return `The log reaches back to ${exactTimeText(reachMs)}. To keep more, raise retention.logMs or spec.history.keepMs, and retention.logBytesMax.`;
+}

@@ -9,6 +9,7 @@ import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { inSession } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 import { backupStatusCommand } from "./backup-status.ts";
+import { backupResumeCommand } from "./backup-resume.ts";
 
 /**
  * Program that restores a backup. It runs in its own process, because the command line imports no code of the server.
@@ -45,7 +46,7 @@ export function backupCommand(): Command {
   command.command("restore", "create a data directory from a backup", {
     executableFile: RESTORE_FILE,
   });
-  return command.addCommand(backupStatusCommand());
+  return command.addCommand(backupStatusCommand()).addCommand(backupResumeCommand());
 }
 
 /**

@@ -14,6 +14,7 @@ import { textOf } from "../plain.ts";
 import { inSession } from "../session.ts";
 import { httpLines } from "../step-text.ts";
 import { UsageError } from "../usage-error.ts";
+import { logReachText } from "../past-point.ts";
 
 const TIMEOUT_MS = 10_000;
 const CONTENT_LENGTH_MAX = 60;
@@ -60,8 +61,11 @@ export function addTraceCommand(message: Command): void {
         }
         const request = { conversationId: conversation ?? "", messageId, timeoutMs };
         const answer = await client.messages.traceMessage(request, { timeoutMs: timeoutMs * 2 });
+        const { events, reachMs } = answer;
         if (printer.isForPrograms) printer.document(answer);
-        else printer.rows(linesOf(answer.events), COLUMNS);
+        else if (events.length > 0) printer.rows(linesOf(events), COLUMNS);
+        if (events.length === 0) note(`Found no such message. ${logReachText(reachMs)}`);
+        else if (reachMs > 0 && printer.isTable) note(logReachText(reachMs));
         if (printer.isTable) printer.drawn(requestLines(answer.events));
         if (answer.replayFailure !== "") {
           note(`versions and HTTP requests are missing: ${answer.replayFailure}`);

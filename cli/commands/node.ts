@@ -25,6 +25,7 @@ const FACTS: readonly Column<NodeStatus>[] = [
   { title: "FAILED", value: sum("turnsFailed") },
   { title: "REPLAYED", value: sum("turnsReplayed"), wide: true },
   { title: "STORAGE", value: storageText, wide: true },
+  { title: "HISTORY", value: historyText, wide: true },
 ];
 
 const PARTITION_COLUMNS: readonly Column<PartitionStatus & { readonly node: string }>[] = [
@@ -138,6 +139,11 @@ function storageText({ storage }: NodeStatus): string {
   const { durability, durabilityVerified } = storage;
   const profile = `${durability}${durabilityVerified ? "" : " (unverified)"}`;
   return `${engine} ${directory}, ${profile}, ${bytes} of ${bytesMax} bytes${full ? ", FULL" : ""}`;
+}
+
+function historyText({ history }: NodeStatus): string {
+  if (history === undefined || history.sinceMs === 0) return "";
+  return `since ${timeText(history.sinceMs)}, ${history.bytes} of ${history.bytesMax} bytes`;
 }
 
 /** Returns a function that sums up a field. It returns an empty text for a node that does not answer. */

@@ -1,10 +1,11 @@
 import { Command } from "commander";
 import type { StateChange, StateEntry } from "../../src/gen/caxton/v1/state.ts";
 import { positiveInteger } from "../arguments.ts";
-import { type Column, exactTimeText } from "../output.ts";
+import { type Column, exactTimeText, note } from "../output.ts";
 import { collectPages } from "../paging.ts";
 import { textOf } from "../plain.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
+import { logReachText } from "../past-point.ts";
 
 const ROWS_DEFAULT = 1000;
 const VALUE_LENGTH_MAX = 80;
@@ -70,12 +71,15 @@ export function stateCommand(): Command {
     .option("--limit <n>", "maximum number of rows", positiveInteger, ROWS_DEFAULT)
     .action((actor: string, { prefix, limit }: StateListOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
+        let reachMs = 0;
         const rows = await collectPages(limit, async (pageSize, pageToken) => {
           const request = { address: actor, prefix, pageSize, pageToken };
           const page = await client.state.listStateChanges(request);
+          reachMs = page.reachMs;
           return { items: page.changes, nextPageToken: page.nextPageToken };
         });
         printer.rows(rows, CHANGE_COLUMNS);
+        if (reachMs > 0) note(logReachText(reachMs));
       }),
     );
   return command;

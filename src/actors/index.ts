@@ -160,3 +160,4 @@ export { checkSourceBytes, sourceBytes } from "./deploy/size-refusals.ts";
 export { ArchiveRestore } from "./restore/archive-restore.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { openArchive } from "./archive/archive.ts";
+export type { PauseState } from "./contract/pause.ts";

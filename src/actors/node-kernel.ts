@@ -40,6 +40,7 @@ import { openInspector } from "./past/node-inspector.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import { ClusterBackup } from "./restore/cluster-backup.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
+import { PauseAdmin } from "./pause/pause-admin.ts";
 
 const MARKS_WAIT_MS = 500;
 
@@ -63,6 +64,7 @@ export class LocalKernel implements RunningKernel {
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
   readonly node: NodeAdmin;
+  readonly pause: PauseAdmin;
   readonly backups: BackupOperations;
   readonly #options: KernelOptions;
   readonly #data: KernelData;
@@ -126,7 +128,14 @@ export class LocalKernel implements RunningKernel {
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
-    this.node = new NodeAdmin(options, pool, own, health, cluster);
+    this.node = new NodeAdmin(
+      { ...options, pause: this.#runtime.pause },
+      pool,
+      own,
+      health,
+      cluster,
+    );
+    this.pause = new PauseAdmin(this.#runtime.pause, partitions, systemClock);
     this.backups = this.#createBackups();
   }
 

@@ -46,6 +46,7 @@ import { WorkerBlobs } from "./pool/workers/worker-blobs.ts";
 import { WorkerPool, type WorkerPoolOptions } from "./pool/worker-pool.ts";
 import { startWorkerThread } from "./pool/workers/worker-thread.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
+import { ServerPause } from "./pause/server-pause.ts";
 
 const TIME = { clock: systemClock, scheduler: systemScheduler };
 
@@ -82,6 +83,7 @@ export class NodeRuntime {
   readonly feed: MessageFeed;
   readonly cluster: Cluster;
   readonly streams: IngressRouter;
+  readonly pause: ServerPause;
   readonly #options: KernelOptions;
   readonly #ports: RuntimePorts;
   readonly #gateway: HttpGateway;
@@ -115,11 +117,8 @@ export class NodeRuntime {
     this.announcer = new AgentAnnouncer(registry, pool.threads);
     this.secrets = this.#openSecrets(data);
     this.#gateway = this.#openGateway();
-    this.#httpRequests = new HttpRequests({
-      gateway: this.#gateway,
-      revision: (id) => registry.revision(id),
-      pool,
-    });
+    this.#httpRequests = this.#createHttpRequests(data);
+    this.pause = this.#createPause(data);
     const own = (this.local = new LocalPartitions({
       pool,
       partitions,
@@ -164,6 +163,7 @@ export class NodeRuntime {
 
   /** A node that runs alone opens all partitions here. A node of a cluster gets its partitions when it joins. */
   async start(): Promise<void> {
+    await this.pause.open();
     this.#memory.start();
     this.#clock.start();
     await this.secrets.list();
@@ -177,11 +177,17 @@ export class NodeRuntime {
 
   /** Called when the partitions have all deployed agents, whose schedules can then run. */
   runSchedules(): void {
-    this.pool.watch((open) => this.#schedules.follow(open));
+    this.pool.watch(() => this.#followSchedules());
+  }
+
+  #followSchedules(): void {
+    if (this.health.isStopping) return;
+    this.#schedules.follow(new Set(this.pause.pause === undefined ? this.pool.open : []));
   }
 
   async stop(): Promise<void> {
     this.health.isStopping = true;
+    this.pause.stop();
     this.#schedules.stop();
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
     this.outputs.lost(this.pool.owned);
@@ -190,6 +196,28 @@ export class NodeRuntime {
     this.secrets.stop();
     await Promise.all([this.pool.stop(), this.#gateway.stop()]);
     await this.archiver?.stop();
+  }
+
+  #createHttpRequests({ registry, identity }: KernelData): HttpRequests {
+    return new HttpRequests({
+      gateway: this.#gateway,
+      revision: (id) => registry.revision(id),
+      pool: this.pool,
+      restoresAtS: identity.restoresAtS,
+    });
+  }
+
+  #createPause({ identity }: KernelData): ServerPause {
+    const { storage, log } = this.#options;
+    return new ServerPause({
+      ...{ storage, identity, log, clock: systemClock },
+      changed: (restore) => {
+        this.pool.threads.set({ kind: "after-restore", restore });
+        this.#httpRequests.afterRestore(restore);
+        this.events.setPaused(restore.resumed === undefined);
+        this.#followSchedules();
+      },
+    });
   }
 
   #openSecrets({ namespaces }: KernelData): SecretStore {

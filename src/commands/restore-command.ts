@@ -196,6 +196,7 @@ async function write(
   await restoreBackup(all(), target.storage, {
     partitions,
     nowMs,
+    restoredToMs: () => origin.result().atMs,
     edit,
     ...faultPoint(process.env),
   });

@@ -15,11 +15,13 @@ import { type Log, type NodeIdentity, NODE_RECORD, type Storage } from "./port.t
 
 export const RESTORING_RECORD = "node/restoring";
 /** Records about the nodes of the old server, its deployments in flight, and its place in an archive. */
-const OF_OLD_SERVER = /^(cluster|deploying|backup)\//;
+const OF_OLD_SERVER = /^(?:(?:cluster|deploying|backup)\/|node\/resumed$)/;
 
 export interface RestoreRequest {
   readonly partitions: number;
   readonly nowMs: number;
+  /** Returns the time to which the entries set the data back. Called after the last entry. */
+  restoredToMs(): number;
   /** Changes the records before they are written. Called after the last entry. */
   edit(records: Map<string, Uint8Array>): void;
   readonly faultPoint?: (name: string) => void;
@@ -48,6 +50,8 @@ export async function restoreBackup(
   const identity = decodeJson<NodeIdentity>(records.get(NODE_RECORD)!);
   // Message ids begin with this time, so it must rise also if the clock is behind.
   const restoredAtS = Math.max(Math.floor(nowMs / 1000), (identity.restoredAtS ?? 0) + 1);
+  const restoresAtS = [...(identity.restoresAtS ?? []), restoredAtS];
+  const times = { restoredAtS, restoresAtS, restoredToMs: request.restoredToMs() };
   records.delete(NODE_RECORD);
   request.edit(records);
   for (const { key } of await to.records.list("")) {
@@ -55,7 +59,7 @@ export async function restoreBackup(
   }
   for (const [key, value] of records) await to.records.put(key, value, null);
   // Earlier releases don't know the mark, but refuse logs without an identity.
-  await to.records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS }), null);
+  await to.records.put(NODE_RECORD, encodeJson({ ...identity, ...times }), null);
   await to.records.delete(RESTORING_RECORD, null);
 }
 

@@ -114,6 +114,8 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     ReloadConfig: { needs: "server.operate" },
     GetDiagnostics: { needs: "server.operate" },
     CreateBackup: { needs: "server.backup" },
+    GetPause: { needs: "server.backup" },
+    ResumeServer: { needs: "server.backup" },
     GetAdvice: { needs: "agents.view", isFiltered: true },
     GetVersion: { needs: "login" },
     GetCluster: { needs: "server.view" },

@@ -1,5 +1,5 @@
 /** The commands that commands.test.ts does not run itself. */
-const backups = ["backup create", "backup verify", "backup restore"];
+const backups = ["backup create", "backup verify", "backup restore", "backup resume"];
 const cluster = [
   ...["nodes", "partitions", "drain", "undrain"],
   ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],

@@ -26,6 +26,7 @@ import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
 import { flagReports } from "./flag-report.ts";
 import { ProcessWatch } from "./process-watch.ts";
+import type { ServerPause } from "../pause/server-pause.ts";
 
 /**
  * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
@@ -48,6 +49,7 @@ export interface NodeAdminOptions {
   /** Returns the current limits, which a reload of the configuration may change. */
   readonly limits?: () => NodeLimits;
   readonly rates?: NodeRates;
+  readonly pause: Pick<ServerPause, "pause">;
 }
 
 export class NodeAdmin implements NodeOperations {
@@ -60,19 +62,21 @@ export class NodeAdmin implements NodeOperations {
   private readonly limits: () => NodeLimits;
   private readonly cluster: Pick<Cluster, "unreachable">;
   private readonly nodeRates: NodeRates | undefined;
+  private readonly pause: NodeAdminOptions["pause"];
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    { config, storage, limits, rates }: NodeAdminOptions,
+    { config, storage, limits, rates, pause }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
     cluster: Pick<Cluster, "unreachable">,
   ) {
     this.config = config;
+    this.pause = pause;
     this.storage = storage;
     this.limits = limits ?? (() => config.limits);
     this.nodeRates = rates;
@@ -130,13 +134,15 @@ export class NodeAdmin implements NodeOperations {
     const usage = this.storage.log.usage();
     const bytesFree = await this.storage.bytesFree();
     const notReady = this.notReadyReasons(partitions);
+    const { pause } = this.pause;
+    const paused = pause && `paused until 'caxton backup resume': ${pause.reason}`;
     return {
       nodeId: this.config.node.id,
       version: VERSION,
       startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
-      warnings: [this.nodeRates?.alert].filter((text) => text !== undefined),
+      warnings: [this.nodeRates?.alert, paused].filter((text) => text !== undefined),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
       partitions,
       counts: nodeCounts(this.counts.sums),
@@ -155,6 +161,8 @@ export class NodeAdmin implements NodeOperations {
       limits: { ...this.limits() },
       process: processStatus(),
       peaks: this.processWatch.peaks(),
+      history: this.pool.retention.usage,
+      pause,
     };
   }
 

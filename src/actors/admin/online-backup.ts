@@ -12,6 +12,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Hold, Storage, StorageHold, StoredRecord } from "../../storage/index.ts";
 import type { BackupOperations } from "../contract/kernel.ts";
+import { HISTORY_PREFIX } from "../log/kept-starts.ts";
 
 /**
  * Maximum number of attempts to read the records without a change in between. A few attempts are enough, because
@@ -84,7 +85,8 @@ export class OnlineBackup implements BackupOperations {
     for (let tries = 0; tries < SNAPSHOT_TRIES_MAX; tries++) {
       const lastFrames = this.durableFrames();
       const after = await records.list("");
-      if (isSame(before, after)) return { lastFrames, records: after };
+      if (isSame(withoutHistory(before), withoutHistory(after)))
+        return { lastFrames, records: after };
       before = after;
     }
     const text = "Deployments kept changing the storage. Try again when no agents are deployed.";
@@ -104,6 +106,11 @@ async function* blobEntries(
     if (content === undefined) continue;
     yield writer.entry({ kind: "blob", sha256 }, content);
   }
+}
+
+/** Each checkpoint changes a record of history, and the restored node compares these with its log anyway. */
+function withoutHistory(records: readonly StoredRecord[]): StoredRecord[] {
+  return records.filter(({ key }) => !key.startsWith(HISTORY_PREFIX));
 }
 
 function isSame(a: readonly StoredRecord[], b: readonly StoredRecord[]): boolean {

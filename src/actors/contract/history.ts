@@ -119,8 +119,17 @@ export interface HistoryUsage {
   readonly sinceMs: number | undefined;
 }
 
+export interface LogReach {
+  /** Time from which the logs that were read have all frames. 0 if none of them was trimmed. */
+  readonly reachMs: number;
+}
+
 export interface HistoryOperations {
-  trace(root: TraceRoot, timeoutMs: number): Promise<Trace>;
+  trace(root: TraceRoot, timeoutMs: number): Promise<Trace & LogReach>;
   /** Lists the changes of an actor's key-value state that are still in the log, oldest first. */
-  stateChanges(address: string, prefix: string, page: PageRequest): Promise<Page<StateChange>>;
+  stateChanges(
+    address: string,
+    prefix: string,
+    page: PageRequest,
+  ): Promise<Page<StateChange> & LogReach>;
 }

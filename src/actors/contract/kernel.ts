@@ -13,7 +13,7 @@ import type { AgentCounts, NodeCounts } from "./counts.ts";
 import type { UpgradePreview } from "./upgrades.ts";
 import type { ArchiveOperations } from "./archive.ts";
 import type { EventOperations } from "./events.ts";
-import type { HistoryOperations } from "./history.ts";
+import type { HistoryOperations, HistoryUsage } from "./history.ts";
 import type { PastOperations } from "./past.ts";
 import type { ReleaseOperations, RolloutInfo } from "./releases.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
@@ -29,6 +29,7 @@ import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
 import type { QuotaOperations } from "./quotas.ts";
+import type { Pause, PauseOperations } from "./pause.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
@@ -427,6 +428,9 @@ export interface NodeStatus {
   readonly warnings?: readonly string[];
   /** Missing for nodes of earlier releases. */
   readonly peaks?: ProcessPeaks;
+  readonly history?: HistoryUsage;
+  /** Set while the server is paused after a restore. */
+  readonly pause?: Pause | undefined;
   readonly workers: number;
   readonly partitions: readonly PartitionStatus[];
   readonly counts: NodeCounts;
@@ -453,6 +457,7 @@ export interface NodeStatus {
 export interface NodeKernel {
   readonly agents: AgentOperations;
   readonly namespaces: NamespaceOperations;
+  readonly pause: PauseOperations;
   readonly quotas: QuotaOperations;
   readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;

@@ -37,7 +37,7 @@ export interface WaitingWork {
 
 export const CALLS_LISTED_MAX = 100;
 
-export interface PauseReport extends WaitingWork {
+export interface PauseState extends WaitingWork {
   readonly pause: Pause | undefined;
   /** Time to which the data was restored. */
   readonly cutMs: number | undefined;
@@ -47,7 +47,7 @@ export interface PauseReport extends WaitingWork {
 
 export interface PauseOperations {
   /** Lists no work unless the server is paused. */
-  report(): Promise<PauseReport>;
+  report(): Promise<PauseState>;
   /** Ends the pause on all nodes. A later call changes only the treatment of old work. */
-  resume(request: ResumeRequest): Promise<PauseReport>;
+  resume(request: ResumeRequest): Promise<PauseState>;
 }

@@ -7,13 +7,20 @@ import type { Clock } from "../../base/clock.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
 import type { ActorOperations, Page, PageRequest } from "../contract/kernel.ts";
-import type { HistoryOperations, StateChange, Trace, TraceRoot } from "../contract/history.ts";
+import type {
+  HistoryOperations,
+  LogReach,
+  StateChange,
+  Trace,
+  TraceRoot,
+} from "../contract/history.ts";
 import type { DeletionMarks } from "./deletion-marks.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { MessageTrace } from "./message-trace.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { StateHistory } from "./state-history.ts";
+import { oldestFrame } from "../log/load-starts.ts";
 
 const SCANS_MAX = 2;
 const RETRY_AFTER_MS = 1000;
@@ -41,7 +48,19 @@ export class LogHistory implements HistoryOperations {
     this.actors = actors;
   }
 
-  async trace(root: TraceRoot, timeoutMs: number): Promise<Trace> {
+  async trace(root: TraceRoot, timeoutMs: number): Promise<Trace & LogReach> {
+    const trace = await this.search(root, timeoutMs);
+    return { ...trace, reachMs: await this.reachMs(this.partitions.ids) };
+  }
+
+  /** Called after a scan, because the log may be trimmed during it. */
+  private async reachMs(partitions: readonly number[]): Promise<number> {
+    const oldest = await Promise.all(partitions.map((each) => oldestFrame(this.log, each)));
+    const times = oldest.map((frame) => (frame && frame.sequence > FIRST_FRAME ? frame.timeMs : 0));
+    return Math.max(...times);
+  }
+
+  private async search(root: TraceRoot, timeoutMs: number): Promise<Trace> {
     const { ids, count } = this.partitions;
     const endMs = this.clock.monotonicMs() + timeoutMs;
     const fill = async (trace: MessageTrace): Promise<boolean> => {
@@ -63,7 +82,7 @@ export class LogHistory implements HistoryOperations {
     address: string,
     prefix: string,
     page: PageRequest,
-  ): Promise<Page<StateChange>> {
+  ): Promise<Page<StateChange> & LogReach> {
     const { address: canonical, partition } = await this.actors.get(address);
     const after = parseToken(page.pageToken);
     const found: { change: StateChange; ordinal: number }[] = [];
@@ -82,8 +101,9 @@ export class LogHistory implements HistoryOperations {
     const taken = found.slice(0, page.pageSize);
     const items = taken.map(({ change }) => change);
     const last = taken.at(-1);
-    if (last === undefined || found.length <= page.pageSize) return { items };
-    return { items, nextPageToken: `${last.change.frame}:${last.ordinal}` };
+    const reachMs = await this.reachMs([partition]);
+    if (last === undefined || found.length <= page.pageSize) return { items, reachMs };
+    return { items, reachMs, nextPageToken: `${last.change.frame}:${last.ordinal}` };
   }
 
   /**

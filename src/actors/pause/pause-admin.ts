@@ -4,7 +4,7 @@ import { Calendar } from "../agent/calendar.ts";
 import {
   CALLS_LISTED_MAX,
   type PauseOperations,
-  type PauseReport,
+  type PauseState,
   type ResumeRequest,
   type WaitingAgent,
   type WaitingWork,
@@ -25,7 +25,7 @@ export class PauseAdmin implements PauseOperations {
     [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
   }
 
-  async report(): Promise<PauseReport> {
+  async report(): Promise<PauseState> {
     await this.#pause.refresh();
     const { pause, restore } = this.#pause;
     const untilMs = restore?.resumed === undefined ? 0 : doubtUntilMs(restore);
@@ -37,7 +37,7 @@ export class PauseAdmin implements PauseOperations {
     };
   }
 
-  async resume(request: ResumeRequest): Promise<PauseReport> {
+  async resume(request: ResumeRequest): Promise<PauseState> {
     await this.#pause.resume(request);
     return this.report();
   }

@@ -334,4 +334,24 @@ const KERNEL_METRICS: readonly KernelMetric[] = [
     help: "Disk space that the log may use: storage.sizeBytesMax, or the free space of the file system if that is less.",
     read: (s) => s.storage.bytesMax,
   },
+  {
+    name: "caxton_history_bytes",
+    help: "Size of the history that the node keeps for its partitions.",
+    read: (s) => s.history?.bytes,
+  },
+  {
+    name: "caxton_history_bytes_max",
+    help: "The setting retention.logBytesMax.",
+    read: (s) => s.history?.bytesMax,
+  },
+  {
+    name: "caxton_history_start_timestamp_seconds",
+    help: "Time from which the past of all partitions of the node can be inspected.",
+    read: ({ history }) => (history?.sinceMs === undefined ? undefined : history.sinceMs / 1000),
+  },
+  {
+    name: "caxton_paused",
+    help: "1 while a restored server waits for `caxton backup resume`.",
+    read: (s) => Number(s.pause !== undefined),
+  },
 ];

@@ -297,6 +297,8 @@ export const ACCESS_RULES: AccessRules<AccessServiceService> = {
 /** The methods leave out foreign records themselves, so that pages are full. */
 export const BACKUP_RULES: AccessRules<BackupServiceService> = {
   getBackupStatus: read("server.view", server),
+  getPause: read("server.backup", server),
+  resumeServer: change("server.backup", server),
 };
 
 export const AUDIT_RULES: AccessRules<AuditServiceService> = {

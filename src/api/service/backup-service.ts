@@ -1,4 +1,5 @@
-import type { BackupServiceService } from "../../gen/caxton/v1/backup.ts";
+import { type PauseState, plainAddress } from "../../actors/index.ts";
+import type { BackupServiceService, PauseReport } from "../../gen/caxton/v1/backup.ts";
 import type { ApiContext } from "../request.ts";
 import type { Methods } from "./method.ts";
 
@@ -14,5 +15,28 @@ export function backupService({ kernel }: ApiContext): Methods<BackupServiceServ
       }));
       return { ...status, timelines };
     },
+    getPause: async () => ({ report: encodePause(await kernel.pause.report()) }),
+    resumeServer: async ({ stoppedAtMs, repeatCalls: repeatsCalls }) => {
+      const request = { stoppedAtMs: stoppedAtMs === 0 ? undefined : stoppedAtMs, repeatsCalls };
+      return { report: encodePause(await kernel.pause.resume(request)) };
+    },
+  };
+}
+
+function encodePause({
+  pause,
+  cutMs,
+  doubtUntilMs,
+  agents,
+  callsInDoubt,
+}: PauseState): PauseReport {
+  return {
+    paused: pause !== undefined,
+    pausedAtMs: pause?.atMs ?? 0,
+    reason: pause?.reason ?? "",
+    restoredToMs: cutMs ?? 0,
+    doubtUntilMs: doubtUntilMs ?? 0,
+    agents: [...agents],
+    callsInDoubt: callsInDoubt.map((call) => ({ ...call, actor: plainAddress(call.actor) })),
   };
 }

@@ -212,6 +212,8 @@ export function encodeNodeStatus(status: KernelNodeStatus): NodeStatus {
     warnings: [...(status.warnings ?? [])],
     partitions: [...status.partitions],
     storage: { ...status.storage },
+    history: status.history && { ...status.history, sinceMs: status.history.sinceMs ?? 0 },
+    paused: status.pause !== undefined,
     process: { ...status.process, cgroups: [...(status.process.cgroups ?? [])] },
   };
 }

@@ -28,12 +28,12 @@ export function stateService(api: ApiContext): Methods<StateServiceService> {
     },
     listStateChanges: async (request: ListStateChangesRequest) => {
       checkRequired("address", request.address);
-      const { items, nextPageToken } = await kernel.history.stateChanges(
+      const { items, nextPageToken, reachMs } = await kernel.history.stateChanges(
         request.address,
         request.prefix,
         pageRequest(request),
       );
-      return { changes: items.map(encodeChange), nextPageToken: nextPageToken ?? "" };
+      return { changes: items.map(encodeChange), nextPageToken: nextPageToken ?? "", reachMs };
     },
   };
 }

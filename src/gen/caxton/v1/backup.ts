@@ -67,6 +67,58 @@ export interface BackupFailure {
   resolved: boolean;
 }
 
+export interface GetPauseRequest {
+}
+
+export interface GetPauseResponse {
+  report: PauseReport | undefined;
+}
+
+export interface ResumeServerRequest {
+  /** Time at which the old server stopped. Timers and schedules that were due later are new work. 0: the first resumption. */
+  stoppedAtMs: number;
+  /** Makes the calls of old work, although the old server may have made them. Can't be taken back. */
+  repeatCalls: boolean;
+}
+
+export interface ResumeServerResponse {
+  report: PauseReport | undefined;
+}
+
+export interface PauseReport {
+  paused: boolean;
+  pausedAtMs: number;
+  reason: string;
+  /** Time to which the data was restored. 0 if it was not. */
+  restoredToMs: number;
+  /** Time until which calls of old work get OUTCOME_UNKNOWN. 0 during the pause, and after that time. */
+  doubtUntilMs: number;
+  /** Agents with work that waits. Empty unless the server is paused. */
+  agents: WaitingAgent[];
+  /** At most 100. */
+  callsInDoubt: CallInDoubt[];
+}
+
+export interface WaitingAgent {
+  /** As namespace/name. */
+  agent: string;
+  /** In mailboxes. */
+  messages: number;
+  timersDue: number;
+  /** Schedules that have missed a run. */
+  schedulesDue: number;
+  /** HTTP calls. */
+  calls: number;
+  /** Those with POST or PATCH that the old server may have made. */
+  callsInDoubt: number;
+}
+
+export interface CallInDoubt {
+  actor: string;
+  /** Method and URL, without the query. */
+  request: string;
+}
+
 function createBaseGetBackupStatusRequest(): GetBackupStatusRequest {
   return {};
 }
@@ -563,6 +615,539 @@ export const BackupFailure: MessageFns<BackupFailure> = {
   },
 };
 
+function createBaseGetPauseRequest(): GetPauseRequest {
+  return {};
+}
+
+export const GetPauseRequest: MessageFns<GetPauseRequest> = {
+  encode(_: GetPauseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetPauseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetPauseRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetPauseRequest>): GetPauseRequest {
+    return GetPauseRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<GetPauseRequest>): GetPauseRequest {
+    const message = createBaseGetPauseRequest();
+    return message;
+  },
+};
+
+function createBaseGetPauseResponse(): GetPauseResponse {
+  return { report: undefined };
+}
+
+export const GetPauseResponse: MessageFns<GetPauseResponse> = {
+  encode(message: GetPauseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.report !== undefined) {
+      PauseReport.encode(message.report, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetPauseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetPauseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.report = PauseReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetPauseResponse>): GetPauseResponse {
+    return GetPauseResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetPauseResponse>): GetPauseResponse {
+    const message = createBaseGetPauseResponse();
+    message.report = (object.report !== undefined && object.report !== null)
+      ? PauseReport.fromPartial(object.report)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseResumeServerRequest(): ResumeServerRequest {
+  return { stoppedAtMs: 0, repeatCalls: false };
+}
+
+export const ResumeServerRequest: MessageFns<ResumeServerRequest> = {
+  encode(message: ResumeServerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stoppedAtMs !== 0) {
+      writer.uint32(8).int64(message.stoppedAtMs);
+    }
+    if (message.repeatCalls !== false) {
+      writer.uint32(16).bool(message.repeatCalls);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeServerRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeServerRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.stoppedAtMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.repeatCalls = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeServerRequest>): ResumeServerRequest {
+    return ResumeServerRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeServerRequest>): ResumeServerRequest {
+    const message = createBaseResumeServerRequest();
+    message.stoppedAtMs = object.stoppedAtMs ?? 0;
+    message.repeatCalls = object.repeatCalls ?? false;
+    return message;
+  },
+};
+
+function createBaseResumeServerResponse(): ResumeServerResponse {
+  return { report: undefined };
+}
+
+export const ResumeServerResponse: MessageFns<ResumeServerResponse> = {
+  encode(message: ResumeServerResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.report !== undefined) {
+      PauseReport.encode(message.report, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeServerResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeServerResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.report = PauseReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeServerResponse>): ResumeServerResponse {
+    return ResumeServerResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeServerResponse>): ResumeServerResponse {
+    const message = createBaseResumeServerResponse();
+    message.report = (object.report !== undefined && object.report !== null)
+      ? PauseReport.fromPartial(object.report)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePauseReport(): PauseReport {
+  return { paused: false, pausedAtMs: 0, reason: "", restoredToMs: 0, doubtUntilMs: 0, agents: [], callsInDoubt: [] };
+}
+
+export const PauseReport: MessageFns<PauseReport> = {
+  encode(message: PauseReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.paused !== false) {
+      writer.uint32(8).bool(message.paused);
+    }
+    if (message.pausedAtMs !== 0) {
+      writer.uint32(16).int64(message.pausedAtMs);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
+    }
+    if (message.restoredToMs !== 0) {
+      writer.uint32(32).int64(message.restoredToMs);
+    }
+    if (message.doubtUntilMs !== 0) {
+      writer.uint32(40).int64(message.doubtUntilMs);
+    }
+    for (const v of message.agents) {
+      WaitingAgent.encode(v!, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.callsInDoubt) {
+      CallInDoubt.encode(v!, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.paused = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.pausedAtMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.restoredToMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.doubtUntilMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.agents.push(WaitingAgent.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.callsInDoubt.push(CallInDoubt.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PauseReport>): PauseReport {
+    return PauseReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseReport>): PauseReport {
+    const message = createBasePauseReport();
+    message.paused = object.paused ?? false;
+    message.pausedAtMs = object.pausedAtMs ?? 0;
+    message.reason = object.reason ?? "";
+    message.restoredToMs = object.restoredToMs ?? 0;
+    message.doubtUntilMs = object.doubtUntilMs ?? 0;
+    message.agents = object.agents?.map((e) => WaitingAgent.fromPartial(e)) || [];
+    message.callsInDoubt = object.callsInDoubt?.map((e) => CallInDoubt.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseWaitingAgent(): WaitingAgent {
+  return { agent: "", messages: 0, timersDue: 0, schedulesDue: 0, calls: 0, callsInDoubt: 0 };
+}
+
+export const WaitingAgent: MessageFns<WaitingAgent> = {
+  encode(message: WaitingAgent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.agent !== "") {
+      writer.uint32(10).string(message.agent);
+    }
+    if (message.messages !== 0) {
+      writer.uint32(16).int64(message.messages);
+    }
+    if (message.timersDue !== 0) {
+      writer.uint32(24).int64(message.timersDue);
+    }
+    if (message.schedulesDue !== 0) {
+      writer.uint32(32).int64(message.schedulesDue);
+    }
+    if (message.calls !== 0) {
+      writer.uint32(40).int64(message.calls);
+    }
+    if (message.callsInDoubt !== 0) {
+      writer.uint32(48).int64(message.callsInDoubt);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WaitingAgent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWaitingAgent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agent = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.messages = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.timersDue = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.schedulesDue = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.calls = longToNumber(reader.int64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.callsInDoubt = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<WaitingAgent>): WaitingAgent {
+    return WaitingAgent.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WaitingAgent>): WaitingAgent {
+    const message = createBaseWaitingAgent();
+    message.agent = object.agent ?? "";
+    message.messages = object.messages ?? 0;
+    message.timersDue = object.timersDue ?? 0;
+    message.schedulesDue = object.schedulesDue ?? 0;
+    message.calls = object.calls ?? 0;
+    message.callsInDoubt = object.callsInDoubt ?? 0;
+    return message;
+  },
+};
+
+function createBaseCallInDoubt(): CallInDoubt {
+  return { actor: "", request: "" };
+}
+
+export const CallInDoubt: MessageFns<CallInDoubt> = {
+  encode(message: CallInDoubt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.actor !== "") {
+      writer.uint32(10).string(message.actor);
+    }
+    if (message.request !== "") {
+      writer.uint32(18).string(message.request);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallInDoubt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallInDoubt();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.actor = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.request = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CallInDoubt>): CallInDoubt {
+    return CallInDoubt.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CallInDoubt>): CallInDoubt {
+    const message = createBaseCallInDoubt();
+    message.actor = object.actor ?? "";
+    message.request = object.request ?? "";
+    return message;
+  },
+};
+
 /** The archive to which the server uploads its data continuously. */
 export type BackupServiceService = typeof BackupServiceService;
 export const BackupServiceService = {
@@ -578,11 +1163,36 @@ export const BackupServiceService = {
       Buffer.from(GetBackupStatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetBackupStatusResponse => GetBackupStatusResponse.decode(value),
   },
+  /** Whether the server is paused after a restore, and the work that waits on all nodes. */
+  getPause: {
+    path: "/caxton.v1.BackupService/GetPause" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetPauseRequest): Buffer => Buffer.from(GetPauseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetPauseRequest => GetPauseRequest.decode(value),
+    responseSerialize: (value: GetPauseResponse): Buffer => Buffer.from(GetPauseResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetPauseResponse => GetPauseResponse.decode(value),
+  },
+  /** Ends the pause. The other nodes follow within a second. A later call changes only the treatment of old work. */
+  resumeServer: {
+    path: "/caxton.v1.BackupService/ResumeServer" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ResumeServerRequest): Buffer => Buffer.from(ResumeServerRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ResumeServerRequest => ResumeServerRequest.decode(value),
+    responseSerialize: (value: ResumeServerResponse): Buffer =>
+      Buffer.from(ResumeServerResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ResumeServerResponse => ResumeServerResponse.decode(value),
+  },
 } as const;
 
 export interface BackupServiceServer extends UntypedServiceImplementation {
   /** The times that can be restored, as the archive shows them now, and the uploads of the node that answers. */
   getBackupStatus: handleUnaryCall<GetBackupStatusRequest, GetBackupStatusResponse>;
+  /** Whether the server is paused after a restore, and the work that waits on all nodes. */
+  getPause: handleUnaryCall<GetPauseRequest, GetPauseResponse>;
+  /** Ends the pause. The other nodes follow within a second. A later call changes only the treatment of old work. */
+  resumeServer: handleUnaryCall<ResumeServerRequest, ResumeServerResponse>;
 }
 
 export interface BackupServiceClient extends Client {
@@ -601,6 +1211,38 @@ export interface BackupServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetBackupStatusResponse) => void,
+  ): ClientUnaryCall;
+  /** Whether the server is paused after a restore, and the work that waits on all nodes. */
+  getPause(
+    request: GetPauseRequest,
+    callback: (error: ServiceError | null, response: GetPauseResponse) => void,
+  ): ClientUnaryCall;
+  getPause(
+    request: GetPauseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetPauseResponse) => void,
+  ): ClientUnaryCall;
+  getPause(
+    request: GetPauseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetPauseResponse) => void,
+  ): ClientUnaryCall;
+  /** Ends the pause. The other nodes follow within a second. A later call changes only the treatment of old work. */
+  resumeServer(
+    request: ResumeServerRequest,
+    callback: (error: ServiceError | null, response: ResumeServerResponse) => void,
+  ): ClientUnaryCall;
+  resumeServer(
+    request: ResumeServerRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ResumeServerResponse) => void,
+  ): ClientUnaryCall;
+  resumeServer(
+    request: ResumeServerRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ResumeServerResponse) => void,
   ): ClientUnaryCall;
 }
 

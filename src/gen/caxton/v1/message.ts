@@ -297,6 +297,8 @@ export interface TraceMessageResponse {
   complete: boolean;
   /** A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again. */
   replayFailure: string;
+  /** Time from which the logs of all partitions have their messages. 0 if they have all since the server was created. */
+  reachMs: number;
 }
 
 export interface TraceEvent {
@@ -1524,7 +1526,7 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
 };
 
 function createBaseTraceMessageResponse(): TraceMessageResponse {
-  return { events: [], complete: false, replayFailure: "" };
+  return { events: [], complete: false, replayFailure: "", reachMs: 0 };
 }
 
 export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
@@ -1537,6 +1539,9 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     }
     if (message.replayFailure !== "") {
       writer.uint32(26).string(message.replayFailure);
+    }
+    if (message.reachMs !== 0) {
+      writer.uint32(32).int64(message.reachMs);
     }
     return writer;
   },
@@ -1578,6 +1583,14 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
             message.replayFailure = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.reachMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1598,6 +1611,7 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     message.events = object.events?.map((e) => TraceEvent.fromPartial(e)) || [];
     message.complete = object.complete ?? false;
     message.replayFailure = object.replayFailure ?? "";
+    message.reachMs = object.reachMs ?? 0;
     return message;
   },
 };

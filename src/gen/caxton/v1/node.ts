@@ -56,11 +56,28 @@ export interface NodeStatus {
     | undefined;
   /** Faults that leave the node ready, such as a Redis that is down. */
   warnings: string[];
+  /** Missing for nodes of earlier releases. */
+  history:
+    | HistoryStatus
+    | undefined;
+  /** The server was restored, and runs no timers, schedules or HTTP calls until it is resumed. */
+  paused: boolean;
 }
 
 export interface NodeStatus_LimitsEntry {
   key: string;
   value: number;
+}
+
+/** The history that a node keeps for its partitions. */
+export interface HistoryStatus {
+  /** Time from which all of them can be inspected. 0 if the node has none. */
+  sinceMs: number;
+  /** Longest time that an agent asks for. */
+  keepMs: number;
+  bytes: number;
+  /** The setting retention.logBytesMax. */
+  bytesMax: number;
 }
 
 /** Resources that the server's process uses, over all threads. */
@@ -470,6 +487,8 @@ function createBaseNodeStatus(): NodeStatus {
     limits: {},
     process: undefined,
     warnings: [],
+    history: undefined,
+    paused: false,
   };
 }
 
@@ -507,6 +526,12 @@ export const NodeStatus: MessageFns<NodeStatus> = {
     }
     for (const v of message.warnings) {
       writer.uint32(90).string(v!);
+    }
+    if (message.history !== undefined) {
+      HistoryStatus.encode(message.history, writer.uint32(98).fork()).join();
+    }
+    if (message.paused !== false) {
+      writer.uint32(104).bool(message.paused);
     }
     return writer;
   },
@@ -615,6 +640,22 @@ export const NodeStatus: MessageFns<NodeStatus> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.history = HistoryStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.paused = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -655,6 +696,10 @@ export const NodeStatus: MessageFns<NodeStatus> = {
       ? ProcessStatus.fromPartial(object.process)
       : undefined;
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.history = (object.history !== undefined && object.history !== null)
+      ? HistoryStatus.fromPartial(object.history)
+      : undefined;
+    message.paused = object.paused ?? false;
     return message;
   },
 };
@@ -722,6 +767,97 @@ export const NodeStatus_LimitsEntry: MessageFns<NodeStatus_LimitsEntry> = {
     const message = createBaseNodeStatus_LimitsEntry();
     message.key = object.key ?? "";
     message.value = object.value ?? 0;
+    return message;
+  },
+};
+
+function createBaseHistoryStatus(): HistoryStatus {
+  return { sinceMs: 0, keepMs: 0, bytes: 0, bytesMax: 0 };
+}
+
+export const HistoryStatus: MessageFns<HistoryStatus> = {
+  encode(message: HistoryStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== 0) {
+      writer.uint32(8).int64(message.sinceMs);
+    }
+    if (message.keepMs !== 0) {
+      writer.uint32(16).int64(message.keepMs);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).int64(message.bytes);
+    }
+    if (message.bytesMax !== 0) {
+      writer.uint32(32).int64(message.bytesMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sinceMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keepMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytesMax = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<HistoryStatus>): HistoryStatus {
+    return HistoryStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HistoryStatus>): HistoryStatus {
+    const message = createBaseHistoryStatus();
+    message.sinceMs = object.sinceMs ?? 0;
+    message.keepMs = object.keepMs ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.bytesMax = object.bytesMax ?? 0;
     return message;
   },
 };

@@ -63,6 +63,8 @@ export interface ListStateChangesResponse {
   changes: StateChange[];
   /** Empty at the end. */
   nextPageToken: string;
+  /** Time from which the log has the changes. 0 if it has all. */
+  reachMs: number;
 }
 
 export interface StateChange {
@@ -532,7 +534,7 @@ export const ListStateChangesRequest: MessageFns<ListStateChangesRequest> = {
 };
 
 function createBaseListStateChangesResponse(): ListStateChangesResponse {
-  return { changes: [], nextPageToken: "" };
+  return { changes: [], nextPageToken: "", reachMs: 0 };
 }
 
 export const ListStateChangesResponse: MessageFns<ListStateChangesResponse> = {
@@ -542,6 +544,9 @@ export const ListStateChangesResponse: MessageFns<ListStateChangesResponse> = {
     }
     if (message.nextPageToken !== "") {
       writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.reachMs !== 0) {
+      writer.uint32(24).int64(message.reachMs);
     }
     return writer;
   },
@@ -575,6 +580,14 @@ export const ListStateChangesResponse: MessageFns<ListStateChangesResponse> = {
             message.nextPageToken = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.reachMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -594,6 +607,7 @@ export const ListStateChangesResponse: MessageFns<ListStateChangesResponse> = {
     const message = createBaseListStateChangesResponse();
     message.changes = object.changes?.map((e) => StateChange.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
+    message.reachMs = object.reachMs ?? 0;
     return message;
   },
 };

@@ -1,0 +1,69 @@
+/** `caxton backup resume`: shows what waits on a restored server, and ends its pause. */
+import { Command } from "commander";
+import type { PauseReport, WaitingAgent } from "../../src/gen/caxton/v1/backup.ts";
+import { confirm, withYes, type YesOptions } from "../confirm.ts";
+import { type Column, exactTimeText, type Printer, tableLines } from "../output.ts";
+import { timeMs } from "../past-point.ts";
+import { inSession } from "../session.ts";
+
+interface ResumeOptions extends YesOptions {
+  readonly dryRun: boolean;
+  readonly stoppedAt?: number;
+  readonly repeatCalls: boolean;
+}
+
+const COLUMNS: readonly Column<WaitingAgent>[] = [
+  { title: "AGENT", value: ({ agent }) => agent, isName: true },
+  { title: "MESSAGES", value: ({ messages }) => messages },
+  { title: "TIMERS DUE", value: ({ timersDue }) => timersDue },
+  { title: "SCHEDULES DUE", value: ({ schedulesDue }) => schedulesDue },
+  { title: "HTTP CALLS", value: ({ calls }) => calls },
+  { title: "IN DOUBT", value: ({ callsInDoubt }) => callsInDoubt },
+];
+
+export function backupResumeCommand(): Command {
+  return withYes(new Command("resume"))
+    .description(
+      "show the timers, schedules and HTTP calls that wait after a restore, and run them",
+    )
+    .option("--dry-run", "only show them", false)
+    .option("--stopped-at <time>", "when the old server stopped; work due later is new", timeMs)
+    .option("--repeat-calls", "also make the calls that the old server may have made", false)
+    .action((options: ResumeOptions, own: Command) =>
+      inSession(own, async ({ client, printer }) => {
+        const waiting = (await client.backups.getPause({})).report!;
+        if (printer.isTable && waiting.paused) printWaiting(printer, waiting);
+        if (options.dryRun) {
+          const text = waiting.paused ? "Nothing was changed." : stateText(waiting);
+          printer.sentence(text, waiting);
+          return;
+        }
+        const { stoppedAt: stoppedAtMs = 0, repeatCalls } = options;
+        const question = repeatCalls ? "Resume, and repeat calls?" : "Resume?";
+        if (waiting.paused || repeatCalls) await confirm(question, options);
+        const report = (await client.backups.resumeServer({ stoppedAtMs, repeatCalls })).report!;
+        const { agents, callsInDoubt } = waiting;
+        const text = stateText(report, waiting.paused ? "Resumed." : undefined);
+        printer.sentence(text, { ...report, agents, callsInDoubt });
+      }),
+    );
+}
+
+function printWaiting(printer: Printer, report: PauseReport): void {
+  const { pausedAtMs, reason, agents, callsInDoubt } = report;
+  printer.lines([`Paused since ${exactTimeText(pausedAtMs)}: ${reason}.`]);
+  if (agents.length === 0) printer.lines(["No message, timer, schedule or HTTP call waits."]);
+  else printer.drawn(["", ...tableLines(agents, COLUMNS), ""]);
+  if (callsInDoubt.length === 0) return;
+  const more = agents.reduce((sum, each) => sum + each.callsInDoubt, 0) - callsInDoubt.length;
+  printer.lines([
+    "The old server may have made these calls. They get OUTCOME_UNKNOWN, unless the service recognises a repeat:",
+    ...callsInDoubt.map(({ actor, request }) => `  ${actor}: ${request}`),
+    ...(more > 0 ? [`  and ${more} more`] : []),
+  ]);
+}
+
+function stateText({ doubtUntilMs }: PauseReport, start = "The server is not paused."): string {
+  if (doubtUntilMs === 0) return start;
+  return `${start} Until ${exactTimeText(doubtUntilMs)}, calls that the old server may have made get OUTCOME_UNKNOWN.`;
+}

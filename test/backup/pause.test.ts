@@ -1,0 +1,232 @@
+/** A restored server does nothing outside until it is resumed, and repeats no call that the old server may have made. */
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { systemClock } from "../../src/base/clock.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+import { runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { restore } from "./restore-support.ts";
+
+const SETS = ["egress.allowedAddresses=127.0.0.1"];
+const POLL = { timeout: 30_000 };
+
+const folder = mkdtempSync(join(tmpdir(), "caxton-pause-"));
+const seen: { path: string; key: unknown }[] = [];
+const service = createServer((request, response) => {
+  seen.push({ path: request.url!, key: request.headers["idempotency-key"] });
+  response.end();
+});
+let url: string;
+
+beforeAll(async () => {
+  await once(service.listen(0, "127.0.0.1"), "listening");
+  url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
+});
+afterAll(() => {
+  service.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const keysOf = (path: string): unknown[] =>
+  seen.filter((each) => each.path === path).map(({ key }) => key);
+
+/** Each word of a message is a step: a path to call, a sleep, or another actor that does the rest. */
+const program = (): string => `
+const outcomes = [];
+export async function onMessage(message, ctx) {
+  const steps = message.text.split(" ");
+  if (steps[0] === "outcomes") return outcomes.join();
+  if (steps[0] === "emit") return void ctx.emit("news", "x");
+  if (steps[0] === "ask") return ctx.ask("pay/asked", "1", { timeoutMs: 1000 }).then(() => void outcomes.push("answered"));
+  for (const [i, step] of steps.entries()) {
+    if (step.startsWith("pay/")) return void ctx.send(step, steps.slice(i + 1).join(" "));
+    if (!step.startsWith("/")) { await ctx.sleep(Number(step)); continue; }
+    const headers = step.endsWith("own") ? { "idempotency-key": "order-1" } : {};
+    const post = { method: "POST", headers, body: "x".repeat(step.endsWith("long") ? 5000 : 1) };
+    const made = fetch("${url}" + step, step.endsWith("read") ? {} : post);
+    outcomes.push(await made.then(({ status }) => status, ({ code }) => code));
+  }
+  return "done";
+}`;
+
+const spec = (): object => ({
+  reentrant: true,
+  egress: [
+    { host: url, paths: ["/charge/*"], idempotent: true },
+    { host: url, paths: ["/mail/*"] },
+  ],
+});
+
+async function start(name: string): Promise<ServerProcess> {
+  const server = await startServerProcess({ directory: join(folder, name), sets: SETS });
+  onTestFinished(() => server.dispose());
+  return server;
+}
+
+async function caxton({ endpoint }: ServerProcess, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await runCommand(["--endpoint", endpoint, ...args]);
+  expect(code, stderr).toBe(0);
+  return stdout.trim();
+}
+
+async function post({ restPort }: ServerProcess, path: string, body: object): Promise<Response> {
+  const init = { method: "POST", headers: { "content-type": "application/json" } };
+  return fetch(`http://127.0.0.1:${restPort}/api/v1/${path}`, {
+    ...init,
+    body: JSON.stringify(body),
+  });
+}
+
+const send = (server: ServerProcess, key: string, content: string): Promise<unknown> =>
+  post(server, "messages", { receiver: `default/pay/${key}`, content });
+
+async function outcomes(server: ServerProcess, keys: readonly string[]): Promise<object> {
+  const answers = keys.map(async (key) => {
+    const ask = { receiver: `default/pay/${key}`, content: "outcomes" };
+    const answer = (await (await post(server, "messages:ask", ask)).json()) as {
+      reply: { content: string };
+    };
+    return [key, answer.reply.content] as const;
+  });
+  return Object.fromEntries(await Promise.all(answers));
+}
+
+async function backUp(server: ServerProcess, name: string): Promise<string> {
+  await caxton(server, "backup", "create", join(folder, `${name}.backup`));
+  return name;
+}
+
+async function startRestored(
+  backup: string,
+  name: string,
+  ...flags: string[]
+): Promise<ServerProcess> {
+  const args = [join(folder, `${backup}.backup`), "--to-directory", join(folder, name), ...flags];
+  expect(await restore(args)).toMatchObject({ code: 0 });
+  return start(name);
+}
+
+test("a restored server waits for the operator, and repeats no call that the service could not recognise", async () => {
+  const first = await start("first");
+  const manifest = {
+    apiVersion: "caxton/v1",
+    kind: "Agent",
+    metadata: { name: "pay" },
+    spec: spec(),
+  };
+  const bundle = { language: "typescript", files: { "index.ts": program() } };
+  expect((await post(first, "agents", { manifest: JSON.stringify(manifest), bundle })).status).toBe(
+    200,
+  );
+  expect(await caxton(first, "backup", "resume")).toBe("The server is not paused.");
+
+  // A pause keeps this work unfinished until it is in a backup. Then the old server does all of it.
+  const old = await startRestored(await backUp(first, "empty"), "old", "--paused");
+  await first.dispose();
+  const work = {
+    open: "/mail/open /mail/next",
+    sameKey: "/charge/open",
+    timer: "1 /charge/timer /charge/own /mail/read 1 /mail/long",
+    chain: "1 pay/b pay/c pay/d pay/end /mail/chain",
+  };
+  for (const [key, steps] of Object.entries(work)) await send(old, key, steps);
+  const keys = ["open", "sameKey", "timer", "end", "new"];
+  await outcomes(old, keys);
+  await backUp(old, "cut");
+  expect(seen).toEqual([]);
+  await caxton(old, "backup", "resume");
+  await expect.poll(() => seen.length, POLL).toBe(8);
+  await old.dispose();
+
+  let server = await startRestored("cut", "restored", "--paused");
+  await send(server, "new", "/mail/new-long");
+  await outcomes(server, keys);
+  await server.kill("SIGKILL");
+  server = await start("restored");
+  expect(server.lines.join()).toContain("paused timers, schedules, HTTP calls and events");
+  expect(await caxton(server, "node", "list")).toContain("caxton backup resume");
+  const metrics = await fetch(`http://127.0.0.1:${server.httpPort}/metrics`);
+  expect(await metrics.text()).toContain("caxton_paused 1");
+  await outcomes(server, keys);
+  const waiting = await caxton(server, "backup", "resume", "--dry-run");
+  expect(waiting).toMatch(/default\/pay +0 +2 +0 +3 +2\n/);
+  expect(waiting).toContain(`default/pay/open: POST ${url}/mail/open`);
+  expect((await post(server, "backup/pause:resume", { stoppedAtMs: 1 })).status).toBe(400);
+  expect(seen).toHaveLength(8);
+
+  expect(await caxton(server, "backup", "resume")).toContain("Resumed. Until");
+  await expect
+    .poll(() => outcomes(server, keys), POLL)
+    .toEqual({
+      open: "OUTCOME_UNKNOWN,OUTCOME_UNKNOWN",
+      sameKey: "200",
+      timer: "OUTCOME_UNKNOWN,200,200,OUTCOME_UNKNOWN",
+      end: "OUTCOME_UNKNOWN",
+      new: "200",
+    });
+  await send(server, "later", "1 pay/b pay/c /mail/later");
+  await expect.poll(() => seen.length, POLL).toBe(13);
+  const [key, repeated] = keysOf("/charge/open");
+  expect([repeated, keysOf("/charge/own")]).toEqual([key, ["order-1", "order-1"]]);
+  expect(new Set(seen.map((each) => each.key)).size).toBe(11);
+  await server.dispose();
+
+  seen.length = 0;
+  const unpaused = await startRestored("cut", "unpaused");
+  await expect.poll(() => outcomes(unpaused, ["end"]), POLL).toEqual({ end: "OUTCOME_UNKNOWN" });
+  expect(keysOf("/mail/open")).toEqual([]);
+}, 180_000);
+
+test("a pause holds events, schedules and the deadlines of asks, and the operator can have calls repeated", async () => {
+  const node = await AgentKernel.start(SETS);
+  onTestFinished(() => node.stop());
+  const schedules = [{ name: "tick", cron: "* * * * *", content: "/mail/tick" }];
+  await node.deploy("pay", program(), spec());
+  await node.storage.records.put(
+    "node/pause",
+    Buffer.from(`{"atMs":${Date.now()},"reason":"a test"}`),
+    0,
+  );
+  await node.restart();
+  await node.deploy("pay", program(), { ...spec(), schedules });
+  const clock = vi.spyOn(systemClock, "wallMs").mockImplementation(() => Date.now() + 60_000);
+  onTestFinished(() => clock.mockRestore());
+  const events: string[] = [];
+  const stop = node.kernel.events.consume("test", {
+    deliver: async ({ id }) => void events.push(id),
+  });
+  const tell = (key: string, text: string): Promise<unknown> =>
+    node.kernel.messages.send({
+      receiver: `default/pay/${key}`,
+      content: Buffer.from(text),
+      contentType: "text/plain",
+    });
+  for (const text of ["emit", "ask", "1500"]) await tell("a", text);
+
+  // When the longer timer is due, the deadline of the ask has passed.
+  const waiting = async (): Promise<unknown> => (await node.kernel.pause.report()).agents;
+  await expect.poll(waiting, POLL).toMatchObject([{ timersDue: 2, schedulesDue: 1, calls: 0 }]);
+  expect(events).toEqual([]);
+  await node.kernel.pause.resume({ repeatsCalls: false });
+  await expect.poll(() => node.ask("pay/a", "outcomes"), POLL).toBe("answered");
+  await expect.poll(() => events.length, POLL).toBe(1);
+  await expect.poll(() => node.ask("pay/default", "outcomes"), POLL).toMatch(/^OUTCOME_UNKNOWN/);
+  await stop();
+
+  await node.storage.records.put(
+    "node/pause",
+    Buffer.from(`{"atMs":${Date.now()},"reason":"a test"}`),
+    0,
+  );
+  await node.restart();
+  await tell("b", "1 /mail/repeated");
+  await node.ask("pay/b", "outcomes");
+  await node.restart();
+  await node.kernel.pause.resume({ repeatsCalls: true });
+  await expect.poll(() => node.ask("pay/b", "outcomes"), POLL).toBe("200");
+}, 120_000);

@@ -1,0 +1,69 @@
+/** Kept history on real servers: it survives a kill, expires on an idle node, and says how far back it reaches. */
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { bytes, fixtureModule, manifest, Wire } from "../support/wire.ts";
+
+const ACTOR = "default/adder/a";
+const POLL = { timeout: 30_000 };
+
+async function metric({ httpPort }: ServerProcess, name: string): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+  return Number(new RegExp(`^${name} (.*)$`, "m").exec(text)![1]);
+}
+
+test("history survives a kill after a checkpoint, and expires when the agent asks for less", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-retention-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const start = async (env = {}): Promise<[ServerProcess, Wire]> => {
+    const sets = ["snapshots.intervalMs=100", "partitions.count=1"];
+    const server = await startServerProcess({ directory, sets, env });
+    const wire = new Wire(server.endpoint);
+    onTestFinished(() => server.dispose().finally(() => wire.close()));
+    return [server, wire];
+  };
+  const blobs = (): number =>
+    readdirSync(join(directory, "blobs"), { recursive: true }).filter(({ length }) => length > 64)
+      .length;
+
+  let [server, wire] = await start();
+  await wire.deploy(manifest("adder"), fixtureModule("adder"));
+  for (let n = 1; n <= 3; n++) {
+    const before = blobs();
+    await wire.ask({
+      receiver: ACTOR,
+      id: `m${n}`,
+      contentType: "text/plain",
+      content: bytes("1"),
+    });
+    await expect.poll(blobs, POLL).toBeGreaterThanOrEqual(before + 2);
+  }
+  await server.kill("SIGTERM");
+  [server, wire] = await start({ CAXTON_FAULT_POINT: "log.before-trim" });
+  await wire.askText(ACTOR, "1");
+  await server.ended;
+
+  [server, wire] = await start();
+  const caxton = (...args: string[]) => runCommand(["--endpoint", server.endpoint, ...args]);
+  for (const turn of ["1", "2", "3", "4"]) {
+    const { code, stderr } = await caxton("actor", "inspect", ACTOR, "--variables", "--at", turn);
+    expect(code, stderr).toBe(0);
+  }
+  expect((await caxton("message", "trace", "--message", "m1")).stdout).toContain(ACTOR);
+  expect(await metric(server, "caxton_history_bytes")).toBeGreaterThan(0);
+  const since = await metric(server, "caxton_history_start_timestamp_seconds");
+
+  await wire.deploy(manifest("adder", "{history: {keepMs: 500}}"), fixtureModule("adder"));
+  await expect.poll(() => metric(server, "caxton_history_bytes"), POLL).toBe(0);
+  // The module in two forms, the newest checkpoint and one pack.
+  await expect.poll(blobs, POLL).toBe(4);
+  expect(await metric(server, "caxton_history_start_timestamp_seconds")).toBeGreaterThan(since);
+  const trace = await caxton("message", "trace", "--message", "m1");
+  expect([trace.code, trace.stdout]).toEqual([0, ""]);
+  expect(trace.stderr).toMatch(/Found no such message. The log reaches back to \d{4}/);
+  expect((await caxton("state", "history", ACTOR)).stderr).toContain("The log reaches back to");
+  expect(await wire.askText(ACTOR, "1")).toBe("5 5");
+}, 120_000);
