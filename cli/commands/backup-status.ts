@@ -5,15 +5,10 @@ import { Command } from "commander";
 import { entryFile } from "../../src/base/assets.ts";
 import { CaxtonError, ERRORS, type ErrorCode, type Finding } from "../../src/base/errors.ts";
 import type { BackupTimeline, GetBackupStatusResponse } from "../../src/gen/caxton/v1/backup.ts";
+import { type ArchiveOptions, withArchiveOptions } from "../archive-options.ts";
 import { type Column, durationText, exactTimeText, type Printer, tableLines } from "../output.ts";
 import { inSession, withoutServer } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
-
-interface StatusOptions {
-  readonly from?: string;
-  readonly config?: string;
-  readonly set?: readonly string[];
-}
 
 const COLUMNS: readonly Column<BackupTimeline>[] = [
   { title: "TIMELINE", value: ({ id }) => id, isName: true },
@@ -28,16 +23,9 @@ const COLUMNS: readonly Column<BackupTimeline>[] = [
 ];
 
 export function backupStatusCommand(): Command {
-  return new Command("status")
+  return withArchiveOptions(new Command("status"))
     .description("show the times that can be restored from the archive, its gaps and its size")
-    .option("--from <url>", "read this archive without a server: a folder, or s3://bucket/prefix")
-    .option("-c, --config <file>", "with --from: configuration with backup.keyFile and backup.s3")
-    .option(
-      "-s, --set <key=value>",
-      "with --from: set one setting",
-      (value: string, earlier: string[] | undefined) => [...(earlier ?? []), value],
-    )
-    .action((options: StatusOptions, own: Command) => {
+    .action((options: ArchiveOptions, own: Command) => {
       const { from: url } = options;
       if (url !== undefined) {
         return withoutServer(own, async (printer) => {
@@ -58,7 +46,11 @@ export function backupStatusCommand(): Command {
 }
 
 /** Reads the archive in a process of its own, because the command line imports no code of the server. */
-async function readTimelines({ from, config, set = [] }: StatusOptions): Promise<BackupTimeline[]> {
+async function readTimelines({
+  from,
+  config,
+  set = [],
+}: ArchiveOptions): Promise<BackupTimeline[]> {
   const program = [entryFile("archive-status"), JSON.stringify({ from, config, set })];
   const { stdout } = await promisify(execFile)(process.execPath, program, { maxBuffer: Infinity });
   const { timelines, error } = JSON.parse(stdout) as {

@@ -9,6 +9,7 @@ import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { inSession } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 import { backupStatusCommand } from "./backup-status.ts";
+import { backupVerifyCommand } from "./backup-verify.ts";
 import { backupResumeCommand } from "./backup-resume.ts";
 
 /**
@@ -31,18 +32,7 @@ export function backupCommand(): Command {
         printer.sentence(text, { file, bytes });
       }),
     );
-  command
-    .command("verify")
-    .description("check a whole backup; needs no node")
-    .argument("<file>")
-    .action((file: string, _: object, own: Command) =>
-      inSession(own, async ({ printer }) => {
-        const found = await verify(file);
-        const { nodeId, at, partitions, frames, blobs, records } = found;
-        const parts = `${partitions} partitions, ${frames} frames, ${blobs} blobs, ${records} records`;
-        printer.sentence(`${file} is complete: node ${nodeId} as of ${at}, ${parts}`, found);
-      }),
-    );
+  command.addCommand(backupVerifyCommand());
   command.command("restore", "create a data directory from a backup", {
     executableFile: RESTORE_FILE,
   });
@@ -64,7 +54,7 @@ async function download({ node }: CaxtonClient, file: string): Promise<number> {
     }
     await target.sync();
     await target.close();
-    await verify(partial);
+    await verifyBackup(partial);
     await rename(partial, file);
   } catch (error) {
     await target.close().catch(() => undefined);
@@ -86,11 +76,4 @@ async function openNew(file: string, partial: string): Promise<FileHandle> {
   } catch (error) {
     throw new UsageError(`Can't write ${partial}: ${ensureError(error).message}`);
   }
-}
-
-async function verify(file: string) {
-  const { begin, counts } = await verifyBackup(file);
-  const { nodeId, version, atMs, partitions } = begin;
-  const { frame: frames, blob: blobs, record: records } = counts;
-  return { nodeId, version, at: new Date(atMs).toISOString(), partitions, frames, blobs, records };
 }

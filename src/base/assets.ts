@@ -19,6 +19,7 @@ export const ENTRIES = {
   cli: "cli/main.ts",
   storage: "src/commands/storage-main.ts",
   restore: "src/commands/restore-main.ts",
+  verify: "src/commands/verify-main.ts",
   recover: "src/commands/recover-main.ts",
   demo: "examples/wordcount/demo.ts",
   worker: "src/actors/worker/worker-main.ts",

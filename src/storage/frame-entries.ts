@@ -104,13 +104,13 @@ export function visitEntries(frame: Buffer, header: FrameHeader, visitor: EntryV
 export class EntryCursor {
   /** Offset of the next entry. */
   offset: number;
-  readonly #frame: Buffer;
+  readonly frame: Buffer;
   readonly #view: DataView;
   #left: number;
 
   constructor(frame: Buffer, { entryCount }: FrameHeader) {
     this.offset = headerBytesOf(frame);
-    this.#frame = frame;
+    this.frame = frame;
     this.#view = new DataView(frame.buffer, frame.byteOffset, frame.length);
     this.#left = entryCount;
   }
@@ -118,7 +118,7 @@ export class EntryCursor {
   /** Calls the visitor for the next entry. Returns false if there is none. */
   next(visitor: EntryVisitor): boolean {
     const at = this.offset;
-    const frame = this.#frame;
+    const { frame } = this;
     const view = this.#view;
     if (this.#left === 0) {
       if (at !== frame.length) throw corruptFrame("bytes are left after its last entry");
@@ -133,6 +133,14 @@ export class EntryCursor {
     visitEntry(frame, view, view.getUint32(at, true), body, end, visitor);
     return true;
   }
+}
+
+/** Calls the visitor for the entry at this offset, which an `EntryCursor` has had. */
+export function visitEntryAt(frame: Buffer, offset: number, visitor: EntryVisitor): void {
+  const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
+  const body = offset + ENTRY_HEADER_BYTES;
+  const end = body + view.getUint32(offset + 4, true);
+  visitEntry(frame, view, view.getUint32(offset, true), body, end, visitor);
 }
 
 function visitEntry(

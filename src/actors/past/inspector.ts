@@ -4,7 +4,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../base/assets.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { GUEST_STACK_MEGABYTES } from "../wasm/rewrite/bounds.ts";
 import type { JobItem, JobName, JobRequest } from "./jobs.ts";
@@ -20,6 +20,8 @@ export type InspectorStart = Pick<PastPorts, "partitions" | "incarnation" | "eve
 export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
   readonly start: InspectorStart;
   readonly scheduler: Scheduler;
+  /** Returns why a part of the source can't be read at the moment. */
+  readonly outage?: () => CaxtonError | undefined;
 }
 
 export class Inspector {
@@ -48,6 +50,12 @@ export class Inspector {
     this.#jobs++;
     try {
       yield* calls.iterate<JobItem<N>>("run", [name, request], signal);
+    } catch (error) {
+      const outage = this.#ports.outage?.();
+      const isMissing = hasCode(error, "HISTORY_UNAVAILABLE") || hasCode(error, "POINT_NOT_FOUND");
+      if (outage === undefined || !isMissing) throw error;
+      const text = `${error.message} Older history is in the archive, which can't be read.`;
+      throw new CaxtonError(outage.code, `${text} ${outage.message}`);
     } finally {
       if (--this.#jobs === 0) this.#endLater();
     }

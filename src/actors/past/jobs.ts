@@ -11,6 +11,7 @@ import type { PastMoment } from "./seek.ts";
 import { contents, search, value, watch } from "./views/script-jobs.ts";
 import { steps } from "./views/steps-job.ts";
 import { explain } from "./views/trace-job.ts";
+import { verify } from "./verification.ts";
 
 async function* snapshot(
   past: Past,
@@ -22,6 +23,7 @@ async function* snapshot(
 export const JOBS = {
   latestCut,
   snapshot,
+  verify,
   steps,
   contents,
   value,

@@ -1,29 +1,58 @@
 /** Connects an inspector to the data of a node. */
 import { systemClock } from "../../base/clock.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
+import type { NodeIdentity } from "../../storage/index.ts";
+import { type Archive, openArchive } from "../archive/archive.ts";
+import { OWN_TIMELINE } from "../archive/timeline-records.ts";
 import { keepMsOf } from "../deploy/history-times.ts";
 import type { KernelOptions } from "../kernel-options.ts";
 import { agentOf, hashAddressText, partitionOf } from "../message/address.ts";
 import type { KernelData } from "../node-runtime.ts";
+import { ArchivedSource } from "./archived-source.ts";
 import { Inspector } from "./inspector.ts";
 import type { HistoryBounds } from "./seek.ts";
+import type { PastSource } from "./source.ts";
 import { storedSource } from "./stored-source.ts";
 
 export function openInspector(options: KernelOptions, data: KernelData): Inspector {
   const { config, storage, retention = () => config.retention } = options;
   const { registry, identity, marks } = data;
   const { partitions, incarnation, eventKey } = identity;
+  const stored = storedSource(storage);
+  const archived = withArchive(stored, options, identity);
   const bounds = async (address: string): Promise<HistoryBounds> => {
     const partition = partitionOf(hashAddressText(address), partitions);
     const position = (await marks.read()).positionOf(address, partition);
     const agent = registry.named(agentOf(address));
     const keepMs = agent === undefined ? 0 : keepMsOf(registry, agent, retention().logMs);
-    return { position, timeMs: systemClock.wallMs() - keepMs };
+    const archivedMs = archived === undefined ? 0 : config.backup.keepMs;
+    return { position, timeMs: systemClock.wallMs() - Math.max(keepMs, archivedMs) };
   };
   return new Inspector({
     start: { partitions, incarnation, eventKey, limits: config.limits },
-    source: storedSource(storage),
+    source: archived ?? stored,
+    outage: () => archived?.failure,
     bounds,
     scheduler: systemScheduler,
+  });
+}
+
+function withArchive(
+  stored: PastSource,
+  { config: { backup }, storage }: KernelOptions,
+  { restoredAtS = 0 }: NodeIdentity,
+): ArchivedSource | undefined {
+  const { url } = backup;
+  if (url === undefined) return undefined;
+  let opened: Archive | undefined;
+  return new ArchivedSource({
+    stored,
+    clock: systemClock,
+    archive: async () => (opened ??= await openArchive({ ...backup, url })),
+    timeline: async () => {
+      const { value: own } = await OWN_TIMELINE.read(storage);
+      // A backup file has the record of the server that it was made from.
+      return own?.restoredAtS === restoredAtS ? own.timeline : undefined;
+    },
   });
 }

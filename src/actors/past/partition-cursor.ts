@@ -36,6 +36,8 @@ export interface CursorPorts {
 export interface CursorLimit {
   readonly timeMs?: number;
   readonly position?: number;
+  /** Called before each entry, and at the end of each frame. */
+  readonly stopsBefore?: (frame: Buffer, offset: number) => boolean;
 }
 
 export class PartitionCursor {
@@ -43,11 +45,12 @@ export class PartitionCursor {
   /** Time of the frame with the newest applied entry. */
   timeMs = 0;
   frames!: PastFrames;
+  /** Size of the frames since the start. */
+  walkedBytes = 0;
   readonly #ports: CursorPorts;
   readonly #starts: readonly HistoryStart[];
   #recovery!: StepRecovery;
   #frameNo = 0;
-  #walkedBytes = 0;
   /** The entries of the frame `#frameNo`, until all are applied. */
   #entries: EntryCursor | undefined;
   /** The next frame, if a limit has kept it from being applied. */
@@ -85,7 +88,7 @@ export class PartitionCursor {
     this.frames = new PastFrames(source.log, this.partition, stateFrameNo + 1);
     this.timeMs = timeMs;
     this.#frameNo = stateFrameNo;
-    this.#walkedBytes = 0;
+    this.walkedBytes = 0;
     this.#entries = this.#ahead = undefined;
   }
 
@@ -98,7 +101,7 @@ export class PartitionCursor {
     watched?: string,
     isWanted: (step: LoggedStep) => boolean = () => true,
   ): Promise<LoggedStep | undefined> {
-    const { timeMs = Infinity, position = Infinity } = limit;
+    const { timeMs = Infinity, position = Infinity, stopsBefore } = limit;
     while (this.position < position) {
       if (this.#entries === undefined && !(await this.#beginFrame(timeMs))) return undefined;
       const recovery = this.#recovery;
@@ -106,12 +109,13 @@ export class PartitionCursor {
       if (entries === undefined) continue;
       recovery.watched = watched;
       const end = position - logPosition(this.#frameNo, 0);
-      while (entries.offset < end && entries.next(recovery)) {
+      for (;;) {
+        if (entries.offset >= end || stopsBefore?.(entries.frame, entries.offset)) return undefined;
+        if (!entries.next(recovery)) break;
         const { step } = recovery;
         recovery.step = undefined;
         if (step !== undefined && isWanted(step)) return step;
       }
-      if (entries.offset >= end) return undefined;
       recovery.endFrame();
       this.#entries = undefined;
     }
@@ -121,7 +125,7 @@ export class PartitionCursor {
   /** Returns false if the log has no further frame up to this time. */
   async #beginFrame(untilMs: number): Promise<boolean> {
     this.#ports.signal?.throwIfAborted();
-    if (this.#walkedBytes > WALKED_BYTES_MAX) {
+    if (this.walkedBytes > WALKED_BYTES_MAX) {
       const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo === this.#frameNo);
       if (start !== undefined) await this.begin({ ...start, timeMs: this.timeMs });
     }
@@ -131,7 +135,7 @@ export class PartitionCursor {
     if (header.timeMs > untilMs) return false;
     if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
     this.#ahead = undefined;
-    this.#walkedBytes += frame.length;
+    this.walkedBytes += frame.length;
     if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;
     this.#entries = new EntryCursor(frame, header);
     this.timeMs = header.timeMs;
