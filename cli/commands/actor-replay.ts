@@ -1,10 +1,13 @@
 /** The command `actor replay` runs the logged turns of an actor again, on a copy. */
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import type { PastPoint, ReplayEnd, ReplayValue } from "../../src/gen/caxton/v1/history.ts";
+import { readAgent } from "../agent-source.ts";
+import { agentName } from "../arguments.ts";
 import { exactTimeText, many, note, type Printer } from "../output.ts";
 import { pastPoint, POINT_FORMS, reachText } from "../past-point.ts";
 import { progressNotes } from "../progress.ts";
+import { rehearsalLines, rehearse } from "../rehearsal.ts";
 import { inSession, type Session } from "../session.ts";
 import { plainValue, stepLines, stepName, valueText } from "../step-text.ts";
 import { UsageError } from "../usage-error.ts";
@@ -14,6 +17,7 @@ interface ReplayOptions {
   readonly to?: PastPoint;
   readonly eval?: string;
   readonly until?: string;
+  readonly with?: string;
 }
 
 export function replayCommand(): Command {
@@ -22,11 +26,36 @@ export function replayCommand(): Command {
     .argument("<address>", "namespace/agent/key; without a key: default")
     .option("--eval <expression>", "print this after each turn")
     .option("--until <expression>", "print the first turn after which this is true, or exit with 3")
+    .addOption(
+      new Option(
+        "--with <path>",
+        "give the inputs to the code in this folder or file, and print what differs",
+      ).conflicts(["eval", "until"]),
+    )
     .option("--since <point>", `begin here, not at the oldest turn: ${POINT_FORMS}`, pastPoint)
     .option("--to <point>", "end here", pastPoint)
     .action((address: string, options: ReplayOptions, own: Command) =>
-      inSession(own, (session) => replay(session, address, options)),
+      inSession(own, (session) =>
+        options.with === undefined
+          ? replay(session, address, options)
+          : replayWith(session, address, options.with, options),
+      ),
     );
+}
+
+async function replayWith(
+  { client, printer }: Session,
+  address: string,
+  path: string,
+  { since, to }: ReplayOptions,
+): Promise<void> {
+  const { namespace, name } = agentName(address.split("/", 2).join("/"));
+  const code = await readAgent(path, { namespace, name });
+  const { checkUploadSize } = await import("../upload-size.ts");
+  await checkUploadSize(client, { ...code, resetMemory: false });
+  const report = await rehearse(client, { ...code, address, since, to });
+  if (printer.isForPrograms) printer.document(report);
+  else printer.lines(rehearsalLines(report));
 }
 
 async function replay(
@@ -34,7 +63,7 @@ async function replay(
   address: string,
   { since, to, eval: watched = "", until = "" }: ReplayOptions,
 ): Promise<void> {
-  if (watched === "" && until === "") throw new UsageError("Give --eval or --until.");
+  if (watched === "" && until === "") throw new UsageError("Give --eval, --until or --with.");
   const answers = client.history.replayActor({ address, since, to, eval: watched, until });
   const showProgress = progressNotes();
   for await (const { value, progress, end } of answers) {

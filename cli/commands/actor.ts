@@ -8,6 +8,7 @@ import { collectPages } from "../paging.ts";
 import { pastPoint, POINT_FORMS } from "../past-point.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 import { evalCommand, printVariables } from "./actor-eval.ts";
+import { exportCommand } from "./actor-export.ts";
 import { findCommand } from "./actor-find.ts";
 import { historyCommand } from "./actor-history.ts";
 import { replayCommand } from "./actor-replay.ts";
@@ -92,7 +93,13 @@ export function actorCommand(): Command {
       }),
     );
   addAddressCommands(command);
-  for (const each of [historyCommand(), evalCommand(), replayCommand(), findCommand()]) {
+  for (const each of [
+    historyCommand(),
+    evalCommand(),
+    replayCommand(),
+    exportCommand(),
+    findCommand(),
+  ]) {
     command.addCommand(each);
   }
   addActorDelete(command);

@@ -1,11 +1,16 @@
 import { Command, Option } from "commander";
-import type { DeployAgentRequest } from "../../src/gen/caxton/v1/agent.ts";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
+import type { DeployAgentRequest, DeployAgentResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { readAgent, type SourceOptions } from "../agent-source.ts";
+import { positiveInteger } from "../arguments.ts";
 import { headlineOf, reportDeployment } from "../deploy-report.ts";
 import { requireDryRuns } from "../dry-runs.ts";
 import { note } from "../output.ts";
+import { rehearsalLines, rehearse } from "../rehearsal.ts";
 import { rolloutText } from "../rollout-text.ts";
 import { inSession, type Session } from "../session.ts";
+import { UsageError } from "../usage-error.ts";
 
 interface DeployOptions extends SourceOptions {
   readonly resetMemory: boolean;
@@ -13,6 +18,8 @@ interface DeployOptions extends SourceOptions {
   readonly again: boolean;
   readonly wait: boolean;
   readonly watch: boolean;
+  readonly actors?: number;
+  readonly turns?: number;
 }
 
 export function deployCommand(): Command {
@@ -31,9 +38,11 @@ export function deployCommand(): Command {
     .option("--reset-memory", "drop the memory of existing actors if the code changed", false)
     .option(
       "--dry-run",
-      "check the version and upgrade copies of actors, but deploy nothing",
+      "check the version, and try it on copies of actors and their newest turns, but deploy nothing",
       false,
     )
+    .option("--actors <n>", "actors whose turns a dry run tries (default: 20)", positiveInteger)
+    .option("--turns <n>", "newest turns of each of these actors (default: 100)", positiveInteger)
     .option("--again", "deploy the version even if it was rolled back", false)
     .addOption(
       new Option("--wait", "wait for the end of a rollout; exit with 5 if it is rolled back")
@@ -43,13 +52,19 @@ export function deployCommand(): Command {
     .option("--watch", "deploy again whenever a file changes, until interrupted", false)
     .action((path: string, options: DeployOptions, own: Command) =>
       inSession(own, async (session) => {
+        if (!options.dryRun && (options.actors ?? options.turns) !== undefined) {
+          throw new UsageError(
+            "--actors and --turns need --dry-run.",
+            "For a deployment, set spec.upgrade.rehearse.",
+          );
+        }
         const read = async (): Promise<DeployAgentRequest> => ({
           ...(await readAgent(path, options)),
           resetMemory: options.resetMemory,
           dryRun: options.dryRun,
           again: options.again,
         });
-        const send = (request: DeployAgentRequest) => deploy(session, request, options.wait);
+        const send = (request: DeployAgentRequest) => deploy(session, request, options);
         if (!options.watch) return send(await read());
         const { redeployOnChange } = await import("../watch.ts");
         return redeployOnChange(path, read, send);
@@ -60,7 +75,7 @@ export function deployCommand(): Command {
 async function deploy(
   { client, printer }: Session,
   request: DeployAgentRequest,
-  waits: boolean,
+  { wait: waits, actors = 0, turns = 0 }: DeployOptions,
 ): Promise<void> {
   if (request.dryRun === true) await requireDryRuns(client, "--dry-run");
   const { checkUploadSize } = await import("../upload-size.ts");
@@ -69,12 +84,29 @@ async function deploy(
   const answer = await (waits ? deployPatiently(client, request) : client.deploy(request));
   const headline = headlineOf(answer, request.dryRun === true);
   if (!waits || answer.rollout === undefined) {
-    printer.sentence(headline, answer);
+    // People read the checks while the rehearsal runs. Programs get one document.
+    if (!printer.isForPrograms) printer.sentence(headline, answer);
     reportDeployment(answer, printer);
+    const wantsMore = answer.rehearsal === undefined || actors + turns > 0;
+    if (request.dryRun === true && wantsMore && (await hasHistory(client, answer))) {
+      answer.rehearsal = await rehearse(client, { ...request, actorsMax: actors, turnsMax: turns });
+    }
+    if (printer.isForPrograms) printer.document(answer);
+    else if (answer.rehearsal !== undefined) printer.lines(rehearsalLines(answer.rehearsal));
     return;
   }
   note(headline);
   reportDeployment(answer, printer);
+  if (answer.rehearsal !== undefined)
+    rehearsalLines(answer.rehearsal).forEach((line) => note(line));
   const rollout = await waitForRollout(client, answer.rollout);
   printer.sentence(rolloutText(rollout), { ...answer, rollout });
+}
+
+/** A dry run against a server of an earlier release ends after the checks that this server has. */
+async function hasHistory(client: CaxtonClient, { agent }: DeployAgentResponse): Promise<boolean> {
+  if (agent!.actors === 0 || agent!.manifest!.durability === "ephemeral") return false;
+  if ((await client.node.getVersion({})).clusterVersion >= HISTORY_CLUSTER_VERSION) return true;
+  note(`  no logged turns are tried: that needs cluster version ${HISTORY_CLUSTER_VERSION}`);
+  return false;
 }

@@ -164,3 +164,7 @@ export type { PauseState } from "./contract/pause.ts";
 export { Inspector } from "./past/inspector.ts";
 export type { PastSource } from "./past/source.ts";
 export { storedSource } from "./past/stored-source.ts";
+export { REHEARSAL_LIMITS } from "./agent/upgrade-settings.ts";
+export type { RehearsalReport, RehearsalRequest } from "./contract/rehearsal.ts";
+export { rehearsalWarnings } from "./deploy/rehearsal-gate.ts";
+export { testRecording } from "./past/rehearsal/recording-test.ts";

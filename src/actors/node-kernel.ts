@@ -23,7 +23,7 @@ import { SlowTurns } from "./admin/slow-turns.ts";
 import type { BackupOperations, MessageOperations, NodeKernel } from "./contract/kernel.ts";
 import type { AgentLogPart, AgentLogRequest } from "./contract/watch.ts";
 import { AgentController } from "./deploy/agent-controller.ts";
-import { Deployer } from "./deploy/deployer.ts";
+import { Deployer, type DeployerPorts } from "./deploy/deployer.ts";
 import { longestKeepMs } from "./deploy/history-times.ts";
 import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { reconcile } from "./deploy/reconcile.ts";
@@ -37,6 +37,7 @@ import { type KernelData, NodeRuntime } from "./node-runtime.ts";
 import { Outputs } from "./outputs/outputs.ts";
 import type { Inspector } from "./past/inspector.ts";
 import { openInspector } from "./past/node-inspector.ts";
+import { Rehearser } from "./past/rehearsal/rehearser.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
 import { ClusterBackup } from "./restore/cluster-backup.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
@@ -56,6 +57,7 @@ export class LocalKernel implements RunningKernel {
   readonly outputs: Outputs;
   readonly history: LogHistory;
   readonly past: PastAdmin;
+  readonly rehearsals: Rehearser;
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
@@ -98,7 +100,9 @@ export class LocalKernel implements RunningKernel {
     const controller = new AgentController({ ...shared, health, watcher, clusterVersion });
     const rollouts = new Rollouts({ ...shared, controller });
     const changes = { ...shared, controller, rollouts };
-    const deployer = new Deployer({ ...changes, limits, builds, namespaces });
+    const rehearse: DeployerPorts["rehearse"] = (trial, sample) =>
+      this.rehearsals.before(trial, sample);
+    const deployer = new Deployer({ ...changes, limits, builds, namespaces, rehearse });
     this.actors = new ActorAdmin(registry, partitions, announcer);
     const marked = (this.erasure = this.#createErasure(partitions)).markAgent;
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer, marked }));
@@ -124,6 +128,7 @@ export class LocalKernel implements RunningKernel {
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.#inspector = openInspector(options, data);
     this.past = new PastAdmin({ inspector: this.#inspector, registry, announcer, agents });
+    this.rehearsals = new Rehearser(this.#inspector, deployer, limits.rehearsalMsMax);
     this.history = new LogHistory(storage.log, partitions, this.actors, data.marks, systemClock);
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });

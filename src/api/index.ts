@@ -15,3 +15,4 @@ export { startRest } from "./rest/server.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
 export { auditRefusal } from "./audit/agent-refusals.ts";
 export { MessageRates } from "./message-rates.ts";
+export { checkedSource } from "./service/deploy-source.ts";

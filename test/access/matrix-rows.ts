@@ -96,6 +96,12 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     EvaluateActor: { needs: "contents.read", request: { ...actor, expression: "1" } },
     ReplayActor: { needs: "contents.read", request: { ...actor, eval: "1" } },
     FindActors: { needs: "contents.read", request: { ...selected, where: "true" } },
+    RehearseAgent: {
+      needs: "agents.deploy",
+      request: { manifest: agentManifest("pay/ledger"), module: "AAAA" },
+      fails: "INVALID_MODULE",
+    },
+    ExportActor: { needs: "contents.read", request: actor },
     ListDeadLetters: { needs: "agents.view", isFiltered: true },
     RetryDeadLetter: { needs: "agents.operate", request: deadLetter },
     DropDeadLetter: { needs: "agents.operate", request: deadLetter },

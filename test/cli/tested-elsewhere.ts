@@ -15,7 +15,7 @@ const elsewhere = [
   ...cluster.map((name) => `cluster ${name}`),
   ...["list", "export", "verify"].map((name) => `audit ${name}`),
   ...["set", "list", "remove", "report"].map((name) => `flag ${name}`),
-  ...["history", "eval", "replay", "find"].map((name) => `actor ${name}`),
+  ...["history", "eval", "replay", "export", "find"].map((name) => `actor ${name}`),
   ...["agent versions", "agent rollback", "actor delete", "actor pin", "actor unpin", "advise"],
   ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
 ];

@@ -34,6 +34,24 @@ const rollbackIfSchema = z.strictObject({
   }),
 });
 
+/** The default and the maximum of the size of a rehearsal's sample. */
+export const REHEARSAL_LIMITS = {
+  actorsMax: { usual: 20, max: 1000 },
+  turnsMax: { usual: 100, max: 10_000 },
+} as const;
+
+const sampleSize = ({ usual, max }: { usual: number; max: number }, description: string) =>
+  z.int().min(1).max(max).default(usual).meta({ description });
+
+const rehearseSchema = z.strictObject({
+  stopOn: z.enum(["failures", "differences"]).default("failures").meta({
+    description:
+      "With `differences`, other effects stop the deployment too, not only new failures.",
+  }),
+  actorsMax: sampleSize(REHEARSAL_LIMITS.actorsMax, "Actors whose history the new code gets."),
+  turnsMax: sampleSize(REHEARSAL_LIMITS.turnsMax, "Newest turns of each of these actors."),
+});
+
 // All keys are optional: a default would change the version of every manifest that an earlier release has deployed.
 export const upgradeSchema = z
   .strictObject({
@@ -94,6 +112,11 @@ export const upgradeSchema = z
     rollbackIf: rollbackIfSchema.optional().meta({
       description: "Conditions under which a rollout is taken back.",
       defaultText: "never",
+    }),
+    rehearse: rehearseSchema.optional().meta({
+      description:
+        "Gives logged inputs of real actors to the new code before any actor gets it. `{}` takes the defaults.",
+      defaultText: "no rehearsal",
     }),
   })
   .prefault({});

@@ -15,6 +15,7 @@ import type { ArchiveOperations } from "./archive.ts";
 import type { EventOperations } from "./events.ts";
 import type { HistoryOperations, HistoryUsage } from "./history.ts";
 import type { PastOperations } from "./past.ts";
+import type { RehearsalOperations, RehearsalReport } from "./rehearsal.ts";
 import type { ReleaseOperations, RolloutInfo } from "./releases.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
@@ -319,6 +320,8 @@ export interface DeployRequest {
   readonly assumedNamespace?: string | undefined;
   /** Names the file that declares the agent. Only clients interpret it. */
   readonly origin?: string | undefined;
+  /** Whether an error of this agent's deployment may show the data of its users. */
+  readonly showsContents?: (agent: AgentManifest) => boolean;
 }
 
 export type DeployStageName = "static" | "sandbox" | "contract" | "resources";
@@ -354,6 +357,7 @@ export interface DeployResult {
   readonly impact: DeployImpact;
   /** Undefined if no existing actor gets the version. */
   readonly upgrade?: UpgradePreview | undefined;
+  readonly rehearsal?: RehearsalReport | undefined;
   /** Only a dry run has them. */
   readonly differences?: readonly Difference[] | undefined;
 }
@@ -465,6 +469,7 @@ export interface NodeKernel {
   readonly outputs: OutputOperations;
   readonly history: HistoryOperations;
   readonly past: PastOperations;
+  readonly rehearsals: RehearsalOperations;
   readonly events: EventOperations;
   readonly actors: ActorOperations;
   readonly erasure: ErasureOperations;

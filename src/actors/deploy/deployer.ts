@@ -9,6 +9,7 @@ import {
   WEB_CLUSTER_VERSION,
 } from "../../base/cluster-version.ts";
 import { firstWebSetting } from "../agent/http-routes.ts";
+import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../base/config/named-memory.ts";
@@ -25,7 +26,6 @@ import type {
   Difference,
 } from "../contract/kernel.ts";
 import { groupPartitionFindings } from "../agent/group-partitions.ts";
-import { SCRIPT_CALL_DEPTH_MAX, compileManifest } from "../agent/manifest.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
@@ -36,8 +36,11 @@ import type { NamespaceRegistry } from "./namespace-registry.ts";
 import { compileNamespace } from "../agent/namespace.ts";
 import { checkTopics } from "../agent/topic-access.ts";
 import type { Rollouts } from "./rollouts.ts";
+import { requirePassed } from "./rehearsal-gate.ts";
+import { manifestOf, type Trial, trialCodeOf } from "./trial-code.ts";
+import type { RehearsalReport, RehearsalSample } from "../contract/rehearsal.ts";
 import { Succession } from "./succession.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
+import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 
 export interface DeployerPorts {
@@ -49,6 +52,8 @@ export interface DeployerPorts {
   readonly controller: AgentController;
   readonly rollouts: Rollouts;
   readonly announcer: AgentAnnouncer;
+  /** Gives logged turns of real actors to code that is not stored yet. */
+  readonly rehearse: (trial: Trial, sample: RehearsalSample) => Promise<RehearsalReport>;
   nowMs(): number;
   faultPoint(name: string): void;
 }
@@ -59,6 +64,7 @@ export interface Deployed {
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
   readonly upgrade?: UpgradePreview | undefined;
+  readonly rehearsal?: RehearsalReport | undefined;
   readonly differences?: readonly Difference[] | undefined;
   /** The agent in each partition, after the deployment. */
   readonly shares: readonly AgentShareInfo[];
@@ -87,11 +93,9 @@ export class Deployer {
     }
   }
 
-  private compileManifest({ manifest: text, source }: DeployRequest): AgentManifest {
+  private compileManifest(request: DeployRequest): AgentManifest {
     const { limits, partitions } = this.ports;
-    const isScript = source.kind === "source" && source.language !== "assemblyscript";
-    const callDepthMax = isScript ? SCRIPT_CALL_DEPTH_MAX : undefined;
-    const manifest = compileManifest(text, limits, callDepthMax);
+    const manifest = manifestOf(request, limits);
     const findings = groupPartitionFindings(manifest, (key) => {
       const { namespace, name } = manifest;
       return partitions.of(formatAddress({ namespace, agent: name, key }));
@@ -110,14 +114,79 @@ export class Deployer {
   }
 
   private async run(request: DeployRequest, manifest: AgentManifest): Promise<Deployed> {
-    const { registry, limits, builds, controller } = this.ports;
-    const { source } = request;
+    const { registry, controller } = this.ports;
     await controller.prepare();
     if (manifest.subscribe !== undefined || manifest.publish !== undefined) {
       await this.checkTopics(request, manifest);
     }
     const before = registry.find(manifest.namespace, manifest.name);
     const deployedVersion = before && registry.revision(newestRevision(before)).version;
+    const outcome = await this.build(request, manifest, before, deployedVersion);
+    if (outcome.kind === "unchanged")
+      return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
+    // Runs outside of `alone`, because it may take many seconds.
+    const rehearsal = await this.rehearse(request, outcome);
+    return { ...(await controller.alone(() => this.register(request, outcome))), rehearsal };
+  }
+
+  /** Builds a version of a deployed agent for a rehearsal. Stores nothing. */
+  async trial(request: DeployRequest): Promise<Trial> {
+    const { registry, announcer } = this.ports;
+    const manifest = this.compileManifest(request);
+    await announcer.refresh();
+    const before = registry.get(manifest.namespace, manifest.name);
+    const outcome = await this.build(request, manifest, before, undefined);
+    invariant(outcome.kind === "built", "a build without a deployed version has changed");
+    return this.trialOf(request, outcome);
+  }
+
+  private async trialOf(
+    { resetMemory: resetsMemory }: DeployRequest,
+    { built, manifest }: BuildOutcome & { kind: "built" },
+  ): Promise<Trial> {
+    const { registry, controller, partitions } = this.ports;
+    const shares = resetsMemory ? [] : await controller.sharesOf(fullName(manifest));
+    const record = registry.get(manifest.namespace, manifest.name);
+    const current = [record.revision, newestRevision(record)].map((id) => registry.revision(id));
+    const before = { revision: current[0], shares, isLimited: false };
+    const added = await new Succession(registry, partitions, before).versionFor(built, manifest);
+    return { code: await trialCodeOf(added), current, resetsMemory };
+  }
+
+  /** Runs `spec.upgrade.rehearse`. Rejects if its result stops the deployment. */
+  private async rehearse(
+    request: DeployRequest,
+    outcome: BuildOutcome & { kind: "built" },
+  ): Promise<RehearsalReport | undefined> {
+    const { registry, controller, rollouts } = this.ports;
+    const { manifest } = outcome;
+    const sample = manifest.upgrade.rehearse;
+    if (sample === undefined) return undefined;
+    const { clusterVersion } = controller;
+    requireClusterVersion("spec.upgrade.rehearse", HISTORY_CLUSTER_VERSION, clusterVersion);
+    const before = registry.find(manifest.namespace, manifest.name);
+    if (before === undefined) return undefined;
+    const trial = await this.trialOf(request, outcome);
+    const { revision } = trial.code;
+    const [stable, newest] = [trial.current[0]!, trial.current[1]!];
+    if (revision.version === newest.version) return undefined;
+    rollouts.checkDeployment(before, { ...request, version: revision.version, manifest });
+    // Without a way for the memory, the deployment is refused for that reason, or no existing actor gets the version.
+    const hasWay = hasSameMemory(stable, revision) || wayBetween(stable, revision) !== undefined;
+    if (!hasWay && !request.resetMemory) return undefined;
+    const report = await this.ports.rehearse(trial, sample);
+    requirePassed(report, manifest, request.showsContents?.(manifest) === true);
+    return report;
+  }
+
+  private async build(
+    request: DeployRequest,
+    manifest: AgentManifest,
+    before: AgentRecord | undefined,
+    deployedVersion: string | undefined,
+  ): Promise<Exclude<BuildOutcome, { kind: "refused" }>> {
+    const { registry, limits, builds } = this.ports;
+    const { source } = request;
     const wantsBundles = registry
       .allRevisions()
       .some(
@@ -131,14 +200,8 @@ export class Deployer {
       choosesMemory: namedMemoryPages(request.manifest) === undefined,
       sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
     });
-    switch (outcome.kind) {
-      case "refused":
-        throw buildRefusal(request, limits, outcome);
-      case "unchanged":
-        return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
-      case "built":
-        return controller.alone(() => this.register(request, outcome));
-    }
+    if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
+    return outcome;
   }
 
   private async libraryFor(before: AgentRecord | undefined): Promise<BuildRequest["library"]> {

@@ -5,6 +5,8 @@
 import { latestCut } from "../restore/latest-cut.ts";
 import type { ActorSnapshot } from "./actor-past.ts";
 import type { Past } from "./past.ts";
+import { record } from "./rehearsal/record-job.ts";
+import { rehearse } from "./rehearsal/rehearse-job.ts";
 import { copyActor } from "./replacement/copy-actor.ts";
 import { replacementTurns, takenBack } from "./replacement/later-turns.ts";
 import type { PastMoment } from "./seek.ts";
@@ -30,6 +32,8 @@ export const JOBS = {
   watch,
   search,
   explain,
+  rehearse,
+  record,
   copyActor,
   takenBack,
   replacementTurns,

@@ -54,6 +54,8 @@ const actor = ({ address }: { address: string }): Resource => actorAt(address);
 /** The resource of a request whose empty names select all. */
 const selected = ({ namespace, agent: name }: { namespace: string; agent?: string }): Resource =>
   namespace === "" ? SERVER : { namespace, agent: name === "" ? undefined : name };
+const declared = async ({ manifest }: { manifest: string }, { config }: ApiContext) =>
+  agent(compileManifest(manifest, config.current.limits));
 const named = ({ name }: { name: string }): string => name;
 
 const agentAnswer = { filter: visible.agentAnswer };
@@ -62,9 +64,7 @@ const rolloutAnswer = { filter: visible.rolloutAnswer };
 
 export const AGENT_RULES: AccessRules<AgentServiceService> = {
   deployAgent: {
-    ...change("agents.deploy", async ({ manifest }, { config }) =>
-      agent(compileManifest(manifest, config.current.limits)),
-    ),
+    ...change("agents.deploy", declared),
     detail: ({ dryRun, resetMemory }) => (dryRun ? "dry run" : resetMemory ? "reset memory" : ""),
   },
   listAgents: { ...list("agents.view", selected), filter: visible.agents },
@@ -133,6 +133,9 @@ export const HISTORY_RULES: AccessRules<HistoryServiceService> = {
   evaluateActor: read("contents.read", actor),
   replayActor: read("contents.read", actor),
   findActors: read("contents.read", ofAgent),
+  // The method leaves out the findings itself if the caller may not read contents.
+  rehearseAgent: read("agents.deploy", declared),
+  exportActor: read("contents.read", actor),
 };
 
 const disposing: PlainRule<{ id: string }> = {

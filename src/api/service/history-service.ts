@@ -25,6 +25,7 @@ import type { ApiContext, CallInfo } from "../request.ts";
 import { encodeScriptValue, encodeStep } from "./encode-past.ts";
 import type { Methods } from "./method.ts";
 import { decodePoint } from "./past-point.ts";
+import { rehearsalMethods } from "./rehearsal-methods.ts";
 import { checkRequired, nameFindings, refuse } from "./validate.ts";
 import { workStream } from "./work-stream.ts";
 
@@ -60,6 +61,7 @@ export function historyService(api: ApiContext): Methods<HistoryServiceService> 
     },
     replayActor: workStream((request, signal) => replay(api, request, signal)),
     findActors: workStream((request, signal) => find(api, request, signal)),
+    ...rehearsalMethods(api),
   };
 }
 

@@ -240,6 +240,12 @@ const limitsSchema = z
       "Size of the compressed memory, the key-value state and the timers that a revert or a fork writes to the log.",
     ),
     historyJobsMax: count(1, 64, 4, "Requests that rebuild past moments of actors at once."),
+    rehearsalMsMax: count(
+      1,
+      240_000,
+      30_000,
+      "Time for which a dry run or spec.upgrade.rehearse tries new code on logged turns.",
+    ),
     askChainMax: count(1, 1000, 32, "Depth of nested asks."),
     crashesPerMessageMax: count(
       1,

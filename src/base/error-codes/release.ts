@@ -30,6 +30,27 @@ export const RELEASE_ERRORS = define({
     text: "This version of the agent was rolled back.",
     hint: "Correct the code or the manifest. To try the same version once more, deploy it with 'caxton agent deploy --again'.",
   },
+  REHEARSAL_FAILED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The new code behaves differently on the logged inputs of real actors. Nothing is deployed.",
+    hint: "Correct the code, and try it with 'caxton actor replay ADDRESS --with FOLDER'. If the change is intended, relax or remove spec.upgrade.rehearse for this version.",
+  },
+  RECORDING_TOO_LARGE: {
+    grpc: "RESOURCE_EXHAUSTED",
+    http: 413,
+    retryable: false,
+    text: "The part of the history is too large for one file.",
+    hint: "Choose fewer turns with --since and --to, or one handler with --at.",
+  },
+  RECORDING_INVALID: {
+    grpc: "INVALID_ARGUMENT",
+    http: 400,
+    retryable: false,
+    text: "The file is not a valid recording of an actor.",
+    hint: "Edit only the keys 'expect' of a file that 'caxton actor export' has written.",
+  },
   APPLY_REFUSED: {
     grpc: "INVALID_ARGUMENT",
     http: 400,

@@ -22,6 +22,7 @@ import {
 } from "@grpc/grpc-js";
 import { Finding } from "./error.ts";
 import { QuotaUse } from "./quota.ts";
+import { RehearsalReport } from "./rehearsal.ts";
 import { Rollout } from "./release.ts";
 
 export const DeployStageName = {
@@ -387,6 +388,8 @@ export interface DeployAgentResponse {
   differences: Difference[];
   /** The URL below which this node serves the routes of the agent. Empty if it has none. */
   url: string;
+  /** The result of spec.upgrade.rehearse, if the manifest has that key and the agent has actors. */
+  rehearsal: RehearsalReport | undefined;
 }
 
 /** Both texts are empty for packages, for the runtime, and for files after the first megabyte. */
@@ -1207,6 +1210,7 @@ function createBaseDeployAgentResponse(): DeployAgentResponse {
     rollout: undefined,
     differences: [],
     url: "",
+    rehearsal: undefined,
   };
 }
 
@@ -1244,6 +1248,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
     }
     if (message.url !== "") {
       writer.uint32(90).string(message.url);
+    }
+    if (message.rehearsal !== undefined) {
+      RehearsalReport.encode(message.rehearsal, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1349,6 +1356,14 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
             message.url = reader.string();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.rehearsal = RehearsalReport.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1381,6 +1396,9 @@ export const DeployAgentResponse: MessageFns<DeployAgentResponse> = {
       : undefined;
     message.differences = object.differences?.map((e) => Difference.fromPartial(e)) || [];
     message.url = object.url ?? "";
+    message.rehearsal = (object.rehearsal !== undefined && object.rehearsal !== null)
+      ? RehearsalReport.fromPartial(object.rehearsal)
+      : undefined;
     return message;
   },
 };

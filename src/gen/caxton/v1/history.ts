@@ -20,9 +20,10 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { LogLevel, logLevelFromJSON, logLevelToNumber } from "./agent.ts";
+import { LogLevel, logLevelFromJSON, logLevelToNumber, SourceBundle } from "./agent.ts";
 import { HttpMessage } from "./http_message.ts";
 import { Message, TraceEffectKind, traceEffectKindFromJSON, traceEffectKindToNumber } from "./message.ts";
+import { RehearsalReport } from "./rehearsal.ts";
 
 export const HistoryStepKind = {
   UNSPECIFIED: "HISTORY_STEP_KIND_UNSPECIFIED",
@@ -355,6 +356,58 @@ export interface FindEnd {
     | undefined;
   /** The search has stopped at the limit. */
   limited: boolean;
+}
+
+export interface RehearseAgentRequest {
+  /** The manifest and the code, as in DeployAgentRequest. */
+  manifest: string;
+  source:
+    | { $case: "module"; value: Uint8Array }
+    | { $case: "bundle"; value: SourceBundle }
+    | undefined;
+  /** Give the code only the key-value state of actors. */
+  resetMemory: boolean;
+  /** An actor of the manifest's agent. Without it, the server takes a sample. */
+  address: string;
+  /** With an address: the first and the last turn. Without them, all turns that are kept. */
+  since: PastPoint | undefined;
+  to:
+    | PastPoint
+    | undefined;
+  /** Size of the sample: at most 1000 actors, and 10,000 turns of each. 0 means that of spec.upgrade.rehearse, or 20 and 100. */
+  actorsMax: number;
+  turnsMax: number;
+}
+
+export interface RehearseAgentResponse {
+  report: RehearsalReport | undefined;
+}
+
+/** Without a point, the file has the last 100 turns. The range grows so that it has whole handlers. */
+export interface ExportActorRequest {
+  address: string;
+  /** The first and the last turn. */
+  since: PastPoint | undefined;
+  to:
+    | PastPoint
+    | undefined;
+  /** One turn or message, in place of since and to. */
+  at: PastPoint | undefined;
+}
+
+/** The counts are those so far. */
+export interface ExportActorResponse {
+  /** The next part of the file. Empty while the server reads the history. */
+  text: string;
+  turns: number;
+  /** Messages that have failed. The test expects them to succeed. */
+  failures: number;
+  /** Turns before the first point without open handlers. */
+  turnsLeftOut: number;
+  /** The code can't export its memory, so the file has only the key-value state. */
+  lacksMemory: boolean;
+  /** Time from which the history of the actor is kept. */
+  reachMs: number;
 }
 
 function createBasePastPoint(): PastPoint {
@@ -2833,6 +2886,447 @@ export const FindEnd: MessageFns<FindEnd> = {
   },
 };
 
+function createBaseRehearseAgentRequest(): RehearseAgentRequest {
+  return {
+    manifest: "",
+    source: undefined,
+    resetMemory: false,
+    address: "",
+    since: undefined,
+    to: undefined,
+    actorsMax: 0,
+    turnsMax: 0,
+  };
+}
+
+export const RehearseAgentRequest: MessageFns<RehearseAgentRequest> = {
+  encode(message: RehearseAgentRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.manifest !== "") {
+      writer.uint32(10).string(message.manifest);
+    }
+    switch (message.source?.$case) {
+      case "module":
+        writer.uint32(18).bytes(message.source.value);
+        break;
+      case "bundle":
+        SourceBundle.encode(message.source.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    if (message.resetMemory !== false) {
+      writer.uint32(32).bool(message.resetMemory);
+    }
+    if (message.address !== "") {
+      writer.uint32(42).string(message.address);
+    }
+    if (message.since !== undefined) {
+      PastPoint.encode(message.since, writer.uint32(50).fork()).join();
+    }
+    if (message.to !== undefined) {
+      PastPoint.encode(message.to, writer.uint32(58).fork()).join();
+    }
+    if (message.actorsMax !== 0) {
+      writer.uint32(64).uint32(message.actorsMax);
+    }
+    if (message.turnsMax !== 0) {
+      writer.uint32(72).uint32(message.turnsMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RehearseAgentRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRehearseAgentRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.manifest = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.source = { $case: "module", value: reader.bytes() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.source = { $case: "bundle", value: SourceBundle.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.resetMemory = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.since = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.to = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.actorsMax = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.turnsMax = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RehearseAgentRequest>): RehearseAgentRequest {
+    return RehearseAgentRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RehearseAgentRequest>): RehearseAgentRequest {
+    const message = createBaseRehearseAgentRequest();
+    message.manifest = object.manifest ?? "";
+    switch (object.source?.$case) {
+      case "module": {
+        if (object.source?.value !== undefined && object.source?.value !== null) {
+          message.source = { $case: "module", value: object.source.value };
+        }
+        break;
+      }
+      case "bundle": {
+        if (object.source?.value !== undefined && object.source?.value !== null) {
+          message.source = { $case: "bundle", value: SourceBundle.fromPartial(object.source.value) };
+        }
+        break;
+      }
+    }
+    message.resetMemory = object.resetMemory ?? false;
+    message.address = object.address ?? "";
+    message.since = (object.since !== undefined && object.since !== null)
+      ? PastPoint.fromPartial(object.since)
+      : undefined;
+    message.to = (object.to !== undefined && object.to !== null) ? PastPoint.fromPartial(object.to) : undefined;
+    message.actorsMax = object.actorsMax ?? 0;
+    message.turnsMax = object.turnsMax ?? 0;
+    return message;
+  },
+};
+
+function createBaseRehearseAgentResponse(): RehearseAgentResponse {
+  return { report: undefined };
+}
+
+export const RehearseAgentResponse: MessageFns<RehearseAgentResponse> = {
+  encode(message: RehearseAgentResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.report !== undefined) {
+      RehearsalReport.encode(message.report, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RehearseAgentResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRehearseAgentResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.report = RehearsalReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RehearseAgentResponse>): RehearseAgentResponse {
+    return RehearseAgentResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RehearseAgentResponse>): RehearseAgentResponse {
+    const message = createBaseRehearseAgentResponse();
+    message.report = (object.report !== undefined && object.report !== null)
+      ? RehearsalReport.fromPartial(object.report)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseExportActorRequest(): ExportActorRequest {
+  return { address: "", since: undefined, to: undefined, at: undefined };
+}
+
+export const ExportActorRequest: MessageFns<ExportActorRequest> = {
+  encode(message: ExportActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.since !== undefined) {
+      PastPoint.encode(message.since, writer.uint32(18).fork()).join();
+    }
+    if (message.to !== undefined) {
+      PastPoint.encode(message.to, writer.uint32(26).fork()).join();
+    }
+    if (message.at !== undefined) {
+      PastPoint.encode(message.at, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExportActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExportActorRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.since = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.to = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.at = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExportActorRequest>): ExportActorRequest {
+    return ExportActorRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExportActorRequest>): ExportActorRequest {
+    const message = createBaseExportActorRequest();
+    message.address = object.address ?? "";
+    message.since = (object.since !== undefined && object.since !== null)
+      ? PastPoint.fromPartial(object.since)
+      : undefined;
+    message.to = (object.to !== undefined && object.to !== null) ? PastPoint.fromPartial(object.to) : undefined;
+    message.at = (object.at !== undefined && object.at !== null) ? PastPoint.fromPartial(object.at) : undefined;
+    return message;
+  },
+};
+
+function createBaseExportActorResponse(): ExportActorResponse {
+  return { text: "", turns: 0, failures: 0, turnsLeftOut: 0, lacksMemory: false, reachMs: 0 };
+}
+
+export const ExportActorResponse: MessageFns<ExportActorResponse> = {
+  encode(message: ExportActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.text !== "") {
+      writer.uint32(10).string(message.text);
+    }
+    if (message.turns !== 0) {
+      writer.uint32(16).int64(message.turns);
+    }
+    if (message.failures !== 0) {
+      writer.uint32(24).int64(message.failures);
+    }
+    if (message.turnsLeftOut !== 0) {
+      writer.uint32(32).int64(message.turnsLeftOut);
+    }
+    if (message.lacksMemory !== false) {
+      writer.uint32(40).bool(message.lacksMemory);
+    }
+    if (message.reachMs !== 0) {
+      writer.uint32(48).int64(message.reachMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExportActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExportActorResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.text = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.turns = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.failures = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.turnsLeftOut = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.lacksMemory = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.reachMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExportActorResponse>): ExportActorResponse {
+    return ExportActorResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExportActorResponse>): ExportActorResponse {
+    const message = createBaseExportActorResponse();
+    message.text = object.text ?? "";
+    message.turns = object.turns ?? 0;
+    message.failures = object.failures ?? 0;
+    message.turnsLeftOut = object.turnsLeftOut ?? 0;
+    message.lacksMemory = object.lacksMemory ?? false;
+    message.reachMs = object.reachMs ?? 0;
+    return message;
+  },
+};
+
 /** Shows past moments of actors. Works on copies, which it rebuilds from the log: it changes and sends nothing. */
 export type HistoryServiceService = typeof HistoryServiceService;
 export const HistoryServiceService = {
@@ -2890,6 +3384,27 @@ export const HistoryServiceService = {
     responseSerialize: (value: FindActorsResponse): Buffer => Buffer.from(FindActorsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): FindActorsResponse => FindActorsResponse.decode(value),
   },
+  /** Builds code without deploying it, and gives it the logged inputs of one actor, or of a sample of the agent's actors. */
+  rehearseAgent: {
+    path: "/caxton.v1.HistoryService/RehearseAgent" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: RehearseAgentRequest): Buffer => Buffer.from(RehearseAgentRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RehearseAgentRequest => RehearseAgentRequest.decode(value),
+    responseSerialize: (value: RehearseAgentResponse): Buffer =>
+      Buffer.from(RehearseAgentResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RehearseAgentResponse => RehearseAgentResponse.decode(value),
+  },
+  /** Sends a file for `caxton agent test`, with the state of an actor, its inputs and its effects. The file has users' data. */
+  exportActor: {
+    path: "/caxton.v1.HistoryService/ExportActor" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ExportActorRequest): Buffer => Buffer.from(ExportActorRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExportActorRequest => ExportActorRequest.decode(value),
+    responseSerialize: (value: ExportActorResponse): Buffer => Buffer.from(ExportActorResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExportActorResponse => ExportActorResponse.decode(value),
+  },
 } as const;
 
 export interface HistoryServiceServer extends UntypedServiceImplementation {
@@ -2903,6 +3418,10 @@ export interface HistoryServiceServer extends UntypedServiceImplementation {
   replayActor: handleServerStreamingCall<ReplayActorRequest, ReplayActorResponse>;
   /** Sends the actors of an agent, on all nodes, for which an expression is true now. */
   findActors: handleServerStreamingCall<FindActorsRequest, FindActorsResponse>;
+  /** Builds code without deploying it, and gives it the logged inputs of one actor, or of a sample of the agent's actors. */
+  rehearseAgent: handleServerStreamingCall<RehearseAgentRequest, RehearseAgentResponse>;
+  /** Sends a file for `caxton agent test`, with the state of an actor, its inputs and its effects. The file has users' data. */
+  exportActor: handleServerStreamingCall<ExportActorRequest, ExportActorResponse>;
 }
 
 export interface HistoryServiceClient extends Client {
@@ -2962,6 +3481,23 @@ export interface HistoryServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<FindActorsResponse>;
+  /** Builds code without deploying it, and gives it the logged inputs of one actor, or of a sample of the agent's actors. */
+  rehearseAgent(
+    request: RehearseAgentRequest,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<RehearseAgentResponse>;
+  rehearseAgent(
+    request: RehearseAgentRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<RehearseAgentResponse>;
+  /** Sends a file for `caxton agent test`, with the state of an actor, its inputs and its effects. The file has users' data. */
+  exportActor(request: ExportActorRequest, options?: Partial<CallOptions>): ClientReadableStream<ExportActorResponse>;
+  exportActor(
+    request: ExportActorRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ExportActorResponse>;
 }
 
 export const HistoryServiceClient = makeGenericClientConstructor(

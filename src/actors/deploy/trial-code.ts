@@ -1,0 +1,84 @@
+/** Makes a build runnable without storing it. */
+import { hash } from "node:crypto";
+import { invariant } from "../../base/assert.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { namedMemoryPages } from "../../base/config/named-memory.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
+import { type AgentManifest, compileManifest, SCRIPT_CALL_DEPTH_MAX } from "../agent/manifest.ts";
+import type { DeployRequest } from "../contract/kernel.ts";
+import type { LoadedModule } from "../wasm/loaded-module.ts";
+import { decodeDelta } from "../wasm/memory-delta.ts";
+import { fullName } from "./agent-records.ts";
+import type { NewVersion } from "./agent-registry.ts";
+import { BuildProcesses } from "./pipeline/build-processes.ts";
+import { templateKeyOfCode } from "./same-source.ts";
+import { buildRefusal } from "./size-refusals.ts";
+
+/** Higher than the id of each stored revision, so that an upgrade to the code is no rollback. */
+const TRIAL_ID = 2 ** 32;
+
+/** Plain data, which another thread can run. */
+export interface TrialCode {
+  readonly revision: AgentRevision;
+  readonly module: LoadedModule;
+}
+
+/** New code, and what a rehearsal must know of its deployment. */
+export interface Trial {
+  readonly code: TrialCode;
+  /** The agent's stable revision and its canary. */
+  readonly current: readonly AgentRevision[];
+  readonly resetsMemory: boolean;
+}
+
+/** Builds an upload outside of a node. Rejects like a deployment. */
+export async function buildAlone(
+  request: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): Promise<TrialCode> {
+  const builds = new BuildProcesses(limits);
+  try {
+    const outcome = await builds.run({
+      ...{ source: request.source, manifest: manifestOf(request, limits), limits },
+      ...{ deployedVersion: undefined, library: { earlier: undefined } },
+      choosesMemory: namedMemoryPages(request.manifest) === undefined,
+    });
+    if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
+    invariant(outcome.kind === "built", "a build without a deployed version has changed");
+    return await trialCodeOf({ ...outcome.built, manifest: outcome.manifest, version: "" });
+  } finally {
+    await builds.stop();
+  }
+}
+
+export function manifestOf(
+  { manifest, source }: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): AgentManifest {
+  const isScript = source.kind === "source" && source.language !== "assemblyscript";
+  return compileManifest(manifest, limits, isScript ? SCRIPT_CALL_DEPTH_MAX : undefined);
+}
+
+export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
+  const { version, manifest, lineage, memoryKey, code } = added;
+  const { guestKind, exportsState, importsState, importsTimers, migrations, library } = code;
+  const { bytes, info } = code.module;
+  const { replayOnly } = info;
+  const moduleSha256 = hash("sha256", bytes);
+  const revision: AgentRevision = {
+    ...{ id: TRIAL_ID, agent: fullName(manifest), version, manifest, lineage, memoryKey },
+    ...{ guestKind, exportsState, importsState, importsTimers, migrations, replayOnly },
+    moduleSha256,
+    templateSha256: code.template && hash("sha256", code.template),
+    library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
+    carriesTrace: true,
+    sendsOutside: true,
+  };
+  const module: LoadedModule = {
+    ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },
+    module: await WebAssembly.compile(Uint8Array.from(bytes)),
+    globals: info.mutableGlobals.map(({ exportName }) => exportName),
+    template: code.template && decodeDelta(code.template, moduleSha256),
+  };
+  return { revision, module };
+}

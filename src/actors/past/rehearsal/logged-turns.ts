@@ -1,0 +1,167 @@
+/** Reads a range of an actor's history as inputs for new code. */
+import { CaxtonError } from "../../../base/errors.ts";
+import type { AgentRevision } from "../../agent/agent-revision.ts";
+import type { TurnRange } from "../../contract/rehearsal.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import type { ActorPast } from "../actor-past.ts";
+import type { Past } from "../past.ts";
+import type { LoggedStep } from "../steps.ts";
+import type { SceneStart, SceneTurn } from "./scene.ts";
+import type { TurnInput } from "./stand-in.ts";
+import { emptyOutcome, outcomeOfEffects, type TurnOutcome } from "./turn-outcome.ts";
+
+/** Number of turns by which a range grows at each end, at most, to include whole handlers. */
+const HANDLER_TURNS_MAX = 1000;
+/** Failures that depend on the load of the node, which a copy does not have. */
+const OF_THE_NODE = /QUOTA|MAILBOX_FULL/;
+
+export interface LoggedTurn extends SceneTurn {
+  readonly outcome: TurnOutcome;
+  readonly fuel: number;
+}
+
+export type HistoryEvent =
+  /** The actor has no open handlers and asks, so a scene can start. */
+  | { readonly kind: "calm" }
+  /** The actor's memory was replaced, by an upgrade, a reset or the like. */
+  | { readonly kind: "replaced" }
+  /** A turn, or the last attempt at a message that has failed. `read` works only until the next event. */
+  | {
+      readonly kind: "turn";
+      readonly turn: number;
+      readonly revision: AgentRevision;
+      readonly input: TurnInput;
+      read(): Promise<LoggedTurn>;
+    };
+
+export interface OpenRange {
+  readonly cursor: ActorPast;
+  readonly events: AsyncGenerator<HistoryEvent>;
+}
+
+/** Without a first turn, the range has the `newest` turns. The caller closes the cursor. */
+export async function openRange(past: Past, range: TurnRange, newest: number): Promise<OpenRange> {
+  const { address, since, at } = range;
+  const last = await past.open(address, at ?? range.to ?? { kind: "now" });
+  await last.close();
+  last.existing();
+  let cursor: ActorPast;
+  if (at === undefined && since === undefined) {
+    cursor = await openAtMost(past, address, last.turn - newest);
+  } else if (since !== undefined && since.kind !== "turn" && since.kind !== "message") {
+    cursor = await past.open(address, since);
+  } else {
+    const first = since === undefined ? last : await past.open(address, since);
+    await first.close();
+    const isFailure = first.step !== undefined && first.step.kind !== "turn";
+    const turn = Math.max(0, first.turn - (isFailure ? 0 : 1));
+    cursor = await past.open(address, { kind: "turn", turn });
+  }
+  if (!isCalm(cursor.actor)) cursor = await calmBefore(past, cursor);
+  const isEndGiven = (at ?? range.to) !== undefined;
+  return { cursor, events: eventsOf(cursor, last.position, isEndGiven) };
+}
+
+/** Opens the actor after a turn, or at the start of its history if that is later. */
+async function openAtMost(past: Past, address: string, turn: number): Promise<ActorPast> {
+  try {
+    if (turn > 0) return await past.open(address, { kind: "turn", turn });
+  } catch (error) {
+    if (!(error instanceof CaxtonError) || error.code !== "HISTORY_UNAVAILABLE") throw error;
+  }
+  return past.open(address, { kind: "earliest" });
+}
+
+/** Returns the newest calm point before the cursor, or the cursor itself if there is none. */
+async function calmBefore(past: Past, cursor: ActorPast): Promise<ActorPast> {
+  const { address, position, turn } = cursor;
+  const earlier = await openAtMost(past, address, turn - HANDLER_TURNS_MAX);
+  let calm: number | undefined;
+  do {
+    if (isCalm(earlier.actor) && earlier.step?.kind !== "failed") calm = earlier.position;
+  } while ((await earlier.next({ position })) !== undefined);
+  await earlier.close();
+  if (calm === undefined) return cursor;
+  await cursor.close();
+  return past.open(address, { kind: "position", position: calm });
+}
+
+function isCalm(actor: Actor | undefined): boolean {
+  return actor === undefined || actor.handlers.size + actor.asks.size + actor.answers.length === 0;
+}
+
+async function* eventsOf(
+  cursor: ActorPast,
+  end: number,
+  endsHandlers: boolean,
+): AsyncGenerator<HistoryEvent> {
+  // Only the last attempt at a message counts, and a later entry shows which one that is.
+  let attempt: (HistoryEvent & { kind: "turn" }) | undefined;
+  for (let extra = endsHandlers ? HANDLER_TURNS_MAX : 0; ;) {
+    const before = cursor.actor;
+    if (attempt === undefined && isCalm(before) && cursor.position < end) yield { kind: "calm" };
+    const memory = memoryMarks(before);
+    const goesOn = cursor.position >= end && (before?.handlers.size ?? 0) > 0 && extra-- > 0;
+    const step = await cursor.next(goesOn ? {} : { position: end });
+    if (step === undefined) break;
+    if (step.kind === "failed") attempt = failedTurn(cursor, step);
+    else if (step.kind === "turn") {
+      attempt = undefined;
+      yield doneTurn(cursor, step);
+    } else if (step.kind === "dead-letter") {
+      if (attempt?.input.seq === step.failure.seq) yield attempt;
+      attempt = undefined;
+    } else if (memoryMarks(cursor.actor).some((mark, i) => mark !== memory[i])) {
+      attempt = undefined;
+      yield { kind: "replaced" };
+    }
+  }
+  if (attempt !== undefined) yield attempt;
+}
+
+/** Returns values of which one changes when the actor gets another memory. */
+function memoryMarks(actor: Actor | undefined): unknown[] {
+  if (actor?.hasMemory !== true) return [0, 0, 0, 0];
+  return [actor.turns, actor.turns.length, actor.turns.newest, actor.image];
+}
+
+function doneTurn(cursor: ActorPast, step: LoggedStep & { kind: "turn" }): HistoryEvent {
+  const { consumedSeq: seq, rootSeq, nowMs, seed, sendNoBase: sendNo } = step.fields;
+  const actor = cursor.existing();
+  const input = { ...inputOf(actor, step.message), seq, rootSeq, nowMs, seed, sendNo };
+  const read = async (): Promise<LoggedTurn> => {
+    const { effects, fuel } = await cursor.rerun();
+    const outcome = outcomeOfEffects(effects, rootSeq || seq);
+    return { ...outcome, input, outcome, fuel };
+  };
+  return { kind: "turn", turn: cursor.turn, revision: actor.revision, input, read };
+}
+
+function failedTurn(
+  cursor: ActorPast,
+  { failure, pending, message }: LoggedStep & { kind: "failed" },
+): (HistoryEvent & { kind: "turn" }) | undefined {
+  if (OF_THE_NODE.test(failure.code)) return undefined;
+  const actor = cursor.existing();
+  const { nowMs = cursor.timeMs, seed = 0, sendNo = 0 } = failure.inputs ?? {};
+  const { seq, rootSeq } = pending;
+  const input = { ...inputOf(actor, message), seq, rootSeq, nowMs, seed, sendNo };
+  const outcome = emptyOutcome({ code: failure.code, reason: failure.reason });
+  const read = () => Promise.resolve({ ...outcome, input, outcome, fuel: 0 });
+  return { kind: "turn", turn: cursor.turn, revision: actor.revision, input, read };
+}
+
+function inputOf(actor: Actor, message: Buffer): Pick<TurnInput, "envelope" | "variants"> {
+  const variants = (actor.flags?.variants ?? []).map(({ flag, variant }) => ({ flag, variant }));
+  return { envelope: Buffer.from(message), variants };
+}
+
+/** Returns the start of a scene at the cursor, without the actor's memory. */
+export function startAt({ address, actor }: ActorPast): SceneStart {
+  const timers = [...(actor?.timers.values() ?? [])];
+  return {
+    address,
+    state: new Map(actor?.state),
+    timers: timers.map(({ id, rootSeq, everyMs }) => ({ id, rootSeq, everyMs })),
+  };
+}

@@ -1,0 +1,51 @@
+/** Counts the results of a rehearsal, and keeps its first findings. */
+import type {
+  RehearsalCounts,
+  RehearsalFinding,
+  RehearsalReport,
+} from "../../contract/rehearsal.ts";
+import { plainAddress } from "../../message/address.ts";
+import { inputText } from "./turn-outcome.ts";
+import type { TurnVerdict } from "./verdict.ts";
+
+/** Number of findings of each kind that a report has. docs/limits.md names it. */
+const FINDINGS_MAX = 10;
+
+const COUNTS = {
+  "new-failure": "newFailures",
+  fixed: "fixedFailures",
+  different: "differentTurns",
+  ended: "ends",
+} as const;
+
+export interface TurnPlace {
+  /** Escaped. */
+  readonly address: string;
+  readonly turn: number;
+  readonly envelope?: Buffer;
+}
+
+export class Tally {
+  readonly counts: RehearsalCounts = {
+    ...{ actors: 0, turnsCompared: 0, turnsNotCompared: 0, actorsWithoutMemory: 0 },
+    ...{ newFailures: 0, fixedFailures: 0, differentTurns: 0, ends: 0, restarts: 0 },
+    ...{ fuelBefore: 0, fuelAfter: 0 },
+  };
+  readonly findings: RehearsalFinding[] = [];
+  reachMs = 0;
+
+  add({ address, turn, envelope }: TurnPlace, verdict: TurnVerdict): void {
+    if (++this.counts[COUNTS[verdict.kind]] > FINDINGS_MAX) return;
+    const input = envelope === undefined ? "" : inputText(envelope);
+    this.findings.push({ ...verdict, address: plainAddress(address), turn, input });
+  }
+
+  ended(place: TurnPlace, text: string): void {
+    this.add(place, { kind: "ended", text, changes: [] });
+  }
+
+  report(isDone: boolean): RehearsalReport {
+    const { counts, reachMs } = this;
+    return { ...counts, reachMs, isDone, isOutOfTime: false, findings: [...this.findings] };
+  }
+}
