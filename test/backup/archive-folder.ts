@@ -67,10 +67,10 @@ export function objectsIn(folder: string): string[] {
 }
 
 /** Returns the contents of all objects in a folder without encryption, decompressed. */
-export async function archivedBytes(folder: string): Promise<Buffer> {
+export async function archivedBytes(folder: string, names = /./): Promise<Buffer> {
   const { objects } = await archiveAt(folder);
   const contents: Buffer[] = [];
-  for (const name of objectsIn(folder)) {
+  for (const name of objectsIn(folder).filter((each) => names.test(each))) {
     try {
       const { head, blockCount, blocks } = await objects.open(name);
       contents.push(Buffer.from(JSON.stringify(head)));

@@ -84,6 +84,12 @@ export class ArchiveWriter {
     return (await (await this.#index(timeline)).bases(track)).at(-1)?.atMs ?? 0;
   }
 
+  /** Returns the lowest `stateNo` among a track's bases, also unfinished ones. Infinity if there is none. */
+  async oldestState(timeline: Timeline, track: number): Promise<number> {
+    const bases = await (await this.#index(timeline)).allBases(track);
+    return Math.min(...bases.map(({ stateNo }) => stateNo));
+  }
+
   /** Returns the size of the object. */
   async write(name: string, head: unknown, blocks: readonly Uint8Array[]): Promise<number> {
     const bytes = await (await this.#open()).objects.write(name, head, blocks);

@@ -130,6 +130,18 @@ export class Archiver implements ArchiveOperations {
     };
   }
 
+  /** Time within which the archive loses the bytes that a partition's checkpoint no longer has, while it can be reached. */
+  get erasesWithinMs(): number {
+    const { config } = this.#ports;
+    return config.keepMs + 2 * baseIntervalMs(config) + QUIET_INTERVALS * config.intervalMs;
+  }
+
+  /** Returns the `stateFrameNo` of a partition's oldest base. Rejects if that is not known. */
+  async oldestState(partition: number): Promise<number> {
+    if (this.#session === undefined) throw new CaxtonError("ARCHIVE_UNAVAILABLE");
+    return this.#ports.thread.call("oldestState", [this.#session.timeline, partition]);
+  }
+
   get progress(): ArchiveProgress {
     const ends = this.#ports
       .open()
