@@ -8,6 +8,8 @@ export {
   plainAddress,
   unescapeAddress,
 } from "./message/address.ts";
+export { describeArchive } from "./archive/describe-archive.ts";
+export type { ArchiveOperations, ArchiveProgress } from "./contract/archive.ts";
 export { type AgentManifest, compileManifest } from "./agent/manifest.ts";
 export {
   type HttpRoute,

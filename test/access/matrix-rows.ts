@@ -122,6 +122,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     CreateBackup: { needs: "server.backup" },
     GetPause: { needs: "server.backup" },
     ResumeServer: { needs: "server.backup" },
+    GetBackupStatus: { needs: "server.view" },
     GetAdvice: { needs: "agents.view", isFiltered: true },
     GetVersion: { needs: "login" },
     GetCluster: { needs: "server.view" },
