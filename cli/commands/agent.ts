@@ -2,7 +2,8 @@ import { Command } from "commander";
 import type { Agent, OutdatedActors } from "../../src/gen/caxton/v1/agent.ts";
 import { agentName } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
-import { type Column, pairs, timeText } from "../output.ts";
+import { erasureText } from "../erasure-text.ts";
+import { type Column, note, pairs, timeText } from "../output.ts";
 import { enumName } from "../plain.ts";
 import { useFacts } from "../quota-text.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
@@ -86,11 +87,18 @@ function addNamedCommands(command: Command): void {
   withYes(command.command("delete"))
     .description("delete an agent, its actors and their state")
     .argument(...argument)
-    .action((text: string, options: YesOptions, own: Command) =>
+    .option("--drop-dead-letters", "also delete its dead letters and unhandled messages")
+    .action((text: string, options: YesOptions & { dropDeadLetters?: true }, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         await confirm(`Delete ${text}, its actors and all their state?`, options);
-        const answer = await client.agents.deleteAgent(agentName(text));
+        const answer = await client.agents.deleteAgent({
+          ...agentName(text),
+          dropDeadLetters: options.dropDeadLetters,
+        });
         printer.sentence(`${text} is deleted`, answer);
+        if (answer.erasedByMs === 0 || printer.isForPrograms) return;
+        const kept = options.dropDeadLetters ? "" : " Its dead letters are kept.";
+        note(`${erasureText(answer)}.${kept}`);
       }),
     );
   command

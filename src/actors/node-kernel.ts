@@ -104,8 +104,8 @@ export class LocalKernel implements RunningKernel {
       this.rehearsals.before(trial, sample);
     const deployer = new Deployer({ ...changes, limits, builds, namespaces, rehearse });
     this.actors = new ActorAdmin(registry, partitions, announcer);
-    const marked = (this.erasure = this.#createErasure(partitions)).markAgent;
-    const agents = (this.agents = new AgentAdmin({ ...changes, deployer, marked }));
+    const erasure = (this.erasure = this.#createErasure(partitions));
+    const agents = (this.agents = new AgentAdmin({ ...changes, deployer, erasure }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool });
@@ -212,8 +212,8 @@ export class LocalKernel implements RunningKernel {
       directory: config.storage.directory,
       checkpointMs: config.snapshots.intervalMs,
       hasStreams: expectedConsumer !== undefined,
-      archiveKeepMs: undefined,
-      oldestArchived: () => Promise.resolve(Infinity),
+      backup: config.backup,
+      dataId: `${storage.engine} ${positionIdentityOf(this.#data.identity)}`,
       keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),
       clusterVersion: () => pool.clusterVersion,
       isDriver: () => pool.isReady(0),

@@ -259,12 +259,14 @@ export interface Blobs {
 }
 
 /**
- * Removes from the disks the bytes that an engine has only marked as deleted. A call may take minutes. Both calls can be repeated,
+ * Removes from the disks the bytes that an engine has only marked as deleted. A call may take minutes. Each call can be repeated,
  * also on another node.
  */
 export interface Scrubber {
   /** Separates all data so far from later data. The caller passes the result to `finish`. */
   begin(): Promise<number>;
+  /** Whether a frame and all before it are trimmed. A scan can't tell, because it may read a cache. */
+  isTrimmed(partition: number, sequence: number): Promise<boolean>;
   /**
    * Called when all frames from before `begin` are trimmed. Afterwards, no file has these frames, nor the blobs from before `begin`
    * that are deleted by now. Rejects with STORAGE_FULL if there is no space for copies of the data that stays.

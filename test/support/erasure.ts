@@ -96,3 +96,15 @@ export function imagesHave(bytes: Buffer, text: string): boolean {
 export function hasErased(server: ServerProcess): boolean {
   return server.log().some((line) => line["msg"] === "erased the data of deleted actors");
 }
+
+const KEYS = ["gone-first", "b", "c", "d", "e", "f", "gone-last"];
+export const GONE = KEYS.filter((key) => key.startsWith("gone"));
+
+/** Plants SECRET in the actors that are in GONE, and KEPT in others. The first image of a pack is the dictionary of the others. */
+export async function plantAll(client: Client): Promise<void> {
+  await Promise.all(
+    KEYS.map((key) =>
+      plant(client, `default/notes/${key}`, `${GONE.includes(key) ? "SECRET" : "KEPT"}-${key}`),
+    ),
+  );
+}

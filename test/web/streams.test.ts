@@ -151,6 +151,21 @@ describe("on one node", () => {
     expect(await (await fetch(urlOf(node, "again/opened"))).json()).toBe(1);
   });
 
+  test("the stream of a deleted actor ends with an error, and can't be resumed", async () => {
+    const first = await open(node, "deleted/open");
+    await order(node, "deleted", event("a"));
+    const seen = lastId(await first.until("data: a"));
+    await order(node, "deleted", event("private"));
+    await first.until("private");
+    const env = { CAXTON_ENDPOINT: node.endpoint };
+    const listed = await runCommand(["actor", "list"], env);
+    const [address] = /\S+\/deleted/.exec(listed.stdout)!;
+    expect((await runCommand(["actor", "delete", address], env)).code).toBe(0);
+    expect(await first.until()).toContain("ACTOR_DELETED");
+    const second = await open(node, "deleted/open", { "last-event-id": seen });
+    expect(await second.until()).not.toContain("private");
+  });
+
   test("a late reader gets the whole stream that the agent names, also after its end", async () => {
     expect((await open(node, "late/resume")).response.statusCode).toBe(204);
     (await open(node, "late/open")).cancel();

@@ -15,6 +15,8 @@ import type {
   DeployResult,
   OutdatedActors,
 } from "../contract/kernel.ts";
+import type { ErasureTimes } from "../contract/erasure.ts";
+import type { Erasure } from "../erasure/erasure.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
@@ -32,8 +34,7 @@ export interface AgentAdminPorts {
   readonly partitions: PartitionAccess;
   readonly announcer: AgentAnnouncer;
   readonly log: Logger;
-  /** Runs the deletion of an agent, and hides its past. */
-  marked(agent: string, remove: () => Promise<void>): Promise<void>;
+  readonly erasure: Erasure;
 }
 
 export class AgentAdmin implements AgentOperations {
@@ -44,7 +45,7 @@ export class AgentAdmin implements AgentOperations {
   private readonly partitions: PartitionAccess;
   private readonly log: Logger;
   private readonly announcer: AgentAnnouncer;
-  private readonly marked: AgentAdminPorts["marked"];
+  private readonly erasure: Erasure;
 
   constructor(ports: AgentAdminPorts) {
     const { registry, deployer, controller, rollouts, partitions, announcer, log } = ports;
@@ -55,7 +56,7 @@ export class AgentAdmin implements AgentOperations {
     this.partitions = partitions;
     this.log = log;
     this.announcer = announcer;
-    this.marked = ports.marked;
+    this.erasure = ports.erasure;
   }
 
   /**
@@ -120,12 +121,15 @@ export class AgentAdmin implements AgentOperations {
     return describe(record, revision, await this.controller.sharesOf(fullName(record)));
   }
 
-  async delete(namespace: string, name: string): Promise<void> {
-    await this.controller.alone(() => {
+  async delete(namespace: string, name: string, dropsDeadLetters = false): Promise<ErasureTimes> {
+    const times = await this.controller.alone(() => {
       const record = this.registry.get(namespace, name);
-      return this.marked(fullName(record), () => this.controller.remove(record));
+      return this.erasure.deleteAgent(fullName(record), dropsDeadLetters, () =>
+        this.controller.remove(record),
+      );
     });
     void this.removeUnused();
+    return times;
   }
 
   suspend(

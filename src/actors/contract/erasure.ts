@@ -1,10 +1,13 @@
-export interface DeletedActor {
-  /** False if the actor was gone already. */
-  readonly existed: boolean;
+export interface ErasureTimes {
   /** Time by which the bytes are gone from the storage. */
   readonly erasedByMs: number;
-  /** The same for the archive. Undefined if the server has none. */
-  readonly archiveErasedByMs: number | undefined;
+  /** The same for the archive. 0 if the server has none. */
+  readonly archiveErasedByMs: number;
+}
+
+export interface DeletedActor extends ErasureTimes {
+  /** False if the actor was gone already. */
+  readonly existed: boolean;
 }
 
 /** Whether what an actor did at a time was deleted. The address is escaped. */

@@ -25,7 +25,7 @@ import type {
   AgentLogSubscriber,
   MessageSubscriber,
 } from "./watch.ts";
-import type { ErasureOperations } from "./erasure.ts";
+import type { ErasureOperations, ErasureTimes } from "./erasure.ts";
 import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
@@ -492,7 +492,8 @@ export interface AgentOperations {
   deploy(request: DeployRequest): Promise<DeployResult>;
   list(namespace: string | undefined): Promise<AgentInfo[]>;
   get(namespace: string, name: string): Promise<AgentInfo>;
-  delete(namespace: string, name: string): Promise<void>;
+  /** The times are 0 if the cluster version allows no erasure yet. */
+  delete(namespace: string, name: string, dropsDeadLetters?: boolean): Promise<ErasureTimes>;
   suspend(namespace: string, name: string, reason: string): Promise<AgentInfo>;
   resume(namespace: string, name: string): Promise<AgentInfo>;
   /** Returns the observed use of all agents, of those of a namespace, or of one. Rejects with AGENT_NOT_FOUND for an unknown one. */

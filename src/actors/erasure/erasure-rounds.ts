@@ -8,12 +8,14 @@
  *
  * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
  */
+import type { BackupConfig } from "../../base/config/config-backup.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
 import { historyRecord } from "../log/kept-starts.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { DeletionMark, DeletionMarks, Deletions } from "../history/deletion-marks.ts";
+import { oldestArchived } from "./archive-reach.ts";
 
 type Stage =
   | { readonly kind: "flush" }
@@ -33,6 +35,8 @@ export interface ErasureProgress {
   readonly round: number;
   readonly beganMs: number;
   readonly stage: Stage;
+  /** See `ErasureRoundsPorts.dataId`. */
+  readonly dataId?: string;
   /** The highest round and the latest time of the marks that were dropped. */
   readonly dropped: { readonly round: number; readonly atMs: number };
 }
@@ -54,12 +58,13 @@ export interface ErasureRoundsPorts {
   readonly marks: DeletionMarks;
   readonly partitions: Pick<PartitionAccess, "ids" | "query">;
   readonly log: Logger;
+  /** Changes when the data is restored, or copied to another engine. The copy may have bytes that a round has removed. */
+  readonly dataId: string;
   /** Minimum time between the beginnings of two rounds. */
   readonly spacingMs: number;
   readonly nowMs: () => number;
   readonly faultPoint: (name: string) => void;
-  /** Returns the `stateFrameNo` of the oldest checkpoint in the archive. Infinity if there is none. */
-  readonly oldestArchived: (partition: number) => Promise<number>;
+  readonly backup: BackupConfig;
   /** Removes deleted data from streams outside the storage. */
   readonly eraseStreams: (deletions: Deletions) => Promise<void>;
 }
@@ -83,8 +88,11 @@ export class ErasureRounds {
       [progress, revision] = [next!, written];
       return true;
     };
-    await this.#dropMarks(deletions, progress, save);
-    const next = await this.#advance(deletions, progress);
+    const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
+    if (!isCopy) await this.#dropMarks(deletions, progress, save);
+    const next = await (isCopy
+      ? this.#begin(deletions, progress, 0)
+      : this.#advance(deletions, progress));
     if (next !== undefined) faultPoint(`erasure.before-${next.stage.kind}`);
     await save(next);
     return progress;
@@ -95,7 +103,7 @@ export class ErasureRounds {
     const { round, stage } = now;
     switch (stage.kind) {
       case "done":
-        return this.#begin(deletions, now);
+        return this.#begin(deletions, now, round);
       case "flush": {
         if ((await this.#renew(now, false)) === undefined) return undefined;
         const begun = (await storage.scrubber?.begin()) ?? 0;
@@ -119,15 +127,20 @@ export class ErasureRounds {
     }
   }
 
-  async #begin({ marks }: Deletions, last: ErasureProgress): Promise<ErasureProgress | undefined> {
-    const { nowMs, spacingMs } = this.#ports;
+  /** Begins a round for all marks that have none up to `doneRound`. */
+  async #begin(
+    { marks }: Deletions,
+    last: ErasureProgress,
+    doneRound: number,
+  ): Promise<ErasureProgress | undefined> {
+    const { nowMs, spacingMs, dataId } = this.#ports;
     const waiting = [...marks].filter(
-      ([, { atMs, round = Infinity }]) => atMs > 0 && round > last.round,
+      ([, { atMs, round = Infinity }]) => atMs > 0 && round > doneRound,
     );
     if (waiting.length === 0 || Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
     await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
-    return { ...last, round, beganMs: nowMs(), stage: { kind: "flush" } };
+    return { ...last, dataId, round, beganMs: nowMs(), stage: { kind: "flush" } };
   }
 
   /** Changes marks, except those whose actors were deleted again meanwhile. */
@@ -161,10 +174,7 @@ export class ErasureRounds {
     for (const id of partitions.ids) {
       const { value: kept } = await historyRecord(id).read(storage);
       if ((kept?.starts[0]?.stateFrameNo ?? Infinity) < starts[id]!) return false;
-      for await (const { sequence } of storage.log.scan(id, 1)) {
-        if (sequence <= frames[id]!) return false;
-        break;
-      }
+      if ((await storage.scrubber?.isTrimmed(id, frames[id]!)) === false) return false;
     }
     return true;
   }
@@ -178,9 +188,9 @@ export class ErasureRounds {
     const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
     const erased = [...marks].filter(([, { round = Infinity }]) => round <= doneRound);
     if (erased.length === 0) return;
-    const { partitions, oldestArchived } = this.#ports;
+    const { partitions, backup } = this.#ports;
     // An archive that is down keeps the marks, and does not delay the next round.
-    const oldest = await Promise.all(partitions.ids.map(oldestArchived)).catch(() => [0]);
+    const oldest = await oldestArchived(backup, partitions.ids).catch(() => [0]);
     // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
     const spent = erased.filter(
       ([, { positions, pending }]) =>

@@ -7,7 +7,12 @@ import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/clust
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
-import type { DeletedActor, ErasureOperations, IsDeleted } from "../contract/erasure.ts";
+import type {
+  DeletedActor,
+  ErasureOperations,
+  ErasureTimes,
+  IsDeleted,
+} from "../contract/erasure.ts";
 import type { ActorOperations, DeadLetter } from "../contract/kernel.ts";
 import { escapeAddress } from "../message/address.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -19,14 +24,16 @@ import {
   readProgress,
 } from "./erasure-rounds.ts";
 import { beginMark, completeMark, type MarkPorts } from "./marked-deletion.ts";
+import { archiveDelayMs } from "./archive-reach.ts";
 import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
-const CHECK_MS = 1000;
+const CHECK_MS = 3000;
 /** Time after which the node that began a mark counts as lost. */
 const PENDING_MS_MAX = 60_000;
 /** Time that a round may take besides its wait for retention: so many checkpoint intervals, and a fixed part. */
 const WORK_CHECKPOINTS = 10;
-const WORK_MS = 60_000;
+/** Includes three minutes after which NATS servers have compacted the Raft logs of their streams. */
+const WORK_MS = 300_000;
 const WARN_EVERY_MS = 600_000;
 
 export interface ErasurePorts
@@ -36,8 +43,6 @@ export interface ErasurePorts
   readonly checkpointMs: number;
   /** Whether `eraseWith` will be called. No round ends before that. */
   readonly hasStreams: boolean;
-  /** Time for which the archive keeps what the storage has deleted. Undefined if there is no archive. */
-  readonly archiveKeepMs: number | undefined;
   /** Time for which the storage keeps history. */
   readonly keepMs: () => number;
   readonly clusterVersion: () => number;
@@ -75,7 +80,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   }
 
   async deleteActor(written: string): Promise<DeletedActor> {
-    const { partitions, clusterVersion, nowMs, archiveKeepMs } = this.#ports;
+    const { partitions, clusterVersion } = this.#ports;
     const actor = escapeAddress(written);
     requireClusterVersion("Deleting an actor", HISTORY_CLUSTER_VERSION, clusterVersion());
     const partition = partitions.of(actor);
@@ -91,25 +96,41 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     await partitions.control(partition, { kind: "delete", actor });
     this.#ports.faultPoint("erasure.before-mark");
     await completeMark(this.#markPorts, markIdOf(actor), pending);
-    // The deletion may have to wait for a round that has just begun.
-    const erasedByMs = Math.ceil(nowMs() + 2 * this.#roundMs);
-    const archiveErasedByMs = archiveKeepMs === undefined ? undefined : erasedByMs + archiveKeepMs;
-    return { existed, erasedByMs, archiveErasedByMs };
+    return { existed, ...this.#times };
   }
 
   /** Runs `remove`, which writes the entries that delete the agent, and marks the agent. */
-  readonly markAgent = async (agent: string, remove: () => Promise<void>): Promise<void> => {
+  async deleteAgent(
+    agent: string,
+    dropsDeadLetters: boolean,
+    remove: () => Promise<void>,
+  ): Promise<ErasureTimes> {
     const { partitions, clusterVersion, log } = this.#ports;
-    if (clusterVersion() < HISTORY_CLUSTER_VERSION) return remove();
+    if (dropsDeadLetters)
+      requireClusterVersion("Dropping dead letters", HISTORY_CLUSTER_VERSION, clusterVersion());
     // Deleting an agent is a way to free space, so it must work without.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
     };
-    const pending = await beginMark(this.#markPorts, agent, partitions.ids).catch(unlessFull);
+    const pending =
+      clusterVersion() < HISTORY_CLUSTER_VERSION
+        ? undefined
+        : await beginMark(this.#markPorts, agent, partitions.ids).catch(unlessFull);
     await remove();
-    if (pending) await completeMark(this.#markPorts, markIdOf(agent), pending).catch(unlessFull);
-  };
+    if (dropsDeadLetters)
+      await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
+    if (pending === undefined) return { erasedByMs: 0, archiveErasedByMs: 0 };
+    await completeMark(this.#markPorts, markIdOf(agent), pending).catch(unlessFull);
+    return this.#times;
+  }
+
+  /** A deletion may have to wait for a round that has just begun. */
+  get #times(): ErasureTimes {
+    const erasedByMs = Math.ceil(this.#ports.nowMs() + 2 * this.#roundMs);
+    const delayMs = archiveDelayMs(this.#ports.backup);
+    return { erasedByMs, archiveErasedByMs: delayMs === 0 ? 0 : erasedByMs + delayMs };
+  }
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
     const { marks, partitions } = this.#ports;

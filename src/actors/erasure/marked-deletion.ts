@@ -9,6 +9,9 @@ import { decodeControl } from "../partition/control.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
 
+/** Log lines and relayed messages get their times up to so long after the turn that has made them. */
+const LATE_MS_MAX = 1000;
+
 export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
 
 export interface MarkPorts {
@@ -40,8 +43,9 @@ export async function completeMark(
   id: string,
   pending: PendingDeletion,
 ): Promise<void> {
-  const endMs = nowMs();
+  const calledMs = nowMs();
   const found = await findEntries(log, id, pending);
+  const atMs = found.timeMs + Math.max(0, Math.min(calledMs - found.timeMs, LATE_MS_MAX));
   await marks.change([id], (mark) => {
     const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
     if (found.positions.size === 0) {
@@ -53,8 +57,7 @@ export async function completeMark(
     for (const [partition, position] of found.positions) {
       positions[partition] = Math.max(position, positions[partition] ?? 0);
     }
-    // Log lines and relayed messages get their times a little after the turn that has made them.
-    return { atMs: Math.max(endMs, found.timeMs, mark?.atMs ?? 0), positions, pending: other };
+    return { atMs: Math.max(atMs, mark?.atMs ?? 0), positions, pending: other };
   });
   await marks.read();
 }

@@ -78,7 +78,7 @@ export class DeletionMarks {
     this.#storage = storage;
   }
 
-  /** The deletions at the last `read`. A node reads them every second, and after its own changes. */
+  /** The deletions at the last `read`. A node reads them every few seconds, and after its own changes. */
   get known(): Deletions {
     return this.#last.deletions;
   }

@@ -11,7 +11,7 @@ import { IDLE, rootOf } from "./state/actor.ts";
 import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
-import { deleteActor } from "./apply-delete.ts";
+import { applyDeletion } from "./apply-delete.ts";
 import { changeVersion, deploy } from "./apply-deploy.ts";
 import { changeSchedule } from "./apply-schedule.ts";
 import { type ControlFollowUp, emptyFollowUp, resetActor } from "./control-follow-up.ts";
@@ -45,13 +45,9 @@ export function applyControl(
       changeFlags(state, control);
       break;
     case "remove":
-      remove(state, control.agent, follow);
-      break;
     case "suspend":
-      suspend(state, control.agent, control.reason, follow);
-      break;
     case "resume":
-      resume(state, control.agent, follow);
+      changeAgent(state, control, follow);
       break;
     case "end-handlers":
     case "hold":
@@ -60,10 +56,8 @@ export function applyControl(
       changeActor(state, control, follow);
       break;
     case "delete":
-      deleteActor(state, control.actor, follow);
-      break;
-    case "dead-letter-retry":
-      retryDeadLetter(state, control.seq, follow);
+    case "dead-letters-drop":
+      applyDeletion(state, control, follow);
       break;
     case "schedule-run":
     case "schedule-trigger":
@@ -73,8 +67,9 @@ export function applyControl(
     case "namespaces":
       state.setNamespaces(control);
       break;
+    case "dead-letter-retry":
     case "dead-letter-drop":
-      state.deadLetters.remove(control.seq);
+      takeDeadLetter(state, control, follow);
       break;
     case "http-leaving":
       state.recordDeparture(control.ask, control.isUndone !== true);
@@ -133,14 +128,28 @@ function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost
   state.nextSendNo = Math.max(state.nextSendNo, sendNoMin);
 }
 
-function retryDeadLetter(state: PartitionState, seq: number, follow: ControlFollowUp): void {
+function takeDeadLetter(
+  state: PartitionState,
+  { kind, seq }: Extract<Control, { kind: `dead-letter-${string}` }>,
+  follow: ControlFollowUp,
+): void {
   const record = state.deadLetters.remove(seq);
-  if (record === undefined) return;
+  if (record === undefined || kind === "dead-letter-drop") return;
   const { envelope, logPosition } = record;
   if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {
     state.clients.reopen(clientMessageOf(envelope, 0, state), state.servedMs);
   }
   follow.deliveries.push(state.deliver(envelope, 0, envelope.length, logPosition, true));
+}
+
+function changeAgent(
+  state: PartitionState,
+  control: Extract<Control, { kind: "remove" | "suspend" | "resume" }>,
+  follow: ControlFollowUp,
+): void {
+  if (control.kind === "remove") remove(state, control.agent, follow);
+  else if (control.kind === "resume") resume(state, control.agent, follow);
+  else suspend(state, control.agent, control.reason, follow);
 }
 
 function suspend(

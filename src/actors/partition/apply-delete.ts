@@ -1,21 +1,38 @@
+/** Applies the control entries that delete data for good. */
+import { agentOf } from "../message/address.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import type { ControlFollowUp } from "./control-follow-up.ts";
+import type { Control } from "./control.ts";
 import { type Actor, IDLE, rootOf } from "./state/actor.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { dropRestorePoint } from "./state/restore-point.ts";
 
 const DELETED = { code: "ACTOR_DELETED", reason: "the actor was deleted" } as const;
 
-/** Removes all that the partition has of an address. Dead letters and replies may exist without an actor. */
-export function deleteActor(state: PartitionState, address: string, follow: ControlFollowUp): void {
-  const actor = state.actorByAddress(address);
-  if (actor !== undefined) removeWhole(state, actor, follow);
-  for (const { seq, envelope } of state.deadLetters.values()) {
-    const { receiver, extensions } = envelopeParts(envelope, 0);
-    if (envelope.toString("latin1", receiver, extensions) === address)
-      state.deadLetters.remove(seq);
+export function applyDeletion(
+  state: PartitionState,
+  control: Extract<Control, { kind: "delete" | "dead-letters-drop" }>,
+  follow: ControlFollowUp,
+): void {
+  if (control.kind === "dead-letters-drop") {
+    dropDeadLetters(state, (receiver) => agentOf(receiver) === control.deletedAgent);
+    return;
   }
-  state.clients.eraseActor(address, { kind: "failure", ...DELETED }, state.servedMs);
+  const actor = state.actorByAddress(control.actor);
+  if (actor !== undefined) removeWhole(state, actor, follow);
+  // Dead letters and replies may exist without an actor.
+  dropDeadLetters(state, (receiver) => receiver === control.actor);
+  state.clients.eraseActor(control.actor, { kind: "failure", ...DELETED }, state.servedMs);
+}
+
+function dropDeadLetters(
+  { deadLetters }: PartitionState,
+  isFor: (receiver: string) => boolean,
+): void {
+  for (const { seq, envelope } of deadLetters.values()) {
+    const { receiver, extensions } = envelopeParts(envelope, 0);
+    if (isFor(envelope.toString("latin1", receiver, extensions))) deadLetters.remove(seq);
+  }
 }
 
 function removeWhole(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {

@@ -94,6 +94,8 @@ export type Control =
     }
   | { readonly kind: "dead-letter-retry"; readonly seq: number }
   | { readonly kind: "dead-letter-drop"; readonly seq: number }
+  /** Drops the dead letters of a deleted agent. Needs cluster version 6. */
+  | { readonly kind: "dead-letters-drop"; readonly deletedAgent: string }
   /**
    * Written when the stream that clients publish to was replaced or lost its newest messages. The partition then treats
    * all messages numbered above `last` as new.
@@ -124,7 +126,8 @@ export interface SkipLost {
 
 /** Returns the first cluster version whose checkpoints can store the change, or undefined if all can. */
 export function clusterVersionFor(control: Control): number | undefined {
-  if (control.kind === "delete") return HISTORY_CLUSTER_VERSION;
+  if (control.kind === "delete" || control.kind === "dead-letters-drop")
+    return HISTORY_CLUSTER_VERSION;
   if (control.kind === "namespaces") return TEAMS_CLUSTER_VERSION;
   const hasGeneration = "generation" in control && control.generation !== undefined;
   return control.kind === "pin" || hasGeneration ? 3 : undefined;

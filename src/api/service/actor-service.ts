@@ -30,8 +30,7 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
     releaseActor: oneActor((address) => kernel.actors.release(address)),
     deleteActor: async ({ address }) => {
       checkRequired("address", address);
-      const { archiveErasedByMs = 0, ...deleted } = await kernel.erasure.deleteActor(address);
-      return { ...deleted, archiveErasedByMs };
+      return kernel.erasure.deleteActor(address);
     },
     resetActor: oneActor((address) => kernel.actors.reset(address)),
   };

@@ -73,10 +73,9 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
         url: urlOf(api, agent.manifest),
       };
     },
-    deleteAgent: async (request: AgentName) => {
+    deleteAgent: async (request) => {
       checkAgentName(request);
-      await kernel.agents.delete(request.namespace, request.name);
-      return {};
+      return kernel.agents.delete(request.namespace, request.name, request.dropDeadLetters);
     },
     suspendAgent: async (request: SuspendAgentRequest) => {
       checkAgentName(request);

@@ -67,8 +67,21 @@ export class LogCleaner {
     const { index, segments, gate } = this.#ports;
     const { number } = segments.oldest;
     if (number > last) return;
+    await this.#copySlowly(number);
+    // A commit may have been in flight when the segment was closed.
+    await this.#copySlowly(number);
+    if (segments.oldest === segments.newest || index.live(number).frames > 0)
+      throw segments.fullError;
+    index.forgetSegment(number);
+    await segments.dropOldest().catch((error: unknown) => {
+      throw gate.fail(error);
+    });
+  }
+
+  async #copySlowly(segment: number): Promise<void> {
+    const { index } = this.#ports;
     let [batch, bytes]: [FrameKey[], number] = [[], 0];
-    for (const key of [...index.framesIn(number)]) {
+    for (const key of [...index.framesIn(segment)]) {
       batch.push(key);
       bytes += index.location(key.partition, key.sequence)?.length ?? 0;
       if (bytes < SCRUB_BATCH_BYTES) continue;
@@ -77,12 +90,6 @@ export class LogCleaner {
       await wait(SCRUB_PAUSE_MS);
     }
     await this.#copy(batch);
-    if (segments.oldest === segments.newest || index.live(number).frames > 0)
-      throw segments.fullError;
-    index.forgetSegment(number);
-    await segments.dropOldest().catch((error: unknown) => {
-      throw gate.fail(error);
-    });
   }
 
   /** Resolves when all runs so far have ended. */

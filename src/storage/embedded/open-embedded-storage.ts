@@ -186,6 +186,7 @@ async function openData(
       opening: { clean, created, tornBytesCut: torn === undefined ? 0 : torn.to - torn.from },
       scrubber: {
         begin: () => Promise.resolve(0),
+        isTrimmed: (partition, sequence) => Promise.resolve(index.first(partition) > sequence),
         finish: () => log.scrub().then(() => records.scrub()),
       },
       incompleteCopies: () => Promise.resolve([]),

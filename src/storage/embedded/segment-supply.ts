@@ -109,7 +109,10 @@ export class SegmentSupply {
   /** Returns the next segment. Returns undefined if there is no space for another segment. */
   async take(reserve: AppendReserve): Promise<Segment | undefined> {
     this.prepare();
-    while (this.#preparing !== undefined) await this.#preparing;
+    while (this.#preparing !== undefined) {
+      await this.#preparing;
+      this.prepare();
+    }
     if (reserve === "none" && !this.#canPrepare()) return undefined;
     const segment = this.#ready.shift();
     if (segment !== undefined) this.prepare();

@@ -148,7 +148,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     records,
     blobs,
     opening: { clean, created, tornBytesCut: 0 },
-    scrubber: jetStreamScrubber({ api, subjects, logStreams: logs, blobs }),
+    scrubber: jetStreamScrubber({ api, subjects, partitions: layout.partitions, blobs }),
     bytesFree: () => Promise.resolve(api.link.space.bytesFree()),
     incompleteCopies: async () => {
       if (adding === undefined) return incompleteCopies(api, streams);

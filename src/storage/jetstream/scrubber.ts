@@ -10,6 +10,7 @@ import type { Subjects } from "../../base/nats/subjects.ts";
 import type { Blobs, Scrubber } from "../port.ts";
 import type { JetStreamApi } from "./client/jetstream-api.ts";
 import { publishUntilAcked } from "./client/publisher.ts";
+import { indexedMessage } from "./log/frame-headers.ts";
 
 /** Size of the largest blocks of nats-server, and a little more. */
 const BLOCK_BYTES_MAX = 8.5 * 1024 * 1024;
@@ -20,15 +21,16 @@ const NO_BLOB = "0".repeat(64);
 export interface ScrubberOptions {
   readonly api: JetStreamApi;
   readonly subjects: Subjects;
-  readonly logStreams: readonly string[];
+  readonly partitions: number;
   readonly blobs: Blobs;
 }
 
-export function jetStreamScrubber({ api, subjects, logStreams, blobs }: ScrubberOptions): Scrubber {
+export function jetStreamScrubber({ api, subjects, partitions, blobs }: ScrubberOptions): Scrubber {
   const { blobStream, allBlobHeads, hashOfBlob } = subjects;
+  const logStreams = subjects.logStreams(partitions);
   return {
     begin: async () => {
-      for (const stream of logStreams) {
+      for (const { stream } of logStreams) {
         const subject = subjects.padding(stream);
         const { config } = await api.streamInfo(stream);
         if (!config.subjects.includes(subject)) {
@@ -38,6 +40,14 @@ export function jetStreamScrubber({ api, subjects, logStreams, blobs }: Scrubber
       }
       await pad(api, blobStream, subjects.blobChunk(NO_BLOB, 0));
       return blobs.position();
+    },
+    isTrimmed: async (partition, sequence) => {
+      const { stream } = logStreams.find((each) => each.partitions.includes(partition))!;
+      const oldest = await api.message(stream, { seq: 1, next_by_subj: subjects.log(partition) });
+      if (oldest === undefined) return true;
+      const header = (name: string): string | undefined => oldest.headers.get(name);
+      // Only the first frame of all can be the oldest one and lack its sequence.
+      return (indexedMessage({ ...oldest, bytes: 0, header }).sequence ?? 1) > sequence;
     },
     finish: async (begun) => {
       for (let seq = 1; ;) {

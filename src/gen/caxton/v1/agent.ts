@@ -620,9 +620,15 @@ export interface GetAgentResponse {
 export interface DeleteAgentRequest {
   namespace: string;
   name: string;
+  /** Also deletes the agent's dead letters, and the unhandled messages that would become dead letters. */
+  dropDeadLetters?: boolean | undefined;
 }
 
 export interface DeleteAgentResponse {
+  /** Time by which the bytes of its actors are gone from the storage. 0 if the server can't erase them. */
+  erasedByMs: number;
+  /** The same for the archive. 0 if the server has none. */
+  archiveErasedByMs: number;
 }
 
 export interface SuspendAgentRequest {
@@ -3808,7 +3814,7 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
 };
 
 function createBaseDeleteAgentRequest(): DeleteAgentRequest {
-  return { namespace: "", name: "" };
+  return { namespace: "", name: "", dropDeadLetters: undefined };
 }
 
 export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
@@ -3818,6 +3824,9 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
     }
     if (message.name !== "") {
       writer.uint32(18).string(message.name);
+    }
+    if (message.dropDeadLetters !== undefined) {
+      writer.uint32(24).bool(message.dropDeadLetters);
     }
     return writer;
   },
@@ -3851,6 +3860,14 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
             message.name = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.dropDeadLetters = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3870,16 +3887,23 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
     const message = createBaseDeleteAgentRequest();
     message.namespace = object.namespace ?? "";
     message.name = object.name ?? "";
+    message.dropDeadLetters = object.dropDeadLetters ?? undefined;
     return message;
   },
 };
 
 function createBaseDeleteAgentResponse(): DeleteAgentResponse {
-  return {};
+  return { erasedByMs: 0, archiveErasedByMs: 0 };
 }
 
 export const DeleteAgentResponse: MessageFns<DeleteAgentResponse> = {
-  encode(_: DeleteAgentResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeleteAgentResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.erasedByMs !== 0) {
+      writer.uint32(8).int64(message.erasedByMs);
+    }
+    if (message.archiveErasedByMs !== 0) {
+      writer.uint32(16).int64(message.archiveErasedByMs);
+    }
     return writer;
   },
 
@@ -3896,6 +3920,22 @@ export const DeleteAgentResponse: MessageFns<DeleteAgentResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.erasedByMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.archiveErasedByMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3911,8 +3951,10 @@ export const DeleteAgentResponse: MessageFns<DeleteAgentResponse> = {
   create(base?: DeepPartial<DeleteAgentResponse>): DeleteAgentResponse {
     return DeleteAgentResponse.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<DeleteAgentResponse>): DeleteAgentResponse {
+  fromPartial(object: DeepPartial<DeleteAgentResponse>): DeleteAgentResponse {
     const message = createBaseDeleteAgentResponse();
+    message.erasedByMs = object.erasedByMs ?? 0;
+    message.archiveErasedByMs = object.archiveErasedByMs ?? 0;
     return message;
   },
 };
