@@ -64,7 +64,9 @@ async function describeBackup(file: string) {
  * imports no code of the server.
  */
 async function readAll(args: VerifyArguments): Promise<number> {
-  const child = spawn(process.execPath, [entryFile("verify"), JSON.stringify(args)], {
+  // The flags let it free the memories of actors in time, as a server does.
+  const flags = ["--disable-wasm-trap-handler", "--expose-gc", "--no-warnings"];
+  const child = spawn(process.execPath, [...flags, entryFile("verify"), JSON.stringify(args)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   process.once("exit", () => child.kill());

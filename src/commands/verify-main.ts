@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Inspector, openArchive, type PastSource, storedSource } from "../actors/index.ts";
-import { readBackupFile } from "../base/backup-format.ts";
+import { readBackupFile, verifyBackup } from "../base/backup-format.ts";
 import type { VerifyArguments, VerifyLine } from "../base/backup-verification.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
-import { asCaxtonError, CaxtonError } from "../base/errors.ts";
+import { CaxtonError } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
   decodeJson,
@@ -26,7 +26,8 @@ try {
   const config = loadConfig({ file: args.config, env: process.env, sets: args.set });
   await (args.file === undefined ? checkArchive(config) : checkFile(args.file, config));
 } catch (error) {
-  const { code, message, findings } = asCaxtonError(error);
+  if (!(error instanceof CaxtonError) || error.code === "INTERNAL") throw error;
+  const { code, message, findings } = error;
   print({ kind: "error", code, message, findings });
 }
 clearInterval(alive);
@@ -57,7 +58,9 @@ async function checkFile(file: string, config: Config): Promise<void> {
   const { sizeBytesMax } = config.storage;
   const storage = await openEmbeddedStorage({ directory, sizeBytesMax });
   try {
-    await restoreBackup(readBackupFile(file), storage, Date.now());
+    const { partitions } = (await verifyBackup(file)).begin;
+    const request = { partitions, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
+    await restoreBackup(readBackupFile(file), storage, request);
     const identity = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
     await check(file, storedSource(storage), identity, config);
   } finally {

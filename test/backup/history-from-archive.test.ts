@@ -40,7 +40,7 @@ async function start(directory: string, sets: readonly string[]) {
           at: { point: { $case: "turn", value: turn } },
         })
         .then(
-          ({ json }) => json,
+          ({ value }) => value!.json,
           ({ code }) => code,
         ),
   };
