@@ -174,3 +174,17 @@ tests:
             exp_annotations:
               summary: node on a waits for memory more than a tenth of the time
               description: The kernel may kill it next. Give the service more memory, or lower limits.memoryBytesMax.
+
+  - name: the archive is down
+    interval: 1m
+    input_series:
+      - { series: 'caxton_backup_end_age_seconds{instance="a"}', values: 20x10 80+60x20 }
+    alert_rule_test:
+      - { eval_time: 12m, alertname: CaxtonBackupBehind }
+      - eval_time: 20m
+        alertname: CaxtonBackupBehind
+        exp_alerts:
+          - exp_labels: { severity: page, instance: a }
+            exp_annotations:
+              summary: The archive lacks the last minutes of a
+              description: A restore would lose them. 'caxton backup status' on this node shows the error.

@@ -166,3 +166,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} deletes audit records of {{ $labels.kind }} before audit.keepMs"
           description: Raise audit.bytesMax, or look for a flood with 'caxton audit list'.
+      - alert: CaxtonBackupBehind
+        expr: caxton_backup_end_age_seconds > 360
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: The archive lacks the last minutes of {{ $labels.instance }}
+          description: A restore would lose them. 'caxton backup status' on this node shows the error.
+      - alert: CaxtonBackupFailing
+        expr: caxton_backup_failing > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} can't upload to the archive, or expire it"
+          description: "'caxton backup status' on this node shows the error."
+      - alert: CaxtonBackupGap
+        expr: increase(caxton_backup_gaps_total[1h]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} has trimmed its log before it was archived"
+          description: "'caxton backup status' lists the times that can't be restored. Raise storage.sizeBytesMax to outlast longer outages."

@@ -1,5 +1,11 @@
 /** The commands that commands.test.ts does not run itself. */
-const backups = ["backup create", "backup verify", "backup restore", "backup resume"];
+const backups = [
+  "backup create",
+  "backup verify",
+  "backup restore",
+  "backup resume",
+  "backup status",
+];
 const cluster = [
   ...["nodes", "partitions", "drain", "undrain"],
   ...["rebalance", "transfer-leadership", "watch", "remove", "recover"],

@@ -1,0 +1,114 @@
+/** An archive of 30 days, in memory, whose requests are counted. */
+import { beforeAll, expect, test } from "vitest";
+import { NO_KEY } from "../../src/actors/archive/archive-keys.ts";
+import { ArchiveObjects } from "../../src/actors/archive/archive-objects.ts";
+import { Archive } from "../../src/actors/archive/archive.ts";
+import type { Bucket } from "../../src/actors/archive/bucket.ts";
+import { expireArchive } from "../../src/actors/archive/expiry.ts";
+import {
+  baseName,
+  basePartName,
+  batchName,
+  HOUR_MS,
+  RECORDS_TRACK,
+} from "../../src/actors/archive/layout.ts";
+import { FrameBlocks } from "../../src/actors/archive/upload/frame-blocks.ts";
+import { frameNumbers } from "./archive-folder.ts";
+
+const [HOURS, BATCHES_AN_HOUR] = [720, 3];
+const START_MS = Date.UTC(2026, 0, 1);
+const END_MS = START_MS + HOURS * HOUR_MS;
+const timeline = { id: "t", createdAtMs: START_MS, incarnation: 1, partitions: 2 };
+const stored = new Map<string, Buffer>();
+let requests = 0;
+
+function answer<T>(value: T): Promise<T> {
+  requests++;
+  return Promise.resolve(value);
+}
+
+const bucket = {
+  put: (name, content) => answer(void stored.set(name, Buffer.concat(content))),
+  get: (name, offset, length) => answer(stored.get(name)?.subarray(offset, offset + length)),
+  delete: (name) => answer(void stored.delete(name)),
+  list: (folder, start = "") => {
+    const below = [...stored.keys()].filter((name) => name.startsWith(`${folder}/${start}`));
+    return answer(
+      [...new Set(below.map((name) => name.slice(folder.length + 1).split("/")[0]!))].toSorted(),
+    );
+  },
+} satisfies Partial<Bucket> as unknown as Bucket;
+const archive = new Archive("memory", new ArchiveObjects(bucket, [NO_KEY]));
+
+async function writeFrame(name: string, track: number, sequence: number, ends: unknown[] = []) {
+  const blocks = new FrameBlocks(track);
+  blocks.add(sequence, Buffer.from(`frame ${sequence}`));
+  const runs = [{ track, first: sequence, last: sequence }];
+  await archive.objects.write(`t/${name}`, { runs, ends }, [blocks.take()[0]!.bytes]);
+}
+
+async function writeBase(track: number, atMs: number, frameNo: number): Promise<void> {
+  const frames = { stateNo: frameNo - 1, floor: frameNo, upTo: frameNo, gapFrameNo: 0, gapMs: 0 };
+  const base = { track, atMs, timeMs: atMs, sha256: undefined, ...frames };
+  await writeFrame(basePartName(base, 0), track, frameNo);
+  await archive.objects.write(`t/${baseName(base, true)}`, { blobs: [], crc: 0, parts: [frameNo] });
+}
+
+// Partition 0 gets a frame in each batch, and a base each day. Partition 1 is idle.
+beforeAll(async () => {
+  await archive.objects.write("timelines/t", timeline);
+  for (const track of [RECORDS_TRACK, 1]) await writeBase(track, START_MS, 1);
+  for (let i = 0; i < HOURS * BATCHES_AN_HOUR; i++) {
+    const atMs = START_MS + (i * HOUR_MS) / BATCHES_AN_HOUR;
+    if (i % (24 * BATCHES_AN_HOUR) === 0) await writeBase(0, atMs, i + 1);
+    const end = (frameNo: number) => ({ frameNo, crc: 0, untilMs: atMs + 1 });
+    const ends = [
+      [RECORDS_TRACK, end(1)],
+      [0, end(i + 2)],
+      [1, end(1)],
+    ];
+    await writeFrame(batchName(atMs + 1, "0".repeat(16)), 0, i + 2, ends);
+  }
+});
+
+test("finds the span and an old frame of a month with few requests", async () => {
+  requests = 0;
+  const reader = archive.reader(timeline);
+  expect(await reader.span()).toEqual({
+    fromMs: START_MS,
+    toMs: END_MS - HOUR_MS / BATCHES_AN_HOUR + 1,
+    gaps: [],
+  });
+  expect(await frameNumbers(reader, 1)).toEqual([1]);
+  expect(requests).toBeLessThan(12);
+  const [bytes] = await reader.log.readRanges(0, [{ sequence: 1090, offset: 6, length: 4 }]);
+  expect(String(bytes)).toBe("1090");
+  expect(requests).toBeLessThan(50);
+});
+
+test("expires no batch that a moment within backup.keepMs needs", async () => {
+  const keepMs = (HOURS - 36) * HOUR_MS;
+  const run = {
+    timeline: "t",
+    keepMs,
+    sinceMs: END_MS,
+    nowMs: END_MS,
+    faultPoint: () => undefined,
+  };
+  await expireArchive(archive, run);
+  const reader = archive.reader(timeline);
+  expect((await reader.span())!.fromMs).toBe(START_MS + 24 * HOUR_MS);
+  expect(await bucket.list("t/log")).toHaveLength(HOURS - 24);
+  const { value } = (await reader.log.scan(0, 74).next()) as { value: { sequence: number } };
+  expect(value.sequence).toBe(74);
+});
+
+test("reports partitions of which no node uploads anything", async () => {
+  const run = { timeline: "t", sinceMs: START_MS, nowMs: END_MS };
+  const expiry = expireArchive(archive, {
+    ...run,
+    keepMs: HOURS * HOUR_MS,
+    faultPoint: () => undefined,
+  });
+  await expect(expiry).rejects.toThrow("gets no uploads of partition 0, 1");
+});
