@@ -66,6 +66,7 @@ export class LocalKernel implements RunningKernel {
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
   readonly node: NodeAdmin;
+  readonly archive: NodeKernel["archive"];
   readonly pause: PauseAdmin;
   readonly backups: BackupOperations;
   readonly #options: KernelOptions;
@@ -124,7 +125,7 @@ export class LocalKernel implements RunningKernel {
     };
     this.outputs = this.#createOutputs(partitions);
     this.events = this.#runtime.events;
-    this.secrets = this.#runtime.secrets;
+    [this.secrets, this.archive] = [this.#runtime.secrets, this.#runtime.archiver];
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     this.#inspector = openInspector(options, data);
     this.past = new PastAdmin({ inspector: this.#inspector, registry, announcer, agents });

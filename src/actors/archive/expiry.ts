@@ -7,7 +7,7 @@
  * 3. Another timeline expires by its own `keepMs`, and only while no server writes it.
  */
 import { baseIntervalMs } from "../../base/config/config-backup.ts";
-import { hasCode } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Archive } from "./archive.ts";
 import {
   type BaseHead,
@@ -25,14 +25,20 @@ import {
 import { mapAhead, readAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
 
+/** Time without an upload of a partition after which its owner seems to write another archive, or none. */
+const MISSING_AFTER_MS = 10 * 60_000;
+
 export interface ExpiryRun {
   /** Id of the caller's own timeline. */
   readonly timeline: string;
   readonly keepMs: number;
+  /** Time at which the caller began to upload. */
+  readonly sinceMs: number;
   readonly nowMs: number;
   faultPoint(name: string): void;
 }
 
+/** Rejects after its work if other nodes leave out their partitions, because no other step sees the whole archive. */
 export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<void> {
   const { bucket } = archive.objects;
   const { nowMs } = run;
@@ -40,14 +46,15 @@ export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<v
     (each) => new TimelineIndex(archive.objects, each),
   );
   const own = indexes.find(({ timeline }) => timeline.id === run.timeline);
-  // Until a restored server's own timeline can be restored, its parent may be the only backup.
-  if ((await own?.span()) === undefined) return;
-  await new TimelineExpiry(own!, run).run();
+  if (own === undefined) return;
+  const [ends, span] = [await own.ends(), await own.span()];
+  await new TimelineExpiry(own, run).run();
   for (const file of await bucket.list(PARTIAL_FOLDER)) {
     const isOld = /^\d{14}-/.test(file) && file < stamp(nowMs - run.keepMs);
     if (isOld) await bucket.delete(`${PARTIAL_FOLDER}/${file}`);
   }
-  for (const index of indexes.filter((each) => each !== own)) {
+  // Until a restored server's own timeline can be restored, its parent may be the only backup.
+  for (const index of indexes.filter((each) => each !== own && span !== undefined)) {
     const { keepMs } = (await index.newestClaim()) ?? run;
     const silentMs = nowMs - Math.max(index.timeline.createdAtMs, await index.newestMs());
     if (silentMs > keepMs) await deleteTimeline(index);
@@ -57,6 +64,14 @@ export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<v
       });
     }
   }
+  const missing = own.tracks.filter(
+    (track) =>
+      track !== RECORDS_TRACK &&
+      nowMs - Math.max(run.sinceMs, ends.get(track)?.untilMs ?? 0) > MISSING_AFTER_MS,
+  );
+  if (missing.length === 0) return;
+  const text = `${archive.url} gets no uploads of partition ${missing.join(", ")}. All nodes need the same backup.url, and a folder must be shared.`;
+  throw new CaxtonError("ARCHIVE_UNAVAILABLE", text);
 }
 
 async function deleteTimeline(index: TimelineIndex): Promise<void> {

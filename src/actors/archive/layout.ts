@@ -38,6 +38,8 @@ export interface Timeline extends ServerHead {
 
 export interface ClaimHead {
   readonly number: number;
+  /** Number of the first claim since the archive was empty. If it changes, writers must begin again. */
+  readonly firstNumber: number;
   readonly token: string;
   /** The writer's `backup.keepMs`. Servers on other timelines apply it to this one. */
   readonly keepMs: number;

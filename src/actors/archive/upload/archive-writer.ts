@@ -4,7 +4,7 @@ import type { TimelineStatus } from "../../contract/archive.ts";
 import { type Archive, openArchive } from "../archive.ts";
 import type { ArchiveLocation } from "../bucket.ts";
 import { describeArchive } from "../describe-archive.ts";
-import { expireArchive } from "../expiry.ts";
+import { expireArchive, type ExpiryRun } from "../expiry.ts";
 import {
   type BaseHead,
   BLOB_BLOCK_BYTES,
@@ -54,7 +54,9 @@ export class ArchiveWriter {
   }
 
   /** Returns the claim that has this number now. It is another server's if that one was first. */
-  async claim(timeline: Timeline, claim: ClaimHead): Promise<ClaimHead> {
+  async claim(timeline: Timeline, wanted: Omit<ClaimHead, "firstNumber">): Promise<ClaimHead> {
+    const firstNumber = (await this.newestClaim(timeline))?.firstNumber ?? wanted.number;
+    const claim = { ...wanted, firstNumber };
     const { bucket, unencrypted } = (await this.#open()).objects;
     const [folder, file] = [`${timeline.id}/claims`, stamp(claim.number)];
     await unencrypted.writeOnce(`${TIMELINES_FOLDER}/${timeline.id}`, timeline);
@@ -84,12 +86,6 @@ export class ArchiveWriter {
     return (await (await this.#index(timeline)).bases(track)).at(-1)?.atMs ?? 0;
   }
 
-  /** Returns the lowest `stateNo` among a track's bases, also unfinished ones. Infinity if there is none. */
-  async oldestState(timeline: Timeline, track: number): Promise<number> {
-    const bases = await (await this.#index(timeline)).allBases(track);
-    return Math.min(...bases.map(({ stateNo }) => stateNo));
-  }
-
   /** Returns the size of the object. */
   async write(name: string, head: unknown, blocks: readonly Uint8Array[]): Promise<number> {
     const bytes = await (await this.#open()).objects.write(name, head, blocks);
@@ -109,13 +105,8 @@ export class ArchiveWriter {
     await (await this.#open()).objects.bucket.delete(name);
   }
 
-  async expire(timeline: string, keepMs: number, nowMs: number): Promise<void> {
-    await expireArchive(await this.#open(), {
-      timeline,
-      keepMs,
-      nowMs,
-      faultPoint: this.#faultPoint,
-    });
+  async expire(run: Omit<ExpiryRun, "faultPoint">): Promise<void> {
+    await expireArchive(await this.#open(), { ...run, faultPoint: this.#faultPoint });
   }
 
   async describe(): Promise<TimelineStatus[]> {

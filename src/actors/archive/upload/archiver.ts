@@ -130,18 +130,6 @@ export class Archiver implements ArchiveOperations {
     };
   }
 
-  /** Time within which the archive loses the bytes that a partition's checkpoint no longer has, while it can be reached. */
-  get erasesWithinMs(): number {
-    const { config } = this.#ports;
-    return config.keepMs + 2 * baseIntervalMs(config) + QUIET_INTERVALS * config.intervalMs;
-  }
-
-  /** Returns the `stateFrameNo` of a partition's oldest base. Rejects if that is not known. */
-  async oldestState(partition: number): Promise<number> {
-    if (this.#session === undefined) throw new CaxtonError("ARCHIVE_UNAVAILABLE");
-    return this.#ports.thread.call("oldestState", [this.#session.timeline, partition]);
-  }
-
   get progress(): ArchiveProgress {
     const ends = this.#ports
       .open()
@@ -188,12 +176,22 @@ export class Archiver implements ArchiveOperations {
       // The storage reports its own failures, and a sweep finds the blob.
       remove().catch(() => undefined);
     }
-    if (session === undefined || !open.includes(0) || this.#ticks < this.#due.expiry) return;
-    this.#due.expiry = this.#after(baseIntervalMs(ports.config) / 2);
-    const { keepMs } = ports.config;
-    void this.#run("expiry", () =>
-      ports.thread.call("expire", [session.timeline.id, keepMs, ports.nowMs()]),
-    );
+    if (session !== undefined && open.includes(0) && this.#ticks >= this.#due.expiry) {
+      void this.#run("expiry", () => this.#expire(session));
+    }
+  }
+
+  async #expire({ timeline, sinceMs }: UploadSession): Promise<void> {
+    const { config, thread, nowMs } = this.#ports;
+    const { keepMs } = config;
+    const nextTick = this.#after(baseIntervalMs(config) / 2);
+    try {
+      await thread.call("expire", [{ timeline: timeline.id, keepMs, sinceMs, nowMs: nowMs() }]);
+      this.#due.expiry = nextTick;
+    } catch (error) {
+      this.#due.expiry = Math.min(nextTick, this.#after(QUIET_INTERVALS * config.intervalMs));
+      throw error;
+    }
   }
 
   #beginRound(): void {

@@ -10,7 +10,7 @@ import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { crcOfFrame } from "../../../storage/frame-codec.ts";
 import type { NodeIdentity, Storage } from "../../../storage/index.ts";
-import { RECORDS_TRACK, type Timeline, type TrackEnd } from "../layout.ts";
+import { type ClaimHead, RECORDS_TRACK, type Timeline, type TrackEnd } from "../layout.ts";
 import {
   OWN_TIMELINE,
   type OwnTimeline,
@@ -27,8 +27,14 @@ export interface ClaimPorts {
   readonly nowMs: () => number;
 }
 
+export interface ClaimedTimeline {
+  readonly timeline: Timeline;
+  /** See `ClaimHead`. */
+  readonly firstNumber: number;
+}
+
 /** Returns the server's timeline, which this node may write from now on. Rejects with ARCHIVE_FOREIGN. */
-export async function claimTimeline(ports: ClaimPorts): Promise<Timeline> {
+export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline> {
   const { storage, identity, thread, config } = ports;
   const { incarnation, partitions } = identity;
   const owner = await thread.call("enter", [{ incarnation, partitions }]);
@@ -55,16 +61,19 @@ export async function claimTimeline(ports: ClaimPorts): Promise<Timeline> {
     const found = await thread.call("claim", [timeline, { ...claim, keepMs: config.keepMs }]);
     if (found.token !== claim.token) throw takenOver(timeline);
     await OWN_TIMELINE.write(storage, { ...own, claim: { ...claim, isConfirmed: true } }, revision);
-    if (claim.token === token) return timeline;
+    if (claim.token === token) return { timeline, firstNumber: found.firstNumber };
   }
 }
 
-/** Rejects with ARCHIVE_FOREIGN if another server has claimed the timeline. Returns false if the archive lacks the timeline. */
-export async function checkClaim(ports: ClaimPorts, timeline: Timeline): Promise<boolean> {
+/** Rejects with ARCHIVE_FOREIGN if another server has claimed the timeline. Returns the newest claim. */
+export async function checkClaim(
+  ports: ClaimPorts,
+  timeline: Timeline,
+): Promise<ClaimHead | undefined> {
   const newest = await ports.thread.call("newestClaim", [timeline]);
-  if (newest === undefined) return false;
+  if (newest === undefined) return undefined;
   const { claim } = (await OWN_TIMELINE.read(ports.storage)).value!;
-  if (newest.number < claim.number || newest.token === claim.token) return true;
+  if (newest.number < claim.number || newest.token === claim.token) return newest;
   throw takenOver(timeline);
 }
 

@@ -9,7 +9,12 @@ import type { FrameBlocks } from "./frame-blocks.ts";
 import { PartitionUpload, type PartitionUploadPorts, type TrackShare } from "./partition-upload.ts";
 import type { RecordWatch } from "./record-watch.ts";
 import { RecordsUpload } from "./records-upload.ts";
-import { checkClaim, checkLogHas, type ClaimPorts } from "./timeline-claim.ts";
+import {
+  checkClaim,
+  checkLogHas,
+  type ClaimedTimeline,
+  type ClaimPorts,
+} from "./timeline-claim.ts";
 import { TimelineWriter } from "./timeline-writer.ts";
 
 /** Size of a batch after which it gets no more frames from the log. */
@@ -26,11 +31,14 @@ export interface SessionPorts extends ClaimPorts, PartitionUploadPorts {
 export class UploadSession {
   readonly timeline: Timeline;
   readonly partitions = new Map<number, PartitionUpload>();
+  readonly sinceMs: number;
+  readonly #firstNumber: number;
   readonly #ports: SessionPorts;
   readonly #writer: TimelineWriter;
   #records: { readonly watch: RecordWatch; readonly upload: RecordsUpload } | undefined;
 
-  constructor(timeline: Timeline, ports: SessionPorts) {
+  constructor({ timeline, firstNumber }: ClaimedTimeline, ports: SessionPorts) {
+    [this.#firstNumber, this.sinceMs] = [firstNumber, ports.nowMs()];
     [this.timeline, this.#ports] = [timeline, ports];
     this.#writer = new TimelineWriter(timeline, ports);
   }
@@ -74,7 +82,7 @@ export class UploadSession {
       records?.hasWork(this.#dueMs) === true ||
       uploads.some((each) => each.isBehind(ports.newestFrame(each.partition) ?? Infinity));
     if (uploads.length === 0 || !(hasWork || mustMark)) return "idle";
-    if (!(await checkClaim(ports, this.timeline))) return "lost";
+    if (await this.#wasEmptied()) return "lost";
     // Asks the storage, because a fenced owner does not know that its partition has grown.
     const atMs = ports.nowMs();
     const { log } = ports.storage;
@@ -115,7 +123,7 @@ export class UploadSession {
       return newest !== undefined && upload.needsBase(newest, this.#dueMs);
     });
     if (due.length === 0) return;
-    if (!(await checkClaim(this.#ports, this.timeline))) {
+    if (await this.#wasEmptied()) {
       throw new CaxtonError(
         "ARCHIVE_UNAVAILABLE",
         "The archive was emptied. The node fills it again.",
@@ -130,6 +138,11 @@ export class UploadSession {
     };
     await Promise.all(Array.from({ length: BASES_AT_ONCE }, work));
     if (failure !== undefined) throw failure;
+  }
+
+  /** Rejects with ARCHIVE_FOREIGN if another server has claimed the timeline. */
+  async #wasEmptied(): Promise<boolean> {
+    return (await checkClaim(this.#ports, this.timeline))?.firstNumber !== this.#firstNumber;
   }
 
   get #dueMs(): number {
