@@ -299,6 +299,7 @@ export class NodeRuntime {
           await this.events.floor(partition),
           this.archiver?.keptFrom(partition) ?? Infinity,
         ),
+      revisionIds: () => [...registry.allRevisions().map(({ id }) => id), ...registry.retired.ids],
       retiredBytes: (id) => registry.retired.bytesOf(id),
     });
     registry.makeSpace = () => retention.release();

@@ -42,9 +42,9 @@ export async function onMessage(message, ctx) {
   const steps = message.text.split(" ");
   if (steps[0] === "outcomes") return outcomes.join();
   if (steps[0] === "emit") return void ctx.emit("news", "x");
-  if (steps[0] === "ask") return ctx.ask("pay/asked", "1", { timeoutMs: 1000 }).then(() => void outcomes.push("answered"));
+  if (steps[0] === "ask") return ctx.ask("default/pay/asked", "1", { timeoutMs: 1000 }).then(() => void outcomes.push("answered"));
   for (const [i, step] of steps.entries()) {
-    if (step.startsWith("pay/")) return void ctx.send(step, steps.slice(i + 1).join(" "));
+    if (step.startsWith("pay/")) return void ctx.send("default/" + step, steps.slice(i + 1).join(" "));
     if (!step.startsWith("/")) { await ctx.sleep(Number(step)); continue; }
     const headers = step.endsWith("own") ? { "idempotency-key": "order-1" } : {};
     const post = { method: "POST", headers, body: "x".repeat(step.endsWith("long") ? 5000 : 1) };

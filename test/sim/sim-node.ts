@@ -133,6 +133,7 @@ export class SimNode implements Writer {
     const retention = new LogRetention({
       storage,
       policy: () => swarm.history,
+      revisionIds: () => [...ports.revisions.keys()],
       retiredBytes: () => 0,
       faultPoint: () => undefined,
       keptFrom: () => Promise.resolve(Infinity),

@@ -43,6 +43,10 @@ export class RetiredRevisions {
     return this.#retired.size;
   }
 
+  get ids(): number[] {
+    return [...this.#retired.keys()];
+  }
+
   get blobs(): string[] {
     return [...this.#retired.values()].flatMap(({ blobs }) => blobs);
   }

@@ -29,7 +29,7 @@ export async function loadStarts(
   partition: number,
   record: HistoryRecord | undefined,
   newest: DurableCheckpoint | undefined,
-  nowMs: number,
+  { nowMs, revisionIds }: { nowMs: number; revisionIds: readonly number[] },
 ): Promise<KeptStarts> {
   const oldest = (await oldestFrame(storage.log, partition)) ?? { sequence: 1, timeMs: nowMs };
   const isThere = async ({ stateFrameNo, sha256, logFloor }: KeptStart): Promise<boolean> => {
@@ -51,7 +51,11 @@ export async function loadStarts(
   const { replacedAtMs: _, ...unreplaced } = last;
   const older = record.blobs.filter(([, , , to]) => to < last.stateFrameNo);
   const kept = new KeptStarts({ starts: starts.with(-1, unreplaced), blobs: older }, blobs);
-  if (!isCurrent) kept.add(newest!, true);
+  if (!isCurrent) {
+    // The frames up to the newest checkpoint were not reported, and may reference any revision.
+    kept.extend(0, revisionIds);
+    kept.add(newest!, true);
+  }
   if (starts.length < listed.length) kept.changes++;
   return kept;
 }

@@ -47,6 +47,8 @@ export interface LogRetentionPorts {
   keptFrom(partition: number): Promise<number>;
   /** Returns the size of a revision that is kept only for history, and 0 for any other. */
   retiredBytes(revision: number): number;
+  /** Returns the ids of all revisions that exist, also the retired ones. */
+  revisionIds(): number[];
   faultPoint(name: string): void;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -87,6 +89,7 @@ export class LogRetention {
       this.#histories.set(partition, { partition, position, newest, trimmedBelow: 1, ...loaded });
       await this.#apply();
     };
+    this.#histories.delete(partition);
     const done = load();
     this.#loads.set(partition, { of: recovered, done });
     return done;
@@ -158,7 +161,8 @@ export class LogRetention {
   ): Promise<Pick<History, "kept" | "saved"> & { readonly listedFrameNo: number }> {
     const { storage, clock } = this.#ports;
     const { value, revision } = await historyRecord(partition).read(storage);
-    const kept = await loadStarts(storage, partition, value, newest, clock.wallMs());
+    const now = { nowMs: clock.wallMs(), revisionIds: this.#ports.revisionIds() };
+    const kept = await loadStarts(storage, partition, value, newest, now);
     const listedFrameNo = value?.starts.at(-1)?.stateFrameNo ?? 0;
     return { kept, saved: { revision, changes: 0 }, listedFrameNo };
   }

@@ -52,6 +52,8 @@ export class SingleNode implements Cluster {
     const recovered = await this.#recovered();
     if (recovered.length < partitions) await this.#lost.promise;
     const named = [...this.#ports.agentBlobs(), ...recovered.flatMap((each) => each.blobs)];
+    // A repeated recovery has a newer checkpoint, and the history may still be loading.
+    await blobs.recovered(recovered);
     await blobs.removeOrphans(named);
     await pool.space.make();
   }

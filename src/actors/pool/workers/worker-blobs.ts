@@ -10,6 +10,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
+import { referencesOfHistory } from "../../log/kept-starts.ts";
 import type { LogRetention } from "../../log/log-retention.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import type { Storage } from "../../../storage/index.ts";
@@ -125,7 +126,8 @@ export class WorkerBlobs {
 
   /** Deletes the blobs that were found at the start, except those that are referenced or were stored again. */
   async removeOrphans(referenced: readonly string[]): Promise<void> {
-    for (const sha256 of [...referenced, ...this.retention.blobs]) this.orphans.delete(sha256);
+    const kept = [...this.retention.blobs, ...(await referencesOfHistory(this.storage)).blobs];
+    for (const sha256 of [...referenced, ...kept]) this.orphans.delete(sha256);
     const blobs = this.orphans.size;
     for (const sha256 of this.orphans) await this.storage.blobs.delete(sha256);
     this.orphans.clear();

@@ -58,6 +58,7 @@ class Scene {
       storage: this.storage,
       policy: () => this.policy,
       keptFrom: async () => this.keptFrom,
+      revisionIds: () => [],
       retiredBytes: () => this.retiredBytes,
       faultPoint: () => undefined,
       clock: { wallMs: () => this.nowMs, monotonicMs: () => 0 },
