@@ -1,5 +1,5 @@
 import { Command, Option } from "commander";
-import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
 import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import type { DeployAgentRequest, DeployAgentResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { readAgent, type SourceOptions } from "../agent-source.ts";
@@ -89,7 +89,8 @@ async function deploy(
     reportDeployment(answer, printer);
     const wantsMore = answer.rehearsal === undefined || actors + turns > 0;
     if (request.dryRun === true && wantsMore && (await hasHistory(client, answer))) {
-      answer.rehearsal = await rehearse(client, { ...request, actorsMax: actors, turnsMax: turns });
+      const sample = { ...request, actorsMax: actors, turnsMax: turns };
+      answer.rehearsal = await rehearse(client, sample).catch(warnOfFailure);
     }
     if (printer.isForPrograms) printer.document(answer);
     else if (answer.rehearsal !== undefined) printer.lines(rehearsalLines(answer.rehearsal));
@@ -109,4 +110,10 @@ async function hasHistory(client: CaxtonClient, { agent }: DeployAgentResponse):
   if ((await client.node.getVersion({})).clusterVersion >= HISTORY_CLUSTER_VERSION) return true;
   note(`  no logged turns are tried: that needs cluster version ${HISTORY_CLUSTER_VERSION}`);
   return false;
+}
+
+/** The exit code of a dry run says whether the version would be deployed, which does not depend on this rehearsal. */
+function warnOfFailure(error: unknown): undefined {
+  if (!(error instanceof CaxtonError) || error.code === "INVALID_ARGUMENT") throw error;
+  note(`warning: no logged turns were tried: ${error.code}: ${error.message}`);
 }

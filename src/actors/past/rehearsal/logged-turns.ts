@@ -1,11 +1,11 @@
 /** Reads a range of an actor's history as inputs for new code. */
-import { CaxtonError } from "../../../base/errors.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { TurnRange } from "../../contract/rehearsal.ts";
 import type { Actor } from "../../partition/state/actor.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
 import type { LoggedStep } from "../steps.ts";
+import { openNear, rangeEnd, rangeStart } from "../views/step-range.ts";
 import type { SceneStart, SceneTurn } from "./scene.ts";
 import type { TurnInput } from "./stand-in.ts";
 import { emptyOutcome, outcomeOfEffects, type TurnOutcome } from "./turn-outcome.ts";
@@ -41,41 +41,30 @@ export interface OpenRange {
 
 /** Without a first turn, the range has the `newest` turns. The caller closes the cursor. */
 export async function openRange(past: Past, range: TurnRange, newest: number): Promise<OpenRange> {
-  const { address, since, at } = range;
-  const last = await past.open(address, at ?? range.to ?? { kind: "now" });
-  await last.close();
-  last.existing();
-  let cursor: ActorPast;
-  if (at === undefined && since === undefined) {
-    cursor = await openAtMost(past, address, last.turn - newest);
-  } else if (since !== undefined && since.kind !== "turn" && since.kind !== "message") {
-    cursor = await past.open(address, since);
-  } else {
-    const first = since === undefined ? last : await past.open(address, since);
-    await first.close();
-    const isFailure = first.step !== undefined && first.step.kind !== "turn";
-    const turn = Math.max(0, first.turn - (isFailure ? 0 : 1));
-    cursor = await past.open(address, { kind: "turn", turn });
-  }
+  const { address, at } = range;
+  const until = at ?? range.to;
+  const end = await rangeEnd(past, { address, until: until ?? { kind: "now" } });
+  const only = at?.kind === "message" ? at : ({ kind: "turn", turn: end.turn } as const);
+  const since = at === undefined ? range.since : only;
+  let cursor =
+    since === undefined
+      ? (await openNear(past, address, end.turn - newest)).copy
+      : await resultOf(rangeStart(past, end, since));
   if (!isCalm(cursor.actor)) cursor = await calmBefore(past, cursor);
-  const isEndGiven = (at ?? range.to) !== undefined;
-  return { cursor, events: eventsOf(cursor, last.position, isEndGiven) };
+  return { cursor, events: eventsOf(cursor, end.position, until !== undefined) };
 }
 
-/** Opens the actor after a turn, or at the start of its history if that is later. */
-async function openAtMost(past: Past, address: string, turn: number): Promise<ActorPast> {
-  try {
-    if (turn > 0) return await past.open(address, { kind: "turn", turn });
-  } catch (error) {
-    if (!(error instanceof CaxtonError) || error.code !== "HISTORY_UNAVAILABLE") throw error;
+async function resultOf<T>(work: AsyncGenerator<unknown, T>): Promise<T> {
+  for (;;) {
+    const step = await work.next();
+    if (step.done === true) return step.value;
   }
-  return past.open(address, { kind: "earliest" });
 }
 
 /** Returns the newest calm point before the cursor, or the cursor itself if there is none. */
 async function calmBefore(past: Past, cursor: ActorPast): Promise<ActorPast> {
   const { address, position, turn } = cursor;
-  const earlier = await openAtMost(past, address, turn - HANDLER_TURNS_MAX);
+  const { copy: earlier } = await openNear(past, address, turn - HANDLER_TURNS_MAX);
   let calm: number | undefined;
   do {
     if (isCalm(earlier.actor) && earlier.step?.kind !== "failed") calm = earlier.position;

@@ -17,7 +17,6 @@ import { servedByNode } from "../../message/served-by-node.ts";
 const EVENT_TOKEN = /(?<=\/|%2F)\d+-[\w-]{22}(?![\w-])/g;
 const CALL_NUMBER = new RegExp(`(?<=^DELETE ${CALL_URL}/)\\d+`);
 const INPUT_LENGTH_MAX = 200;
-const USUAL_FIELDS = new Set(["inform", "request", "application/json", "text/plain"]);
 
 export const TIMER_CANCELLED: EffectText = { name: "cancel timer", content: "" };
 
@@ -158,23 +157,27 @@ function sentText(bytes: Buffer, at: number, kind: number, isOwn: boolean): Effe
   const isPart = message.performative === "part" && message.inReplyTo !== undefined;
   if (kind !== effect.EFFECT_REPLY && !isPart) {
     const name = `${kind === effect.EFFECT_SEND ? "send" : "ask"} ${receiver}`;
-    return { name, content: messageText(message) };
+    return {
+      name,
+      content: messageText(message, kind === effect.EFFECT_SEND ? "inform" : "request"),
+    };
   }
   const { inReplyTo = "", conversationId: _, ...own } = message;
   const name = `${isPart ? "part" : "reply"}${isOwn ? "" : ` to ${inReplyTo}`}`;
-  return { name, content: messageText(isPart ? { ...own, performative: "inform" } : own) };
+  return { name, content: messageText(own, isPart ? "part" : "inform") };
 }
 
 /** Returns a line for each header and each unusual field, and then the content. */
-function messageText(message: Message): string {
+function messageText(message: Message, performative: string): string {
   const { id: _id, sender: _sender, receiver: _receiver, content, headers, ...fields } = message;
-  const isUsual = ([name, value]: [string, unknown]): boolean =>
-    (name === "performative" || name === "contentType") && USUAL_FIELDS.has(String(value));
+  const text = textOf(Buffer.from(content));
+  const contentType = /^[[{]/.test(text) ? "application/json" : "text/plain";
+  const usual: Record<string, unknown> = { performative, contentType };
   const lines = [
-    ...Object.entries(fields).filter((field) => !isUsual(field)),
+    ...Object.entries(fields).filter(([name, value]) => usual[name] !== value),
     ...Object.entries(headers).filter(([name]) => name !== "traceparent"),
   ].map(([name, value]) => `${name}: ${String(value)}\n`.replace(EVENT_TOKEN, "TOKEN"));
-  return `${lines.join("")}${lines.length > 0 ? "\n" : ""}${textOf(Buffer.from(content))}`;
+  return `${lines.join("")}${lines.length > 0 ? "\n" : ""}${text}`;
 }
 
 function httpText(content: Buffer): string {

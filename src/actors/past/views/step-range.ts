@@ -125,7 +125,7 @@ async function* positionsOf(
 }
 
 /** Returns the actor after a turn, or at its earliest moment if the turn is older. */
-async function openNear(
+export async function openNear(
   past: Past,
   address: string,
   turn: number,
