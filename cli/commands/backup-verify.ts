@@ -92,6 +92,6 @@ async function readAll(args: VerifyArguments): Promise<number> {
     throw new CaxtonError("ARCHIVE_NOT_FOUND", "The archive's first upload is not complete.");
   }
   if (faults.length === 0) return turns;
-  const text = `The check has found ${faults.length} faults. ${turns} turns were read.`;
+  const text = `The check has found faults: ${faults.length} in ${turns} turns.`;
   throw new CaxtonError(faults[0]!.code, text, { findings: faults });
 }

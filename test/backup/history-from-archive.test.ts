@@ -143,5 +143,5 @@ test("finds turns that no longer run as they did, also before an upgrade", async
   expect((await runCommand(["backup", "verify", changed])).code).toBe(0);
   const { code, stderr } = await verify(changed);
   expect(code).not.toBe(0);
-  expect(stderr).toMatch(/REPLAY_DIVERGED[^]*default\/counter\/a/);
+  expect(stderr).toMatch(/default\/counter\/a: message 1[^]*REPLAY_DIVERGED/);
 });

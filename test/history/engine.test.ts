@@ -1,5 +1,6 @@
 /** The rebuilding of past moments from a node's storage, below the API. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { partitionOfReceiver } from "../../src/actors/index.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import type { ActorPast } from "../../src/actors/past/actor-past.ts";
 import { Inspector } from "../../src/actors/past/inspector.ts";
@@ -108,6 +109,27 @@ test("shows nothing before the bounds", async () => {
   expect(await codeAt({ kind: "position", position: position - 1 })).toBe("HISTORY_UNAVAILABLE");
   expect(await codeAt({ kind: "message", id: "m249" })).toBe("POINT_NOT_FOUND");
   expect(await codeAt({ kind: "turn", turn: 452 })).toBe("POINT_NOT_FOUND");
+});
+
+test("says where frames with turns of the actor are missing, and passes other gaps", async () => {
+  const whole = await openPast();
+  const { partition } = await whole.open(ADDRESS, { kind: "now" });
+  const { source: stored } = whole.ports;
+  const [, second, third] = await stored.starts(partition.id);
+  async function* scan(id: number, from: number) {
+    for await (const record of stored.log.scan(id, from)) {
+      if (record.sequence !== second!.stateFrameNo + 10) yield record;
+    }
+  }
+  const past = new Past({ ...whole.ports, source: { ...stored, log: { ...stored.log, scan } } });
+  onTestFinished(() => past.close());
+  const copy = await past.open(ADDRESS, { kind: "earliest" });
+  await expect(copy.next({}, () => false)).rejects.toThrow(/gap after turn \d+\. It goes on after/);
+  const keys = Array.from({ length: 50 }, (_, i) => `default/counter/idle${i}`);
+  const idle = keys.find((key) => partitionOfReceiver(key, 4) === partition.id)!;
+  const other = await past.open(idle, { kind: "earliest" });
+  expect(await other.next()).toBeUndefined();
+  expect(other.timeMs).toBeGreaterThanOrEqual(third!.timeMs);
 });
 
 test("yields all actors of an agent with their memory", async () => {

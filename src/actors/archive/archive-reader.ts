@@ -71,16 +71,6 @@ export class ArchiveReader implements PastSource {
       .map(({ stateNo, sha256, timeMs }) => ({ stateFrameNo: stateNo, sha256, timeMs }));
   }
 
-  /** Returns the earlier starts from which the frames reach up to `frameNo` without a gap. */
-  async startsBefore(partition: number, frameNo: number): Promise<HistoryStart[]> {
-    const starts = await this.starts(partition);
-    const gapEnds = (await this.#index.bases(partition))
-      .filter(({ gapFrameNo }) => gapFrameNo > 0 && gapFrameNo < frameNo)
-      .map(({ stateNo }) => stateNo);
-    const from = Math.max(0, ...gapEnds);
-    return starts.filter(({ stateFrameNo }) => from <= stateFrameNo && stateFrameNo < frameNo);
-  }
-
   /** Returns the times of the complete listings of the records, oldest first. */
   async recordBases(): Promise<number[]> {
     return (await this.#index.bases(RECORDS_TRACK)).map(({ timeMs }) => timeMs);

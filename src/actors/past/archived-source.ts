@@ -1,6 +1,6 @@
 /**
  * Extends the past of a node's storage by its archive: by the server's own timeline, and by those from which it was restored.
- * The storage is asked first. The past reaches back to the newest gap of the archive.
+ * The storage is asked first. Frames may be missing between two starts.
  */
 import type { Clock } from "../../base/clock.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
@@ -69,13 +69,9 @@ export class ArchivedSource implements PastSource {
   async #extended(partition: number, stored: readonly HistoryStart[]): Promise<HistoryStart[]> {
     const starts = [...stored];
     for (const { reader, cut } of await this.#layers(true)) {
-      const needed = starts[0]!.stateFrameNo;
-      const end = Math.min(
-        (await reader.end(partition))?.frameNo ?? 0,
-        cut?.[partition] ?? Infinity,
-      );
-      if (end < needed) continue;
-      starts.unshift(...(await reader.startsBefore(partition, needed)));
+      const last = Math.min(starts[0]!.stateFrameNo - 1, cut?.[partition] ?? Infinity);
+      const archived = await reader.starts(partition);
+      starts.unshift(...archived.filter(({ stateFrameNo }) => stateFrameNo <= last));
     }
     return starts;
   }

@@ -4,6 +4,7 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import {
   EntryCursor,
@@ -11,6 +12,7 @@ import {
   namesRevision,
   visitEntries,
 } from "../../storage/frame-entries.ts";
+import { plainAddress } from "../message/address.ts";
 import { decodeControl } from "../partition/control.ts";
 import { PartitionState } from "../partition/state/partition-state.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
@@ -103,7 +105,8 @@ export class PartitionCursor {
   ): Promise<LoggedStep | undefined> {
     const { timeMs = Infinity, position = Infinity, stopsBefore } = limit;
     while (this.position < position) {
-      if (this.#entries === undefined && !(await this.#beginFrame(timeMs))) return undefined;
+      if (this.#entries === undefined && !(await this.#beginFrame(timeMs, watched)))
+        return undefined;
       const recovery = this.#recovery;
       const entries = this.#entries;
       if (entries === undefined) continue;
@@ -122,14 +125,21 @@ export class PartitionCursor {
     return undefined;
   }
 
-  /** Returns false if the log has no further frame up to this time. */
-  async #beginFrame(untilMs: number): Promise<boolean> {
+  /** Returns false if the log has no further frame up to this time. May return true without a frame. */
+  async #beginFrame(untilMs: number, watched: string | undefined): Promise<boolean> {
     this.#ports.signal?.throwIfAborted();
     if (this.walkedBytes > WALKED_BYTES_MAX) {
       const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo === this.#frameNo);
       if (start !== undefined) await this.begin({ ...start, timeMs: this.timeMs });
     }
-    const frame = (this.#ahead ??= await this.frames.next());
+    try {
+      this.#ahead ??= await this.frames.next();
+    } catch (error) {
+      if (watched === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      await this.#passGap(watched, error);
+      return true;
+    }
+    const frame = this.#ahead;
     if (frame === undefined) return false;
     const header = readFrameHeader(frame);
     if (header.timeMs > untilMs) return false;
@@ -140,6 +150,18 @@ export class PartitionCursor {
     this.#entries = new EntryCursor(frame, header);
     this.timeMs = header.timeMs;
     return true;
+  }
+
+  /** Moves to the start after missing frames. Rejects if the actor had turns in them. */
+  async #passGap(address: string, missing: Error): Promise<void> {
+    const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo > this.#frameNo);
+    if (start === undefined) throw missing;
+    const turn = (): number => this.state.actorByAddress(address)?.turnsTotal ?? 0;
+    const before = turn();
+    await this.begin({ ...start, timeMs: this.timeMs });
+    if (turn() === before) return;
+    const text = `The history of ${plainAddress(address)} has a gap after turn ${before}.`;
+    throw new CaxtonError("HISTORY_UNAVAILABLE", `${text} It goes on after turn ${turn()}.`);
   }
 
   /** Ends the scan of the log. The state and the frames stay readable. */

@@ -4,7 +4,7 @@ import type { PastMoment } from "../contract/past.ts";
 import { plainAddress } from "../message/address.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
-import type { PartitionCursor } from "./partition-cursor.ts";
+import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import type { HistoryStart } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
 
@@ -57,7 +57,7 @@ export class Seek {
         if (point.timeMs < this.earliestMs)
           throw this.#tooOld(new Date(point.timeMs).toISOString());
         await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
-        return this.#cursor.advance(point);
+        return this.#pass(point);
       case "position":
         return this.#toPosition(point.position);
       case "turn":
@@ -72,8 +72,13 @@ export class Seek {
     const { position, timeMs } = this.#bounds;
     await this.#cursor.begin(this.#starts[Math.max(0, index)]!);
     if (index > 0) return;
-    await this.#cursor.advance({ position });
-    if (timeMs > this.#cursor.timeMs) await this.#cursor.advance({ timeMs: timeMs - 1 });
+    await this.#pass({ position });
+    if (timeMs > this.#cursor.timeMs) await this.#pass({ timeMs: timeMs - 1 });
+  }
+
+  /** Names the actor, so that a gap without its turns does not stop the cursor. */
+  #pass(limit: CursorLimit): Promise<LoggedStep | undefined> {
+    return this.#cursor.advance(limit, this.#address, () => false);
   }
 
   get #turn(): number {
