@@ -119,7 +119,7 @@ export class ArchivedSource implements PastSource {
 
   async *#scan(partition: number, from: number): AsyncGenerator<LogRecord> {
     let next = from;
-    for (;;) {
+    for (let relistedAt = 0; ;) {
       let afterHole: LogRecord | undefined;
       for await (const record of this.#ports.stored.log.scan(partition, next)) {
         if (record.sequence !== next) afterHole = record;
@@ -138,6 +138,11 @@ export class ArchivedSource implements PastSource {
         }
       }
       if (next > before) continue;
+      if (relistedAt !== next) {
+        // The frames may have been archived and trimmed since the listing.
+        [relistedAt, this.#listed] = [next, undefined];
+        continue;
+      }
       // The caller sees the hole.
       yield afterHole;
       return;

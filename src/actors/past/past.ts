@@ -4,7 +4,7 @@
  */
 import { setImmediate as yieldThread } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../message/address.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -19,6 +19,8 @@ import type { HistoryStart, PastSource } from "./source.ts";
 
 /** A job has few instances at a time. The bytes also bound its garbage. */
 const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
+
+const RETRIES_MAX = 3;
 
 export interface PastPorts extends CursorPorts {
   /** Secret key for the tokens of events, which replays must make again. */
@@ -53,7 +55,7 @@ export class Past {
    * Returns an actor at a point of its history. `address` is escaped. Rejects with HISTORY_UNAVAILABLE if the point is older
    * than the history, and with POINT_NOT_FOUND if the actor has no such turn or message.
    */
-  async open(address: string, point: PastMoment): Promise<ActorPast> {
+  async open(address: string, point: PastMoment, triesLeft = RETRIES_MAX): Promise<ActorPast> {
     const { source, partitions } = this.ports;
     const partition = partitionOf(hashAddressText(address), partitions);
     const [{ cursor, starts }, bounds] = await Promise.all([
@@ -63,8 +65,17 @@ export class Past {
     const seek = new Seek(cursor, starts, address, bounds);
     const ports = this.#memoryPorts((...part) => source.blobs.readRange(...part));
     const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports);
-    past.step = await seek.to(point);
-    return past;
+    try {
+      past.step = await seek.to(point);
+      return past;
+    } catch (error) {
+      await past.close();
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      // The start that was chosen may have been deleted meanwhile.
+      const kept = new Set((await source.starts(partition)).map(({ sha256 }) => sha256));
+      if (triesLeft === 0 || starts.every(({ sha256 }) => kept.has(sha256))) throw error;
+      return this.open(address, point, triesLeft - 1);
+    }
   }
 
   /**
