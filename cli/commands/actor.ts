@@ -13,6 +13,7 @@ import { findCommand } from "./actor-find.ts";
 import { historyCommand } from "./actor-history.ts";
 import { replayCommand } from "./actor-replay.ts";
 import { addActorDelete } from "./actor-delete.ts";
+import { addForkCommand, addRevertCommand } from "./actor-revert.ts";
 
 const ROWS_DEFAULT = 1000;
 
@@ -102,6 +103,8 @@ export function actorCommand(): Command {
   ]) {
     command.addCommand(each);
   }
+  addRevertCommand(command);
+  addForkCommand(command);
   addActorDelete(command);
   return command;
 }

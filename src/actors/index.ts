@@ -100,6 +100,7 @@ export { SOCKET_LIMITS } from "./agent/socket-routes.ts";
 export { holderIn } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
+export type { LastingEffect, ReplacementResult } from "./contract/replacements.ts";
 export type { EmittedEvent } from "./contract/events.ts";
 export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export type {

@@ -17,6 +17,7 @@ import { OnlineBackup } from "./admin/online-backup.ts";
 import { PastAdmin } from "./admin/past-admin.ts";
 import { QuotaAdmin } from "./admin/quotas/quota-admin.ts";
 import { ReleaseAdmin } from "./admin/release-admin.ts";
+import { ReplacementAdmin } from "./admin/replacement-admin.ts";
 import { RolloutDriver } from "./admin/rollout-driver.ts";
 import { ScheduleAdmin } from "./admin/schedule-admin.ts";
 import { SlowTurns } from "./admin/slow-turns.ts";
@@ -62,6 +63,7 @@ export class LocalKernel implements RunningKernel {
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
   readonly erasure: Erasure;
+  readonly replacements: ReplacementAdmin;
   readonly deadLetters: DeadLetterAdmin;
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
@@ -131,6 +133,8 @@ export class LocalKernel implements RunningKernel {
     this.past = new PastAdmin({ inspector: this.#inspector, registry, announcer, agents });
     this.rehearsals = new Rehearser(this.#inspector, deployer, limits.rehearsalMsMax);
     this.history = new LogHistory(storage.log, partitions, this.actors, data.marks, systemClock);
+    const copying = { actors: this.actors, inspector: this.#inspector, clusterVersion };
+    this.replacements = new ReplacementAdmin({ ...shared, ...copying });
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);

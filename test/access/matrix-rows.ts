@@ -87,6 +87,17 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
       request: { address: "pay/ledger/absent" },
       fails: "ACTOR_NOT_FOUND",
     },
+    // Both also need contents.read.
+    RevertActor: {
+      needs: "agents.operate",
+      request: { ...actor, to: { turn: 0 } },
+      fails: "PERMISSION_DENIED",
+    },
+    ForkActor: {
+      needs: "agents.operate",
+      request: { ...actor, key: "copy" },
+      fails: "PERMISSION_DENIED",
+    },
     ResetActor: { needs: "agents.operate", request: { address: "pay/ledger/failing" } },
     GetState: { needs: "contents.read", request: { ...actor, key: "last" } },
     ListState: { needs: "contents.read", request: actor },

@@ -201,6 +201,10 @@ describe("the paths", () => {
     expect((await call("DELETE", pathOf((await next())!))).status).toBe(200);
     expect((await call("POST", `${actor}:reset`)).status).toBe(200);
     expect(await call("POST", `${actor}:release`)).toMatchObject({ status: 200 });
+    const reverted = await call("POST", `${actor}:revert`, { to: { turn: 0 } });
+    expect(reverted.json).toMatchObject({ duplicate: false, effects: [] });
+    const forked = await call("POST", `${actor}:fork`, { key: "forked" });
+    expect(forked.json["actor"]).toMatchObject({ address: "default/probe/forked" });
     expect(await call("DELETE", actor)).toMatchObject({ status: 200 });
     const rare = "/api/v1/schedules/default/echo/rare";
     for (const verb of ["pause", "resume", "trigger"]) await call("POST", `${rare}:${verb}`);

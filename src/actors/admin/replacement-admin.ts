@@ -3,6 +3,7 @@
  * partition refuses a copy if the actor has changed too much meanwhile, or if it has got this copy before. The history tells
  * these two cases apart.
  */
+import { randomInt } from "node:crypto";
 import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { ActorOperations } from "../contract/kernel.ts";
@@ -32,7 +33,6 @@ export interface ReplacementPorts {
   readonly inspector: Inspector;
   clusterVersion(): number;
   nowMs(): number;
-  seed(): number;
 }
 
 interface Prepared {
@@ -121,7 +121,7 @@ export class ReplacementAdmin implements ReplacementOperations {
     if (seen === undefined)
       throw new CaxtonError("AGENT_NOT_FOUND", `No agent ${agentOf(address)} is deployed.`);
     const { copy, copied } = await ports.inspector.first("copyActor", {
-      ...{ address: source, point, nowMs: ports.nowMs(), seed: ports.seed() },
+      ...{ address: source, point, nowMs: ports.nowMs(), seed: randomInt(2 ** 32) },
       revisions: [seen.target, seen.revision],
     });
     const origin = { kind, address: source, turn: copied.turn };

@@ -26,6 +26,8 @@ import type {
   MessageSubscriber,
 } from "./watch.ts";
 import type { ErasureOperations, ErasureTimes } from "./erasure.ts";
+import type { ErasureOperations } from "./erasure.ts";
+import type { ReplacementOperations } from "./replacements.ts";
 import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
@@ -473,6 +475,7 @@ export interface NodeKernel {
   readonly events: EventOperations;
   readonly actors: ActorOperations;
   readonly erasure: ErasureOperations;
+  readonly replacements: ReplacementOperations;
   readonly deadLetters: DeadLetterOperations;
   readonly schedules: ScheduleOperations;
   readonly flags: FlagOperations;

@@ -11,6 +11,7 @@ import type { EntryVisitor } from "../../storage/frame-entries.ts";
 import type { StateChange } from "../contract/history.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { keyedEffect } from "./logged-effects.ts";
+import { type Replacement, ReplacementParts } from "../partition/replacement/replacement.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import {
   EFFECT_AT_KIND,
@@ -29,6 +30,7 @@ export class StateHistory {
   private readonly onChange: (change: StateChange) => void;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
+  private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
   /** `onChange` is called for each change of a key that begins with `prefix`, by messages after the position `after`. */
@@ -60,6 +62,12 @@ export class StateHistory {
     moved: (_seq, frame, offset) => {
       this.addMessage(frame, offset);
     },
+    upgrade: (fields, address, frame, entry, from, to) => {
+      if (fields.isReplacement !== true || address !== this.address.toString()) return;
+      if (logPosition(this.header!.frameNo, entry) < this.after) return;
+      const replacement = this.replacements.add(fields, frame.subarray(from, to));
+      if (replacement !== undefined) this.readReplacement(replacement, fields.nowMs);
+    },
     turn: (turn, frame, from, to) => {
       const cause = this.messages.get(turn.messagePosition);
       if (cause !== undefined) {
@@ -82,6 +90,17 @@ export class StateHistory {
     const { id: messageId, sender, performative } = decodeMessage(frame, offset);
     const position = logPosition(this.header!.frameNo, offset);
     if (position > this.after) this.messages.set(position, { messageId, sender, performative });
+  }
+
+  private readReplacement({ origin, state, changedKeys }: Replacement, atMs: number): void {
+    const cause = { messageId: "", sender: origin.kind, performative: "" };
+    for (const storedKey of changedKeys) {
+      const key = Buffer.from(storedKey, "latin1").toString();
+      if (!key.startsWith(this.prefix)) continue;
+      const value = state.get(storedKey);
+      const frame = this.header!.frameNo;
+      this.onChange({ key, value: value && Uint8Array.from(value), atMs, frame, ...cause });
+    }
   }
 
   private readChanges(cause: Cause, atMs: number, frame: Buffer, from: number, to: number): void {

@@ -24,6 +24,7 @@ import type { Grant } from "../auth/rights.ts";
 import { actorAt, type Resource, resourceAt, SERVER } from "../auth/scope.ts";
 import type { ApiContext } from "../request.ts";
 import type { AccessRule, AccessRules } from "./guard.ts";
+import { pointText } from "./replacement-methods.ts";
 import * as visible from "./visible.ts";
 
 type Needed = Permission | "none";
@@ -118,6 +119,15 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   releaseActor: { ...change("agents.operate", actor), ...actorAnswer },
   deleteActor: change("agents.deploy", actor),
   resetActor: { ...change("agents.operate", actor), ...actorAnswer },
+  // The next two methods also check contents.read, for the actor that they copy.
+  revertActor: {
+    ...change("agents.operate", actor),
+    detail: ({ to, dryRun }) => `${dryRun ? "dry run " : ""}to ${pointText(to)}`,
+  },
+  forkActor: {
+    ...change("agents.operate", ({ address, key }) => ({ ...actorAt(address), key })),
+    detail: ({ address, at }) => `of ${address} at ${pointText(at)}`,
+  },
 };
 
 export const STATE_RULES: AccessRules<StateServiceService> = {

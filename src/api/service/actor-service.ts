@@ -8,6 +8,7 @@ import {
 import type { ApiContext } from "../request.ts";
 import { decodeActorStatus, encodeActor } from "./encode.ts";
 import type { Methods } from "./method.ts";
+import { replacementMethods } from "./replacement-methods.ts";
 import { agentFilter, checkRequired, pageRequest, refuse } from "./validate.ts";
 import { viewable } from "./visible.ts";
 
@@ -26,6 +27,7 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
       const page = await kernel.actors.list(filter, { ...pageRequest(request), shows });
       return { actors: page.items.map(encodeActor), nextPageToken: page.nextPageToken ?? "" };
     },
+    ...replacementMethods(api),
     getActor: oneActor((address) => kernel.actors.get(address)),
     releaseActor: oneActor((address) => kernel.actors.release(address)),
     deleteActor: async ({ address }) => {

@@ -1,0 +1,69 @@
+/** The methods of ActorService that revert and fork actors. */
+import type { LastingEffect, ReplacementResult } from "../../actors/index.ts";
+import { type ActorServiceService, LastingEffectKind } from "../../gen/caxton/v1/actor.ts";
+import type { PastPoint } from "../../gen/caxton/v1/history.ts";
+import { actorAt } from "../auth/scope.ts";
+import type { ApiContext, IncomingCall } from "../request.ts";
+import { encodeActor } from "./encode.ts";
+import type { Methods } from "./method.ts";
+import { decodePoint } from "./past-point.ts";
+import { checkRequired, refuse } from "./validate.ts";
+
+const KINDS: Readonly<Record<LastingEffect["kind"], LastingEffectKind>> = {
+  send: LastingEffectKind.SEND,
+  reply: LastingEffectKind.SEND,
+  event: LastingEffectKind.EVENT,
+  http: LastingEffectKind.HTTP,
+};
+
+export function replacementMethods(
+  api: ApiContext,
+): Pick<Methods<ActorServiceService>, "revertActor" | "forkActor"> {
+  const { replacements } = api.kernel;
+  /** The rule of each method covers the actor that changes. The caller must also be allowed to read the one that is copied. */
+  const reading = <A>(address: string, call: IncomingCall, work: () => Promise<A>): Promise<A> => {
+    checkRequired("address", address);
+    const resource = actorAt(address);
+    return api.pipeline.run({ kind: "read", permission: "contents.read", resource }, call, work);
+  };
+  return {
+    revertActor: async ({ address, to, dryRun, ifTurn }, call) => {
+      if (to?.point === undefined) refuse([{ at: "to", message: "is required" }]);
+      if (ifTurn !== undefined && ifTurn < 0)
+        refuse([{ at: "ifTurn", message: "must not be negative" }]);
+      const input = { address, to: decodePoint(to, "to"), dryRun, ifTurn };
+      const result = await reading(address, call, () => replacements.revert(input));
+      const { counts, effects, newestTurn, undoTurn, openHandlers, openAsks } = result;
+      return {
+        ...encodeResult(result),
+        ...{ newestTurn, undoTurn, openHandlers, openAsks },
+        ...{
+          sends: counts.send,
+          replies: counts.reply,
+          events: counts.event,
+          httpCalls: counts.http,
+        },
+        effects: effects.map((effect) => ({ ...effect, kind: KINDS[effect.kind] })),
+      };
+    },
+    forkActor: async ({ address, key, at, release }, call) => {
+      checkRequired("key", key);
+      const input = { address, key, at: decodePoint(at, "at"), release };
+      return encodeResult(await reading(address, call, () => replacements.fork(input)));
+    },
+  };
+}
+
+/** Describes a point for the audit log, before it is validated. */
+export function pointText(given: PastPoint | undefined): string {
+  const point = given?.point;
+  if (point?.$case === "earliest" && point.value) return "the earliest point";
+  return point === undefined || point.$case === "earliest"
+    ? "the present"
+    : `${point.$case} ${point.value}`;
+}
+
+function encodeResult({ actor, copied, duplicate }: ReplacementResult) {
+  const upgradedFrom = copied.upgradedFrom ?? "";
+  return { actor: encodeActor(actor), copied: { ...copied, upgradedFrom }, duplicate };
+}
