@@ -1,7 +1,8 @@
 /** Parses points in the past of an actor, and says how far back its history reaches. */
 import { InvalidArgumentError } from "commander";
 import { isTime, timeMs } from "../src/base/time-arguments.ts";
-import type { HistoryReach, PastPoint } from "../src/gen/caxton/v1/history.ts";
+import type { HistoryReach } from "../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../src/gen/caxton/v1/past_point.ts";
 import { wholeNumber } from "./arguments.ts";
 import { exactTimeText } from "./output.ts";
 

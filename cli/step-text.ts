@@ -35,6 +35,7 @@ export function stepName({ kind, turn, control, attempts }: HistoryStep): string
     case "HISTORY_STEP_KIND_DEAD_LETTER":
       return `dead letter after ${many(attempts, "attempt")}`;
     default:
+      if (control === "revert" || control === "fork") return `turn ${turn}: ${control}`;
       return control || enumName(kind);
   }
 }

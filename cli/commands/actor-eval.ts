@@ -1,7 +1,8 @@
 /** The command `actor eval`, and the output of `actor inspect --variables`. Both show an actor at one moment. */
 import { Command } from "commander";
 import { printable, printableCell } from "../../src/base/printable.ts";
-import type { ActorMoment, PastPoint, PastTimer } from "../../src/gen/caxton/v1/history.ts";
+import type { ActorMoment, PastTimer } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { exactTimeText, many, note } from "../output.ts";
 import { pastPoint, POINT_FORMS, reachText } from "../past-point.ts";
 import { textOf } from "../plain.ts";

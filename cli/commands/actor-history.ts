@@ -1,6 +1,7 @@
 /** The command `actor history` prints what an actor has received and done. */
 import { Command, Option } from "commander";
-import type { HistoryEffect, HistoryStep, PastPoint } from "../../src/gen/caxton/v1/history.ts";
+import type { HistoryEffect, HistoryStep } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { positiveInteger } from "../arguments.ts";
 import { note, type Printer } from "../output.ts";
 import { pastPoint, POINT_FORMS, reachText } from "../past-point.ts";

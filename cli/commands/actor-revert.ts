@@ -5,7 +5,7 @@ import type {
   LastingEffect,
   RevertActorResponse,
 } from "../../src/gen/caxton/v1/actor.ts";
-import type { PastPoint } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { wholeNumber } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import { type Column, many, type Printer, tableLines, timeText } from "../output.ts";

@@ -1,6 +1,6 @@
 import { Command, Option } from "commander";
 import type { Actor, ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
-import type { PastPoint } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { positiveInteger, versionPrefix } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import type { Column } from "../output.ts";

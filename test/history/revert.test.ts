@@ -26,13 +26,14 @@ const orders = createServer((request, response) => {
 
 beforeAll(async () => {
   await new Promise<void>((resolve) => orders.listen(0, "127.0.0.1", resolve));
-  const host = `127.0.0.1:${(orders.address() as AddressInfo).port}`;
-  origin = `http://${host}`;
+  origin = `http://127.0.0.1:${(orders.address() as AddressInfo).port}`;
   const sets = ["snapshots.intervalMs=1000", "limits.actorCopyBytesMax=400000"];
   server = await startServerProcess({ sets, env: WITH_OPERATOR });
   callers = new Callers(server);
   client = callers.admin;
-  await deployCode(client, "shop", shopCode(origin), { egress: [{ host, methods: ["POST"] }] });
+  await deployCode(client, "shop", shopCode(origin), {
+    egress: [{ host: origin, methods: ["POST"] }],
+  });
   await deployCode(client, "sink", SINK);
 });
 
@@ -86,10 +87,12 @@ describe("a revert", () => {
     expect((await actorAt(address)).timers).toBe(2);
 
     expect(await ok("actor", "history", address)).toMatch(
-      /6 .*revert.*turn 2[^]*8 .*revert.*turn 5/,
+      /turn 6: revert.*\n.*after turn 2\n[^]*turn 8: revert.*\n.*after turn 5\n/,
     );
     expect(await ok("actor", "eval", address, "items", "--at", "6")).toMatch(/^\[\s*"a"\s*\]/);
-    expect(await ok("actor", "replay", address, "--eval", "items.length")).toMatch(/^6 .* 1\b/m);
+    expect(await ok("actor", "replay", address, "--eval", "items.length")).toMatch(
+      /^turn 6: revert .* 1$/m,
+    );
     const { changes } = await client.state.listStateChanges({ address, prefix: "item-b" });
     expect(changes.map(({ deleted, sender }) => [deleted, sender === "revert"])).toEqual([
       [false, false],
@@ -230,7 +233,7 @@ describe("a revert", () => {
       ["reader", "agents.operate"],
       ["operator", "contents.read"],
     ] as const) {
-      const { actors } = await callers.as(role, role, "default");
+      const { actors } = await callers.as(`a-${role}`, role, "default");
       const refusal = { message: expect.stringContaining(lacking) as string };
       await expect(actors.revertActor(request)).rejects.toMatchObject(refusal);
       await expect(actors.forkActor({ address, key: "copy" })).rejects.toMatchObject(refusal);
@@ -261,7 +264,7 @@ describe("a fork", () => {
     await expect(fork(address, "original", 1)).rejects.toMatchObject(failure("ACTOR_EXISTS"));
     expect(await shop(address, "show")).toMatchObject({ items: ["a", "b"] });
     expect(await ok("actor", "history", "default/shop/a/copy")).toMatch(
-      /1 .*fork.*default\/shop\/original/,
+      /turn 1: fork.*\n.*default\/shop\/original after turn 1/,
     );
   });
 
@@ -294,6 +297,7 @@ describe("a point of another version", () => {
     const code = (version: number) => `
 let items = [];
 const remind = () => void items.push("reminded");
+export const importTimers = (timers) => timers.forEach(({ dueMs }) => setTimeout(remind, dueMs - Date.now()));
 export function onMessage({ text }) {
   if (text === "remind") setTimeout(remind, ${HOUR_MS});
   else if (text !== "show") items.push(text);
@@ -347,7 +351,7 @@ describe("a compiled agent", () => {
 
   test("whose memory has no images is reverted if it exports its state", async () => {
     const count = async (agent: string) =>
-      Buffer.from((await client.ask(`default/${agent}/a`, "")).content).readUInt32LE();
+      Buffer.from((await client.ask(`default/${agent}/a`, "")).bytes).readUInt32LE();
     await deployFixture("table", "table-counter");
     for (let i = 0; i < 3; i++) await count("table");
     await revert("default/table/a", 1);

@@ -29,7 +29,7 @@ export async function onMessage(message, ctx) {
     await wait.message.catch(() => undefined);
     return [wait.path, crypto.randomUUID(), Math.random()];
   }
-  return { self: ctx.self, items, fired, keys: ctx.state.keys(), noise: noise?.at(-1) };
+  return { self: ctx.self, items, fired, keys: ctx.state.list(), noise: noise?.at(-1) };
 }
 `;
 

@@ -7,7 +7,7 @@ import { randomInt } from "node:crypto";
 import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { ActorOperations } from "../contract/kernel.ts";
-import type { PastMoment } from "../past/seek.ts";
+import type { PastMoment } from "../contract/past.ts";
 import type {
   CopiedState,
   ForkInput,

@@ -26,7 +26,6 @@ import type {
   MessageSubscriber,
 } from "./watch.ts";
 import type { ErasureOperations, ErasureTimes } from "./erasure.ts";
-import type { ErasureOperations } from "./erasure.ts";
 import type { ReplacementOperations } from "./replacements.ts";
 import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";

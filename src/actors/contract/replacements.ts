@@ -1,6 +1,6 @@
 /** Reverts and forks, which give an actor the memory, the key-value state and the timers of a past turn. */
 import type { ActorInfo } from "./kernel.ts";
-import type { PastMoment } from "../past/seek.ts";
+import type { PastMoment } from "./past.ts";
 
 /** An effect that has left the actor, so that no revert takes it back. */
 export interface LastingEffect {

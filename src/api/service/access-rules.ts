@@ -119,13 +119,14 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   releaseActor: { ...change("agents.operate", actor), ...actorAnswer },
   deleteActor: change("agents.deploy", actor),
   resetActor: { ...change("agents.operate", actor), ...actorAnswer },
-  // The next two methods also check contents.read, for the actor that they copy.
   revertActor: {
     ...change("agents.operate", actor),
+    reads: actor,
     detail: ({ to, dryRun }) => `${dryRun ? "dry run " : ""}to ${pointText(to)}`,
   },
   forkActor: {
     ...change("agents.operate", ({ address, key }) => ({ ...actorAt(address), key })),
+    reads: actor,
     detail: ({ address, at }) => `of ${address} at ${pointText(at)}`,
   },
 };

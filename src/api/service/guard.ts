@@ -27,6 +27,8 @@ export interface AccessRule<Q, A> extends Pick<
    * permission for everything runs the method. The others get that error.
    */
   readonly on: (request: Q, api: ApiContext) => Resource | Promise<Resource>;
+  /** Returns a resource for which the caller also needs the permission `contents.read`. */
+  readonly reads?: (request: Q) => Resource;
   /** Describes the request for the audit log. */
   readonly detail?: (request: Q) => string;
   /** Returns the part of an answer that the caller may see. For an event of a stream, undefined leaves it out. */
@@ -127,7 +129,12 @@ function passing<Q, A, T>(
   const detail = rule.detail?.(request);
   const run = (resource: Resource): Promise<T> => {
     const access = { kind, permission, resource, isPartEnough, shownAs, repairs, detail };
-    return api.pipeline.run(access, call, () => work(access));
+    const { reads } = rule;
+    if (reads === undefined) return api.pipeline.run(access, call, () => work(access));
+    const reading: Access = { kind: "read", permission: "contents.read", resource: reads(request) };
+    return api.pipeline.run(access, call, () =>
+      api.pipeline.run(reading, call, () => work(access)),
+    );
   };
   const resource = rule.on(request, api);
   if (!(resource instanceof Promise)) return run(resource);

@@ -1,6 +1,6 @@
 import type { PastMoment } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import type { PastPoint } from "../../gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../gen/caxton/v1/past_point.ts";
 import { ID_PATTERN, refuse } from "./validate.ts";
 
 /** Time by which the clock of a client may be ahead. */

@@ -1,9 +1,8 @@
 /** The methods of ActorService that revert and fork actors. */
 import type { LastingEffect, ReplacementResult } from "../../actors/index.ts";
 import { type ActorServiceService, LastingEffectKind } from "../../gen/caxton/v1/actor.ts";
-import type { PastPoint } from "../../gen/caxton/v1/history.ts";
-import { actorAt } from "../auth/scope.ts";
-import type { ApiContext, IncomingCall } from "../request.ts";
+import type { PastPoint } from "../../gen/caxton/v1/past_point.ts";
+import type { ApiContext } from "../request.ts";
 import { encodeActor } from "./encode.ts";
 import type { Methods } from "./method.ts";
 import { decodePoint } from "./past-point.ts";
@@ -20,19 +19,14 @@ export function replacementMethods(
   api: ApiContext,
 ): Pick<Methods<ActorServiceService>, "revertActor" | "forkActor"> {
   const { replacements } = api.kernel;
-  /** The rule of each method covers the actor that changes. The caller must also be allowed to read the one that is copied. */
-  const reading = <A>(address: string, call: IncomingCall, work: () => Promise<A>): Promise<A> => {
-    checkRequired("address", address);
-    const resource = actorAt(address);
-    return api.pipeline.run({ kind: "read", permission: "contents.read", resource }, call, work);
-  };
   return {
-    revertActor: async ({ address, to, dryRun, ifTurn }, call) => {
+    revertActor: async ({ address, to, dryRun, ifTurn }) => {
+      checkRequired("address", address);
       if (to?.point === undefined) refuse([{ at: "to", message: "is required" }]);
       if (ifTurn !== undefined && ifTurn < 0)
         refuse([{ at: "ifTurn", message: "must not be negative" }]);
       const input = { address, to: decodePoint(to, "to"), dryRun, ifTurn };
-      const result = await reading(address, call, () => replacements.revert(input));
+      const result = await replacements.revert(input);
       const { counts, effects, newestTurn, undoTurn, openHandlers, openAsks } = result;
       return {
         ...encodeResult(result),
@@ -46,10 +40,11 @@ export function replacementMethods(
         effects: effects.map((effect) => ({ ...effect, kind: KINDS[effect.kind] })),
       };
     },
-    forkActor: async ({ address, key, at, release }, call) => {
+    forkActor: async ({ address, key, at, release }) => {
+      checkRequired("address", address);
       checkRequired("key", key);
       const input = { address, key, at: decodePoint(at, "at"), release };
-      return encodeResult(await reading(address, call, () => replacements.fork(input)));
+      return encodeResult(await replacements.fork(input));
     },
   };
 }

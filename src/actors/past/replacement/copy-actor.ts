@@ -1,7 +1,7 @@
 /** Makes the copy of a past state that a revert or a fork writes to the log. */
 import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../../agent/agent-revision.ts";
-import type { PastMoment } from "../seek.ts";
+import type { PastMoment } from "../../contract/past.ts";
 import type { CopiedState } from "../../contract/replacements.ts";
 import { plainAddress } from "../../message/address.ts";
 import { FLAG_TIMER } from "../../message/envelope-codes.ts";

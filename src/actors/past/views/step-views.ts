@@ -4,6 +4,7 @@ import type { TraceFailure } from "../../contract/history.ts";
 import type { EffectView, StepView } from "../../contract/past.ts";
 import { LOG_LEVELS } from "../../contract/watch.ts";
 import { keyedEffect, tracedEffect } from "../../history/logged-effects.ts";
+import { plainAddress } from "../../message/address.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
@@ -123,9 +124,12 @@ export class StepViews {
           failure: { code, reason, attempts },
         };
       }
-      case "upgrade":
-        if (step.fields.isReplacement !== true) return { ...view, kind: "upgrade" };
-        return { ...view, kind: "control", control: turn === 1 ? "fork" : "revert" };
+      case "upgrade": {
+        if (step.origin === undefined) return { ...view, kind: "upgrade" };
+        const { kind: control, address, turn: copied } = step.origin;
+        const reason = `has the state of ${plainAddress(address)} after turn ${copied}`;
+        return { ...view, kind: "control", control, failure: { code: "", reason, attempts: 0 } };
+      }
       case "control": {
         const { control } = step;
         const name = CONTROL_NAMES[control.kind] ?? control.kind;

@@ -18,6 +18,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { PastPoint } from "./past_point.ts";
 
 export const ActorStatus = {
   UNSPECIFIED: "ACTOR_STATUS_UNSPECIFIED",
@@ -112,6 +113,61 @@ export function actorStatusToNumber(object: ActorStatus): number {
   }
 }
 
+export const LastingEffectKind = {
+  UNSPECIFIED: "LASTING_EFFECT_KIND_UNSPECIFIED",
+  SEND: "LASTING_EFFECT_KIND_SEND",
+  EVENT: "LASTING_EFFECT_KIND_EVENT",
+  HTTP: "LASTING_EFFECT_KIND_HTTP",
+  UNRECOGNIZED: "UNRECOGNIZED",
+} as const;
+
+export type LastingEffectKind = typeof LastingEffectKind[keyof typeof LastingEffectKind];
+
+export namespace LastingEffectKind {
+  export type UNSPECIFIED = typeof LastingEffectKind.UNSPECIFIED;
+  export type SEND = typeof LastingEffectKind.SEND;
+  export type EVENT = typeof LastingEffectKind.EVENT;
+  export type HTTP = typeof LastingEffectKind.HTTP;
+  export type UNRECOGNIZED = typeof LastingEffectKind.UNRECOGNIZED;
+}
+
+export function lastingEffectKindFromJSON(object: any): LastingEffectKind {
+  switch (object) {
+    case 0:
+    case "LASTING_EFFECT_KIND_UNSPECIFIED":
+      return LastingEffectKind.UNSPECIFIED;
+    case 1:
+    case "LASTING_EFFECT_KIND_SEND":
+      return LastingEffectKind.SEND;
+    case 2:
+    case "LASTING_EFFECT_KIND_EVENT":
+      return LastingEffectKind.EVENT;
+    case 3:
+    case "LASTING_EFFECT_KIND_HTTP":
+      return LastingEffectKind.HTTP;
+    case -1:
+    case "UNRECOGNIZED":
+    default:
+      return LastingEffectKind.UNRECOGNIZED;
+  }
+}
+
+export function lastingEffectKindToNumber(object: LastingEffectKind): number {
+  switch (object) {
+    case LastingEffectKind.UNSPECIFIED:
+      return 0;
+    case LastingEffectKind.SEND:
+      return 1;
+    case LastingEffectKind.EVENT:
+      return 2;
+    case LastingEffectKind.HTTP:
+      return 3;
+    case LastingEffectKind.UNRECOGNIZED:
+    default:
+      return -1;
+  }
+}
+
 export interface Actor {
   address: string;
   partition: number;
@@ -190,6 +246,86 @@ export interface ResetActorRequest {
 
 export interface ResetActorResponse {
   actor: Actor | undefined;
+}
+
+export interface RevertActorRequest {
+  address: string;
+  to:
+    | PastPoint
+    | undefined;
+  /** Only reports what the revert would do. */
+  dryRun: boolean;
+  /** Makes the call fail with ACTOR_CHANGED unless this is the actor's newest turn. Such a call can be repeated safely. */
+  ifTurn?: number | undefined;
+}
+
+export interface RevertActorResponse {
+  actor: Actor | undefined;
+  copied:
+    | CopiedState
+    | undefined;
+  /** An earlier call with the same `if_turn` has made this revert. */
+  duplicate: boolean;
+  /** The last turn that is taken back. The revert is the turn after it. */
+  newestTurn: number;
+  /** A revert to this turn undoes the revert. It is earlier than `newest_turn` if the actor was busy. */
+  undoTurn: number;
+  /** Numbers of the effects since the point, which stay done. Asks count as sends. */
+  sends: number;
+  events: number;
+  httpCalls: number;
+  replies: number;
+  /** The newest 100 of the sends, events and HTTP calls, oldest first. */
+  effects: LastingEffect[];
+  /** Number of handlers that fail. */
+  openHandlers: number;
+  /** Number of asks, HTTP calls and events for which the actor no longer waits. */
+  openAsks: number;
+}
+
+/** The past state that a revert or a fork gives to an actor. */
+export interface CopiedState {
+  /** It is the state after this turn. */
+  turn: number;
+  atMs: number;
+  /** The version of that time, if the state had to be upgraded. */
+  upgradedFrom: string;
+  stateKeys: number;
+  timers: number;
+  /** Number of the timers whose time has passed. They fire at once. */
+  overdueTimers: number;
+}
+
+/** An effect that has left the actor, so that no revert takes it back. */
+export interface LastingEffect {
+  kind: LastingEffectKind;
+  turn: number;
+  atMs: number;
+  /** The receiver, the topic, or the method and the URL. */
+  target: string;
+  /** Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one. */
+  messageId: string;
+}
+
+export interface ForkActorRequest {
+  address: string;
+  /** Key of the new actor. */
+  key: string;
+  at:
+    | PastPoint
+    | undefined;
+  /** Lets the timers run. Otherwise a fork that has timers is quarantined until it is released. */
+  release: boolean;
+}
+
+export interface ForkActorResponse {
+  /** The new actor. The fork is its turn 1. */
+  actor: Actor | undefined;
+  copied:
+    | CopiedState
+    | undefined;
+  /** An earlier call has made this fork, and it had no turn since. */
+  duplicate: boolean;
 }
 
 function createBaseActor(): Actor {
@@ -1091,6 +1227,689 @@ export const ResetActorResponse: MessageFns<ResetActorResponse> = {
   },
 };
 
+function createBaseRevertActorRequest(): RevertActorRequest {
+  return { address: "", to: undefined, dryRun: false, ifTurn: undefined };
+}
+
+export const RevertActorRequest: MessageFns<RevertActorRequest> = {
+  encode(message: RevertActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.to !== undefined) {
+      PastPoint.encode(message.to, writer.uint32(18).fork()).join();
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(24).bool(message.dryRun);
+    }
+    if (message.ifTurn !== undefined) {
+      writer.uint32(32).int64(message.ifTurn);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevertActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevertActorRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.to = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.ifTurn = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RevertActorRequest>): RevertActorRequest {
+    return RevertActorRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RevertActorRequest>): RevertActorRequest {
+    const message = createBaseRevertActorRequest();
+    message.address = object.address ?? "";
+    message.to = (object.to !== undefined && object.to !== null) ? PastPoint.fromPartial(object.to) : undefined;
+    message.dryRun = object.dryRun ?? false;
+    message.ifTurn = object.ifTurn ?? undefined;
+    return message;
+  },
+};
+
+function createBaseRevertActorResponse(): RevertActorResponse {
+  return {
+    actor: undefined,
+    copied: undefined,
+    duplicate: false,
+    newestTurn: 0,
+    undoTurn: 0,
+    sends: 0,
+    events: 0,
+    httpCalls: 0,
+    replies: 0,
+    effects: [],
+    openHandlers: 0,
+    openAsks: 0,
+  };
+}
+
+export const RevertActorResponse: MessageFns<RevertActorResponse> = {
+  encode(message: RevertActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.actor !== undefined) {
+      Actor.encode(message.actor, writer.uint32(10).fork()).join();
+    }
+    if (message.copied !== undefined) {
+      CopiedState.encode(message.copied, writer.uint32(18).fork()).join();
+    }
+    if (message.duplicate !== false) {
+      writer.uint32(24).bool(message.duplicate);
+    }
+    if (message.newestTurn !== 0) {
+      writer.uint32(32).int64(message.newestTurn);
+    }
+    if (message.undoTurn !== 0) {
+      writer.uint32(40).int64(message.undoTurn);
+    }
+    if (message.sends !== 0) {
+      writer.uint32(48).int64(message.sends);
+    }
+    if (message.events !== 0) {
+      writer.uint32(56).int64(message.events);
+    }
+    if (message.httpCalls !== 0) {
+      writer.uint32(64).int64(message.httpCalls);
+    }
+    if (message.replies !== 0) {
+      writer.uint32(72).int64(message.replies);
+    }
+    for (const v of message.effects) {
+      LastingEffect.encode(v!, writer.uint32(82).fork()).join();
+    }
+    if (message.openHandlers !== 0) {
+      writer.uint32(88).int64(message.openHandlers);
+    }
+    if (message.openAsks !== 0) {
+      writer.uint32(96).int64(message.openAsks);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevertActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevertActorResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.actor = Actor.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.copied = CopiedState.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.duplicate = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.newestTurn = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.undoTurn = longToNumber(reader.int64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sends = longToNumber(reader.int64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.events = longToNumber(reader.int64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.httpCalls = longToNumber(reader.int64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.replies = longToNumber(reader.int64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.effects.push(LastingEffect.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.openHandlers = longToNumber(reader.int64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.openAsks = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RevertActorResponse>): RevertActorResponse {
+    return RevertActorResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RevertActorResponse>): RevertActorResponse {
+    const message = createBaseRevertActorResponse();
+    message.actor = (object.actor !== undefined && object.actor !== null) ? Actor.fromPartial(object.actor) : undefined;
+    message.copied = (object.copied !== undefined && object.copied !== null)
+      ? CopiedState.fromPartial(object.copied)
+      : undefined;
+    message.duplicate = object.duplicate ?? false;
+    message.newestTurn = object.newestTurn ?? 0;
+    message.undoTurn = object.undoTurn ?? 0;
+    message.sends = object.sends ?? 0;
+    message.events = object.events ?? 0;
+    message.httpCalls = object.httpCalls ?? 0;
+    message.replies = object.replies ?? 0;
+    message.effects = object.effects?.map((e) => LastingEffect.fromPartial(e)) || [];
+    message.openHandlers = object.openHandlers ?? 0;
+    message.openAsks = object.openAsks ?? 0;
+    return message;
+  },
+};
+
+function createBaseCopiedState(): CopiedState {
+  return { turn: 0, atMs: 0, upgradedFrom: "", stateKeys: 0, timers: 0, overdueTimers: 0 };
+}
+
+export const CopiedState: MessageFns<CopiedState> = {
+  encode(message: CopiedState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.turn !== 0) {
+      writer.uint32(8).int64(message.turn);
+    }
+    if (message.atMs !== 0) {
+      writer.uint32(16).int64(message.atMs);
+    }
+    if (message.upgradedFrom !== "") {
+      writer.uint32(26).string(message.upgradedFrom);
+    }
+    if (message.stateKeys !== 0) {
+      writer.uint32(32).int64(message.stateKeys);
+    }
+    if (message.timers !== 0) {
+      writer.uint32(40).int64(message.timers);
+    }
+    if (message.overdueTimers !== 0) {
+      writer.uint32(48).int64(message.overdueTimers);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CopiedState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCopiedState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.turn = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.atMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.upgradedFrom = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.stateKeys = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.timers = longToNumber(reader.int64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.overdueTimers = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CopiedState>): CopiedState {
+    return CopiedState.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CopiedState>): CopiedState {
+    const message = createBaseCopiedState();
+    message.turn = object.turn ?? 0;
+    message.atMs = object.atMs ?? 0;
+    message.upgradedFrom = object.upgradedFrom ?? "";
+    message.stateKeys = object.stateKeys ?? 0;
+    message.timers = object.timers ?? 0;
+    message.overdueTimers = object.overdueTimers ?? 0;
+    return message;
+  },
+};
+
+function createBaseLastingEffect(): LastingEffect {
+  return { kind: LastingEffectKind.UNSPECIFIED, turn: 0, atMs: 0, target: "", messageId: "" };
+}
+
+export const LastingEffect: MessageFns<LastingEffect> = {
+  encode(message: LastingEffect, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== LastingEffectKind.UNSPECIFIED) {
+      writer.uint32(8).int32(lastingEffectKindToNumber(message.kind));
+    }
+    if (message.turn !== 0) {
+      writer.uint32(16).int64(message.turn);
+    }
+    if (message.atMs !== 0) {
+      writer.uint32(24).int64(message.atMs);
+    }
+    if (message.target !== "") {
+      writer.uint32(34).string(message.target);
+    }
+    if (message.messageId !== "") {
+      writer.uint32(42).string(message.messageId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LastingEffect {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLastingEffect();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = lastingEffectKindFromJSON(reader.int32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.turn = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.atMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.target = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.messageId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LastingEffect>): LastingEffect {
+    return LastingEffect.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LastingEffect>): LastingEffect {
+    const message = createBaseLastingEffect();
+    message.kind = object.kind ?? LastingEffectKind.UNSPECIFIED;
+    message.turn = object.turn ?? 0;
+    message.atMs = object.atMs ?? 0;
+    message.target = object.target ?? "";
+    message.messageId = object.messageId ?? "";
+    return message;
+  },
+};
+
+function createBaseForkActorRequest(): ForkActorRequest {
+  return { address: "", key: "", at: undefined, release: false };
+}
+
+export const ForkActorRequest: MessageFns<ForkActorRequest> = {
+  encode(message: ForkActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.key !== "") {
+      writer.uint32(18).string(message.key);
+    }
+    if (message.at !== undefined) {
+      PastPoint.encode(message.at, writer.uint32(26).fork()).join();
+    }
+    if (message.release !== false) {
+      writer.uint32(32).bool(message.release);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForkActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForkActorRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.at = PastPoint.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.release = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ForkActorRequest>): ForkActorRequest {
+    return ForkActorRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ForkActorRequest>): ForkActorRequest {
+    const message = createBaseForkActorRequest();
+    message.address = object.address ?? "";
+    message.key = object.key ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? PastPoint.fromPartial(object.at) : undefined;
+    message.release = object.release ?? false;
+    return message;
+  },
+};
+
+function createBaseForkActorResponse(): ForkActorResponse {
+  return { actor: undefined, copied: undefined, duplicate: false };
+}
+
+export const ForkActorResponse: MessageFns<ForkActorResponse> = {
+  encode(message: ForkActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.actor !== undefined) {
+      Actor.encode(message.actor, writer.uint32(10).fork()).join();
+    }
+    if (message.copied !== undefined) {
+      CopiedState.encode(message.copied, writer.uint32(18).fork()).join();
+    }
+    if (message.duplicate !== false) {
+      writer.uint32(24).bool(message.duplicate);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForkActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForkActorResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.actor = Actor.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.copied = CopiedState.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.duplicate = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ForkActorResponse>): ForkActorResponse {
+    return ForkActorResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ForkActorResponse>): ForkActorResponse {
+    const message = createBaseForkActorResponse();
+    message.actor = (object.actor !== undefined && object.actor !== null) ? Actor.fromPartial(object.actor) : undefined;
+    message.copied = (object.copied !== undefined && object.copied !== null)
+      ? CopiedState.fromPartial(object.copied)
+      : undefined;
+    message.duplicate = object.duplicate ?? false;
+    return message;
+  },
+};
+
 export type ActorServiceService = typeof ActorServiceService;
 export const ActorServiceService = {
   listActors: {
@@ -1142,6 +1961,26 @@ export const ActorServiceService = {
     responseSerialize: (value: ResetActorResponse): Buffer => Buffer.from(ResetActorResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ResetActorResponse => ResetActorResponse.decode(value),
   },
+  /** Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn. */
+  revertActor: {
+    path: "/caxton.v1.ActorService/RevertActor" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RevertActorRequest): Buffer => Buffer.from(RevertActorRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RevertActorRequest => RevertActorRequest.decode(value),
+    responseSerialize: (value: RevertActorResponse): Buffer => Buffer.from(RevertActorResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RevertActorResponse => RevertActorResponse.decode(value),
+  },
+  /** Creates an actor of the same agent with the memory, the key-value state and the timers of this one. */
+  forkActor: {
+    path: "/caxton.v1.ActorService/ForkActor" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ForkActorRequest): Buffer => Buffer.from(ForkActorRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ForkActorRequest => ForkActorRequest.decode(value),
+    responseSerialize: (value: ForkActorResponse): Buffer => Buffer.from(ForkActorResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ForkActorResponse => ForkActorResponse.decode(value),
+  },
 } as const;
 
 export interface ActorServiceServer extends UntypedServiceImplementation {
@@ -1153,6 +1992,10 @@ export interface ActorServiceServer extends UntypedServiceImplementation {
   deleteActor: handleUnaryCall<DeleteActorRequest, DeleteActorResponse>;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: handleUnaryCall<ResetActorRequest, ResetActorResponse>;
+  /** Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn. */
+  revertActor: handleUnaryCall<RevertActorRequest, RevertActorResponse>;
+  /** Creates an actor of the same agent with the memory, the key-value state and the timers of this one. */
+  forkActor: handleUnaryCall<ForkActorRequest, ForkActorResponse>;
 }
 
 export interface ActorServiceClient extends Client {
@@ -1233,6 +2076,38 @@ export interface ActorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ResetActorResponse) => void,
+  ): ClientUnaryCall;
+  /** Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn. */
+  revertActor(
+    request: RevertActorRequest,
+    callback: (error: ServiceError | null, response: RevertActorResponse) => void,
+  ): ClientUnaryCall;
+  revertActor(
+    request: RevertActorRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RevertActorResponse) => void,
+  ): ClientUnaryCall;
+  revertActor(
+    request: RevertActorRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RevertActorResponse) => void,
+  ): ClientUnaryCall;
+  /** Creates an actor of the same agent with the memory, the key-value state and the timers of this one. */
+  forkActor(
+    request: ForkActorRequest,
+    callback: (error: ServiceError | null, response: ForkActorResponse) => void,
+  ): ClientUnaryCall;
+  forkActor(
+    request: ForkActorRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ForkActorResponse) => void,
+  ): ClientUnaryCall;
+  forkActor(
+    request: ForkActorRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ForkActorResponse) => void,
   ): ClientUnaryCall;
 }
 
