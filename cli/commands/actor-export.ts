@@ -2,7 +2,8 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { RECORDING_SUFFIX } from "../../src/base/rehearsal-text.ts";
-import { ExportActorResponse, type PastPoint } from "../../src/gen/caxton/v1/history.ts";
+import { ExportActorResponse } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { many, note, timeText } from "../output.ts";
 import { pastPoint, POINT_FORMS } from "../past-point.ts";
 import { progressNotes } from "../progress.ts";

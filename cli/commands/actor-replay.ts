@@ -1,7 +1,8 @@
 /** The command `actor replay` runs the logged turns of an actor again, on a copy. */
 import { Command, Option } from "commander";
 import { EXIT } from "../../src/base/exit-codes.ts";
-import type { PastPoint, ReplayEnd, ReplayValue } from "../../src/gen/caxton/v1/history.ts";
+import type { ReplayEnd, ReplayValue } from "../../src/gen/caxton/v1/history.ts";
+import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { readAgent } from "../agent-source.ts";
 import { agentName } from "../arguments.ts";
 import { exactTimeText, many, note, type Printer } from "../output.ts";

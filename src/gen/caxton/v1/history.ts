@@ -23,6 +23,7 @@ import {
 import { LogLevel, logLevelFromJSON, logLevelToNumber, SourceBundle } from "./agent.ts";
 import { HttpMessage } from "./http_message.ts";
 import { Message, TraceEffectKind, traceEffectKindFromJSON, traceEffectKindToNumber } from "./message.ts";
+import { PastPoint } from "./past_point.ts";
 import { RehearsalReport } from "./rehearsal.ts";
 
 export const HistoryStepKind = {
@@ -94,24 +95,6 @@ export function historyStepKindToNumber(object: HistoryStepKind): number {
     default:
       return -1;
   }
-}
-
-/** A moment in the life of an actor. Without a field, it is the present. */
-export interface PastPoint {
-  point:
-    | //
-    /** After this turn. Turns are numbered from 1. */
-    { $case: "turn"; value: number }
-    | //
-    /** After the last turn up to this time, in milliseconds since 1970. */
-    { $case: "timeMs"; value: number }
-    | //
-    /** After this message was handled. */
-    { $case: "messageId"; value: string }
-    | //
-    /** The oldest moment that is kept. */
-    { $case: "earliest"; value: boolean }
-    | undefined;
 }
 
 /** The oldest moment of an actor that is kept. */
@@ -409,121 +392,6 @@ export interface ExportActorResponse {
   /** Time from which the history of the actor is kept. */
   reachMs: number;
 }
-
-function createBasePastPoint(): PastPoint {
-  return { point: undefined };
-}
-
-export const PastPoint: MessageFns<PastPoint> = {
-  encode(message: PastPoint, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    switch (message.point?.$case) {
-      case "turn":
-        writer.uint32(8).int64(message.point.value);
-        break;
-      case "timeMs":
-        writer.uint32(16).int64(message.point.value);
-        break;
-      case "messageId":
-        writer.uint32(26).string(message.point.value);
-        break;
-      case "earliest":
-        writer.uint32(32).bool(message.point.value);
-        break;
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): PastPoint {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBasePastPoint();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 8) {
-              break;
-            }
-
-            message.point = { $case: "turn", value: longToNumber(reader.int64()) };
-            continue;
-          }
-          case 2: {
-            if (tag !== 16) {
-              break;
-            }
-
-            message.point = { $case: "timeMs", value: longToNumber(reader.int64()) };
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
-              break;
-            }
-
-            message.point = { $case: "messageId", value: reader.string() };
-            continue;
-          }
-          case 4: {
-            if (tag !== 32) {
-              break;
-            }
-
-            message.point = { $case: "earliest", value: reader.bool() };
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-
-  create(base?: DeepPartial<PastPoint>): PastPoint {
-    return PastPoint.fromPartial(base ?? {});
-  },
-  fromPartial(object: DeepPartial<PastPoint>): PastPoint {
-    const message = createBasePastPoint();
-    switch (object.point?.$case) {
-      case "turn": {
-        if (object.point?.value !== undefined && object.point?.value !== null) {
-          message.point = { $case: "turn", value: object.point.value };
-        }
-        break;
-      }
-      case "timeMs": {
-        if (object.point?.value !== undefined && object.point?.value !== null) {
-          message.point = { $case: "timeMs", value: object.point.value };
-        }
-        break;
-      }
-      case "messageId": {
-        if (object.point?.value !== undefined && object.point?.value !== null) {
-          message.point = { $case: "messageId", value: object.point.value };
-        }
-        break;
-      }
-      case "earliest": {
-        if (object.point?.value !== undefined && object.point?.value !== null) {
-          message.point = { $case: "earliest", value: object.point.value };
-        }
-        break;
-      }
-    }
-    return message;
-  },
-};
 
 function createBaseHistoryReach(): HistoryReach {
   return { timeMs: 0 };
