@@ -149,7 +149,7 @@ test("a restored server waits for the operator, and repeats no call that the ser
   await server.kill("SIGKILL");
   server = await start("restored");
   expect(server.lines.join()).toContain("paused timers, schedules, HTTP calls and events");
-  expect(await caxton(server, "node", "list")).toContain("caxton backup resume");
+  expect(await caxton(server, "node", "status")).toContain("caxton backup resume");
   const metrics = await fetch(`http://127.0.0.1:${server.httpPort}/metrics`);
   expect(await metrics.text()).toContain("caxton_paused 1");
   await outcomes(server, keys);

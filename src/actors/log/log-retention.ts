@@ -77,22 +77,21 @@ export class LogRetention {
     this.#ports = ports;
   }
 
-  /** Takes over the history of a recovered partition, and applies the policy to it. A repeated call does nothing more. */
+  /** Takes over the history of a recovered partition, and applies the policy to it. A repeated call loads nothing. */
   open(recovered: PartitionRecovered, position: number | undefined): Promise<void> {
     const { partition, checkpoint: newest, logBytes } = recovered;
     const known = this.#loads.get(partition);
-    if (known?.of === recovered) return known.done;
+    if (known?.of === recovered) return known.done.then(this.#apply);
     const load = async (): Promise<void> => {
       const loaded = await this.#load(partition, newest);
       if (this.#loads.get(partition)?.of !== recovered) return;
       loaded.kept.extend(logBytes - loaded.kept.newest.logBytes, []);
       this.#histories.set(partition, { partition, position, newest, trimmedBelow: 1, ...loaded });
-      await this.#apply();
     };
     this.#histories.delete(partition);
     const done = load();
     this.#loads.set(partition, { of: recovered, done });
-    return done;
+    return done.then(this.#apply);
   }
 
   /** Leaves the history of a partition to its next owner. */
@@ -103,7 +102,8 @@ export class LogRetention {
 
   /** Adds a checkpoint. `unused` has the blobs that the partition no longer needs. Resolves when all that is due is deleted. */
   async add(partition: number, report: CheckpointReport, unused: readonly string[]): Promise<void> {
-    if (!this.#histories.has(partition)) await this.#loads.get(partition)?.done;
+    // Waits also if the history is loaded, so that no report overtakes one that has waited.
+    await this.#loads.get(partition)?.done;
     const history = this.#histories.get(partition);
     if (history === undefined || report.stateFrameNo <= history.kept.newest.stateFrameNo) return;
     history.newest = report;
