@@ -3,13 +3,13 @@
  * data; a Buffer arrives as a Uint8Array.
  */
 import { latestCut } from "../restore/latest-cut.ts";
+import type { PastMoment } from "../contract/past.ts";
 import type { ActorSnapshot } from "./actor-past.ts";
 import type { Past } from "./past.ts";
 import { record } from "./rehearsal/record-job.ts";
 import { rehearse } from "./rehearsal/rehearse-job.ts";
 import { copyActor } from "./replacement/copy-actor.ts";
 import { replacementTurns, takenBack } from "./replacement/later-turns.ts";
-import type { PastMoment } from "./seek.ts";
 import { contents, search, value, watch } from "./views/script-jobs.ts";
 import { steps } from "./views/steps-job.ts";
 import { explain } from "./views/trace-job.ts";

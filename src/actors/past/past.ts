@@ -5,6 +5,7 @@
 import { setImmediate as yieldThread } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { PastMoment } from "../contract/past.ts";
 import { hashAddressText, partitionOf } from "../message/address.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -14,7 +15,7 @@ import { ActorPast } from "./actor-past.ts";
 import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
 import type { PastCode } from "./past-code.ts";
 import type { MemoryPorts } from "./past-memory.ts";
-import { type HistoryBounds, type PastMoment, Seek } from "./seek.ts";
+import { type HistoryBounds, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
 /** A job has few instances at a time. The bytes also bound its garbage. */

@@ -8,8 +8,6 @@ import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import type { HistoryStart } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
 
-export type { PastMoment };
-
 /** The part of the log that must not be shown for an actor: all before this position, and all before this time. */
 export interface HistoryBounds {
   readonly position: number;
