@@ -169,3 +169,29 @@ test("a restore to any time loses and repeats no message between partitions", as
     "shrunk",
   ]);
 });
+
+test("a damaged checkpoint costs nothing, and a damaged frame only the times after it", async () => {
+  const run = (await runOf(SEEDS[0]!))!;
+  const lengths = run.logs.map(({ length }) => length);
+  const source = archiveOf(run, lengths, fork(1, "restores"));
+  const endMs = Math.max(...run.logs.map((log) => readFrameHeader(log.at(-1)!).wallMs));
+  const whole = await restore(run, source, endMs);
+  const checkpoints = whole.cut.partitions.flatMap(({ start }) => start.sha256 ?? []);
+  expect(checkpoints).not.toEqual([]);
+  const get = async (sha256: string) =>
+    checkpoints.includes(sha256) ? undefined : source.blobs.get(sha256);
+  const older = await restore(run, { ...source, blobs: { ...source.blobs, get } }, endMs);
+  expect(older.cut).toMatchObject({ reachedMs: endMs, damage: undefined });
+  checkRestored(run, older);
+
+  const logs = run.logs.with(0, run.logs[0]!.with(-1, Buffer.from("damaged")));
+  const damaged = {
+    ...source,
+    log: logOf(logs.map((log) => log.map((frame, i) => ({ sequence: i + 1, frame })))),
+  };
+  const { cut } = await restore(run, damaged, endMs);
+  expect(cut.damage?.code).toBe("STORAGE_CORRUPT");
+  const earlier = await restore(run, damaged, cut.reachedMs);
+  expect(earlier.cut).toMatchObject({ reachedMs: cut.reachedMs, damage: undefined });
+  checkRestored(run, earlier);
+});

@@ -53,6 +53,15 @@ export async function findCut(
   for (let marginMs = FIRST_MARGIN_MS; ; marginMs *= MARGIN_FACTOR) {
     const window = { ...request, fromMs: nearMs - marginMs, untilMs: toMs + marginMs };
     const logs = await readAll(window, unusable);
+    const damage = logs.find((log) => log.damage !== undefined)?.damage;
+    const intactMs = await intactUntilMs(logs, request);
+    if (intactMs < toMs) {
+      // No window helps, and a wide one needs much memory.
+      return {
+        ...(await findCut({ ...request, toMs: intactMs, nearMs: intactMs }, unusable)),
+        damage,
+      };
+    }
     const ends = logs.map((log) => log.ends);
     const wanted = ends.map((each) =>
       Math.max(
@@ -64,9 +73,9 @@ export async function findCut(
     const hasMore = logs.some((log) => log.hasMore);
     if (chosen !== undefined) {
       if (hasMore && chosen.some((end, partition) => end < wanted[partition]!)) continue;
-      return cutAt(logs, chosen, request);
+      const cut = cutAt(logs, chosen, toMs);
+      return { ...cut, damage: cut.reachedMs < toMs ? damage : undefined };
     }
-    const damage = logs.find((log) => log.damage !== undefined)?.damage;
     const hasEarlier = logs.some((log) => log.hasEarlier);
     if (!hasMore && !hasEarlier) {
       throw damage ?? missing("The start of a partition that fits the other partitions");
@@ -129,19 +138,30 @@ async function readPartition(
   };
 }
 
-async function cutAt(
+/** Returns the time up to which no damage hides a frame. */
+async function intactUntilMs(
+  logs: readonly PartitionEnds[],
+  { toMs, idleUntilMs }: CutRequest,
+): Promise<number> {
+  let untilMs = toMs;
+  for (const [partition, { ends, damage }] of logs.entries()) {
+    const last = ends.at(-1)!;
+    if (damage === undefined || last.wallMs > toMs) continue;
+    const hiddenMs = Math.max(last.wallMs, (await idleUntilMs?.(partition, last)) ?? 0);
+    untilMs = Math.min(untilMs, hiddenMs - 1);
+  }
+  return untilMs;
+}
+
+function cutAt(
   logs: readonly PartitionEnds[],
   chosen: readonly number[],
-  { toMs, idleUntilMs }: CutRequest,
-): Promise<Cut> {
+  toMs: number,
+): Omit<Cut, "damage"> {
   let reachedMs = toMs;
-  for (const [partition, { ends, damage }] of logs.entries()) {
-    const lacking = ends.slice(chosen[partition]! + 1).map(({ wallMs }) => wallMs);
-    const last = ends.at(-1)!;
-    if (damage !== undefined && last.wallMs <= toMs) {
-      lacking.push(Math.max(last.wallMs, (await idleUntilMs?.(partition, last)) ?? 0));
-    }
-    for (const wallMs of lacking) reachedMs = Math.min(reachedMs, wallMs - 1);
+  for (const [partition, { ends }] of logs.entries()) {
+    for (const { wallMs } of ends.slice(chosen[partition]! + 1))
+      reachedMs = Math.min(reachedMs, wallMs - 1);
   }
   return {
     partitions: logs.map((log, partition) => ({
@@ -152,6 +172,5 @@ async function cutAt(
       end: log.ends[chosen[partition]!]!,
     })),
     reachedMs,
-    damage: reachedMs < toMs ? logs.find(({ damage }) => damage !== undefined)?.damage : undefined,
   };
 }

@@ -6,6 +6,7 @@
  */
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
+import { keptOf } from "../deploy/record-changes.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import type { CutPartition } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";
@@ -82,12 +83,11 @@ function fitAgent(
 
 /** For an agent that was changed twice between two listings. A rollout can't be rebuilt from the log, so it ends. */
 function withVersionOf(logged: LoggedAgent, other: AgentRecord): AgentRecord {
-  const { canary: _, rollout: __, restore: ___, generation: ____, earlier = [], ...record } = other;
   const { revision, generation, canary } = logged;
-  const { rolledBack: _____, ...kept } = earlier.find((each) => each.revision === revision) ?? {};
+  const { namespace, name, status, reason, origin, earlier = [] } = other;
   return {
-    ...record,
-    ...kept,
+    ...{ namespace, name, status, reason, origin },
+    ...keptOf(earlier.find((each) => each.revision === revision) ?? other),
     revision,
     resetMemory: false,
     earlier: earlier.filter((each) => each.revision < revision),
