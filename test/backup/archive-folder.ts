@@ -98,7 +98,7 @@ export async function archivedTotal(reader: ArchiveReader, key: string, timeMs?:
     await copy.memory();
     return Number(copy.actor?.state.get("total")?.toString());
   } finally {
-    past.close();
+    await past.close();
   }
 }
 

@@ -28,7 +28,7 @@ export interface OpenObject<Head> {
   readonly keyId: string;
   readonly blockCount: number;
   /** Returns the blocks from `first` to `last`, with one request. */
-  blocks(first: number, last: number): Promise<Buffer[]>;
+  readonly blocks: (first: number, last: number) => Promise<Buffer[]>;
 }
 
 export class ArchiveObjects {

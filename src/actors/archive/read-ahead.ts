@@ -1,3 +1,5 @@
+import { ensureError } from "../../base/errors.ts";
+
 /** Requests to a bucket that run at once. Each takes long, and a bucket answers many at a time. */
 const AT_ONCE = 8;
 
@@ -11,7 +13,7 @@ export async function* readAhead<T, R>(
     try {
       for await (const item of items) yield { result: work(item) };
     } catch (error) {
-      yield { result: Promise.reject(error) };
+      yield { result: Promise.reject(ensureError(error)) };
     }
   })();
   for await (const { result } of results) {
