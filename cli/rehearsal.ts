@@ -15,7 +15,7 @@ export async function rehearse(
   const showProgress = progressNotes();
   for await (const { report } of client.history.rehearseAgent(request)) {
     if (report!.done) return report!;
-    showProgress(`${comparedText(report!)} so far`);
+    showProgress(report!.actors === 0 ? "reading the history" : `${comparedText(report!)} so far`);
   }
   throw new Error("The server has ended the rehearsal without a result.");
 }

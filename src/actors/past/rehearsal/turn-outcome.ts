@@ -171,7 +171,10 @@ function sentText(bytes: Buffer, at: number, kind: number, isOwn: boolean): Effe
 function messageText(message: Message, performative: string): string {
   const { id: _id, sender: _sender, receiver: _receiver, content, headers, ...fields } = message;
   const text = textOf(Buffer.from(content));
-  const contentType = /^[[{]/.test(text) ? "application/json" : "text/plain";
+  // A number reads the same in both types.
+  const isScalar = /^(-?[\d.]+|true|false|null)$/.test(text);
+  const isJson = /^[[{]/.test(text) || (isScalar && message.contentType === "application/json");
+  const contentType = isJson ? "application/json" : "text/plain";
   const usual: Record<string, unknown> = { performative, contentType };
   const lines = [
     ...Object.entries(fields).filter(([name, value]) => usual[name] !== value),
