@@ -177,7 +177,7 @@ test("a restored server waits for the operator, and repeats no call that the ser
   await server.dispose();
 
   seen.length = 0;
-  const unpaused = await startRestored("cut", "unpaused");
+  const unpaused = await startRestored("cut", "unpaused", "--no-paused");
   await expect.poll(() => outcomes(unpaused, ["end"]), POLL).toEqual({ end: "OUTCOME_UNKNOWN" });
   expect(keysOf("/mail/open")).toEqual([]);
 }, 180_000);
