@@ -12,6 +12,7 @@ import {
   GONE,
   hasErased,
   imagesHave,
+  KEYS,
   plantAll,
   plant,
   QUICK,
@@ -48,12 +49,14 @@ test.concurrent("the embedded engine and the archive have no byte of deleted act
   writeFileSync(join(directory, "before-upgrade/copy"), "SECRET");
   const places = () => filesWith("SECRET", directory).map((path) => path.replace(/\/\S*/, ""));
   const all = ["log", "blobs", "blobs (compressed)", "agent-logs", "before-upgrade"];
-  await expect.poll(places, POLL).toEqual(expect.arrayContaining(all));
+  // Images share a pack, and are compressed, only if their actors have had turns between the same two checkpoints.
+  const wake = () => Promise.all(KEYS.map((key) => client.ask(`default/notes/${key}`, "read")));
+  await expect.poll(() => wake().then(places), POLL).toEqual(expect.arrayContaining(all));
   const inArchive = async () => {
     const bytes = await archivedBytes(archive);
     return [bytes.includes("SECRET"), imagesHave(bytes, "SECRET")];
   };
-  await expect.poll(inArchive, POLL).toEqual([true, true]);
+  await expect.poll(() => wake().then(inArchive), POLL).toEqual([true, true]);
 
   await client.agents.deleteAgent({ namespace: "default", name: "other", dropDeadLetters: true });
   for (const key of GONE) await client.actors.deleteActor({ address: `default/notes/${key}` });

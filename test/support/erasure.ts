@@ -97,7 +97,7 @@ export function hasErased(server: ServerProcess): boolean {
   return server.log().some((line) => line["msg"] === "erased the data of deleted actors");
 }
 
-const KEYS = ["gone-first", "b", "c", "d", "e", "f", "gone-last"];
+export const KEYS = ["gone-first", "b", "c", "d", "e", "f", "gone-last"];
 export const GONE = KEYS.filter((key) => key.startsWith("gone"));
 
 /** Plants SECRET in the actors that are in GONE, and KEPT in others. The first image of a pack is the dictionary of the others. */
