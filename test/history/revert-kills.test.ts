@@ -10,13 +10,13 @@ import { deployCode, shopCode, tell, turn } from "./reverted-agent.ts";
 
 const ADDRESS = "default/shop/large";
 /** Memory that can't be compressed. */
-const NOISE = "noise 2000000";
+const NOISE = "noise 3000000";
 
 test("a kill between the parts of a revert changes nothing, and one after it keeps the revert", async () => {
   const directory = mkdtempSync(join(tmpdir(), "caxton-revert-"));
   const sets = [
     "partitions.count=1",
-    "limits.frameBytesMax=65536",
+    "limits.frameBytesMax=163840",
     "limits.effectsBytesMax=32768",
     "limits.messageBytesMax=16384",
   ];
@@ -32,8 +32,8 @@ test("a kill between the parts of a revert changes nothing, and one after it kee
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const request = { address: ADDRESS, to: turn(2), ifTurn: 3 };
 
-  // The copy takes more than 30 frames, and all before it less than 20.
-  let { server, client } = await start({ CAXTON_FAULT_POINT: "log.after-append-before-ack:25" });
+  // The copy takes about 17 frames, and all before it about 10.
+  let { server, client } = await start({ CAXTON_FAULT_POINT: "log.after-append-before-ack:16" });
   const limits = { effectsBytesMax: 32_768, messageBytesMax: 16_384 };
   await deployCode(client, "shop", shopCode(), { limits });
   const { noise } = await tell(client, ADDRESS, NOISE, "add a", "add b");
@@ -57,8 +57,8 @@ test("a kill between the parts of a revert changes nothing, and one after it kee
 
 test("each node of a cluster reverts and forks, and the others keep that when one is lost", async () => {
   const cluster = await TestCluster.start(["a", "b", "c"]);
-  const clients = [...cluster.nodes.values()].map(({ server }) =>
-    connect({ endpoint: server.endpoint }),
+  const clients = ["a", "b", "c"].map((id) =>
+    connect({ endpoint: cluster.node(id).server.endpoint }),
   );
   onTestFinished(async () => {
     for (const client of clients) client.close();

@@ -27,7 +27,11 @@ const orders = createServer((request, response) => {
 beforeAll(async () => {
   await new Promise<void>((resolve) => orders.listen(0, "127.0.0.1", resolve));
   origin = `http://127.0.0.1:${(orders.address() as AddressInfo).port}`;
-  const sets = ["snapshots.intervalMs=1000", "limits.actorCopyBytesMax=400000"];
+  const sets = [
+    "snapshots.intervalMs=1000",
+    "egress.allowedAddresses=127.0.0.1",
+    "limits.actorCopyBytesMax=400000",
+  ];
   server = await startServerProcess({ sets, env: WITH_OPERATOR });
   callers = new Callers(server);
   client = callers.admin;
@@ -202,7 +206,7 @@ describe("a revert", () => {
 
   test("refuses bad requests, and changes nothing", async () => {
     const address = "default/shop/bad";
-    await shop(address, "noise 500000", "add a");
+    await shop(address, "noise 600000", "add a");
     await deployCode(client, "volatile", SINK, { durability: "ephemeral" });
     await client.ask("default/volatile/a", "show");
     await expect(revert(address, 1)).rejects.toMatchObject(

@@ -18,8 +18,8 @@ export async function onMessage(message, ctx) {
   if (word === "every") setInterval(() => void fired.push("tick"), Number(rest));
   if (word === "sleep") await ctx.sleep(Number(rest));
   if (word === "noise") {
-    let n = 1;
-    noise = Int32Array.from({ length: Number(rest) / 4 }, () => (n = (Math.imul(n ^ (n >>> 15), 0x2c1b3c6d) + 12345) | 0));
+    const numbers = (noise = new Float64Array(Number(rest) / 8));
+    for (let i = 0, { length } = numbers; i < length; i++) numbers[i] = 1000 / (i + 3) % 0.001;
   }
   if (word === "order") {
     ctx.send("default/sink/all", "ordered");
