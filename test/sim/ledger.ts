@@ -120,9 +120,8 @@ export class Ledger {
   /** Times since which the schedule had no run, for all runs that were requested. */
   private readonly runsSinceMs = new Set<number>();
   readonly drifted = new Set<string>();
+  /** Agents that were removed, and actors that were deleted. Only an agent forgets the ids of its clients. */
   private readonly removed = new Set<string>();
-  /** Actors that were deleted. Their successors number their messages from the start, but the ids of clients stay known. */
-  private readonly deleted = new Set<string>();
   hash = 0;
   /**
    * True while the ledger is rebuilt after the log end was lost. During this time, an accepted message may be missing
@@ -417,7 +416,7 @@ export class Ledger {
   }
 
   private hasStartedOver(actor: string): boolean {
-    return this.removed.has(agentOf(actor)) || this.deleted.has(actor);
+    return this.removed.has(agentOf(actor)) || this.removed.has(actor);
   }
 
   private send(partition: number, book: Book, envelope: Buffer, unnumbered: boolean): void {
@@ -455,7 +454,7 @@ export class Ledger {
         return;
       case "delete":
         if (actors.delete(control.actor)) coverage.hit("actor deleted");
-        this.deleted.add(control.actor);
+        this.removed.add(control.actor);
         return;
       case "reset":
         coverage.hit("actor reset");
@@ -501,19 +500,19 @@ export class Ledger {
       case "dead-letter-drop":
         coverage.hit("dead letter dropped");
         return;
-      case "cluster-version":
-      case "namespaces":
-      case "unpin":
-      case "flags":
-      case "flag-usage":
-      case "skip-lost":
-        return;
       case "stream-wait":
         coverage.hit("streamed message waits");
         return;
       case "schedule-run":
         this.scheduleRun(control);
         return;
+      case "cluster-version":
+      case "namespaces":
+      case "unpin":
+      case "flags":
+      case "flag-usage":
+      case "skip-lost":
+      case "dead-letters-drop":
       case "http-leaving":
       case "clock-set":
       case "schedule-trigger":
