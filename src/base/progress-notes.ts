@@ -6,6 +6,6 @@ export function rareNotes(note: (text: string) => void): (text: string) => void 
   return (text) => {
     if (performance.now() - lastMs < QUIET_MS) return;
     lastMs = performance.now();
-    note(text);
+    note(`progress: ${text}`);
   };
 }
