@@ -105,7 +105,7 @@ export class Terminal {
   }
 }
 
-/** Drops our mark and what the shell says of a killed job. */
+/** Drops our mark, lines of progress, and what the shell says of a killed job. */
 function withoutNoise(output: string): string {
   return output.replace(/^(done, \d+|.*\bKilled\b.*|.*\bTerminated\b.*)$/gm, "");
 }
