@@ -39,7 +39,12 @@ const ACTORS = [
   "pool",
   "history",
   "deploy",
+  "past",
+  "archive",
+  "restore",
+  "inspector",
   "erasure",
+  "pause",
   "admin",
   "migration",
 ];
@@ -130,7 +135,8 @@ module.exports = {
     {
       name: "tests-of-authors-start-a-node-and-speak-the-wire",
       severity: "error",
-      from: { path: "^sdk/agent/testing/" },
+      // A recording runs without a node.
+      from: { path: "^sdk/agent/testing/", pathNot: "^sdk/agent/testing/recordings\\.ts$" },
       to: {
         path: "^(src|cli|bench|test|scripts|examples)/",
         pathNot: "^src/(base|gen)/|^src/server\\.ts$|^cli/agent-source\\.ts$",

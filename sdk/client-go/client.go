@@ -26,6 +26,8 @@ type Client struct {
 	Cluster     caxtonv1.ClusterServiceClient
 	DeadLetters caxtonv1.DeadLetterServiceClient
 	Flags       caxtonv1.FlagServiceClient
+	History     caxtonv1.HistoryServiceClient
+	Backups     caxtonv1.BackupServiceClient
 	Logins      caxtonv1.LoginServiceClient
 	Messages    caxtonv1.MessageServiceClient
 	Namespaces  caxtonv1.NamespaceServiceClient
@@ -112,6 +114,8 @@ func New(endpoints string, options ...Option) (*Client, error) {
 		Cluster:     caxtonv1.NewClusterServiceClient(ch),
 		DeadLetters: caxtonv1.NewDeadLetterServiceClient(ch),
 		Flags:       caxtonv1.NewFlagServiceClient(ch),
+		History:     caxtonv1.NewHistoryServiceClient(ch),
+		Backups:     caxtonv1.NewBackupServiceClient(ch),
 		Logins:      caxtonv1.NewLoginServiceClient(ch),
 		Messages:    caxtonv1.NewMessageServiceClient(ch),
 		Namespaces:  caxtonv1.NewNamespaceServiceClient(ch),

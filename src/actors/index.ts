@@ -164,7 +164,7 @@ export { ArchiveRestore } from "./restore/archive-restore.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { openArchive } from "./archive/archive.ts";
 export type { PauseState } from "./contract/pause.ts";
-export { Inspector } from "./past/inspector.ts";
+export { Inspector } from "./inspector/inspector.ts";
 export type { PastSource } from "./past/source.ts";
 export { storedSource } from "./past/stored-source.ts";
 export { REHEARSAL_LIMITS } from "./agent/upgrade-settings.ts";

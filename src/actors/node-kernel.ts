@@ -36,11 +36,11 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { positionIdentityOf } from "./log/node-identity.ts";
 import { type KernelData, NodeRuntime } from "./node-runtime.ts";
 import { Outputs } from "./outputs/outputs.ts";
-import type { Inspector } from "./past/inspector.ts";
-import { openInspector } from "./past/node-inspector.ts";
-import { Rehearser } from "./past/rehearsal/rehearser.ts";
+import type { Inspector } from "./inspector/inspector.ts";
+import { openInspector } from "./inspector/node-inspector.ts";
+import { Rehearser } from "./admin/rehearser.ts";
 import { PartitionAccess } from "./pool/calls/partition-access.ts";
-import { ClusterBackup } from "./restore/cluster-backup.ts";
+import { ClusterBackup } from "./admin/cluster-backup.ts";
 import type { FromWorker } from "./worker/worker-protocol.ts";
 import { PauseAdmin } from "./pause/pause-admin.ts";
 

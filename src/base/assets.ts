@@ -24,7 +24,7 @@ export const ENTRIES = {
   demo: "examples/wordcount/demo.ts",
   worker: "src/actors/worker/worker-main.ts",
   "long-turns": "src/actors/wasm/long-turns/long-turn-main.ts",
-  inspector: "src/actors/past/inspector-main.ts",
+  inspector: "src/actors/inspector/inspector-main.ts",
   build: "src/actors/deploy/pipeline/build-main.ts",
   egress: "src/actors/egress/sender/gateway-main.ts",
   archive: "src/actors/archive/upload/archive-main.ts",

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { partitionOfReceiver } from "../../src/actors/index.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import type { ActorPast } from "../../src/actors/past/actor-past.ts";
-import { Inspector } from "../../src/actors/past/inspector.ts";
+import { Inspector } from "../../src/actors/inspector/inspector.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
 import { storedSource } from "../../src/actors/past/stored-source.ts";
@@ -145,10 +145,12 @@ test("runs jobs on another thread, and refuses more than limits.historyJobsMax",
   const inspector = new Inspector({ ...(await ports()), scheduler: systemScheduler });
   onTestFinished(() => inspector.stop());
   const at = (turn: number) =>
-    inspector.first("snapshot", { address: ADDRESS, point: { kind: "turn", turn } }).then(
-      ({ state }) => Buffer.from(state.get("total")!).toString(),
-      ({ code }) => code,
-    );
+    inspector
+      .first("value", { address: ADDRESS, expression: "total", at: { kind: "turn", turn } })
+      .then(
+        ({ json }) => json,
+        ({ code }) => code,
+      );
   const answers = await Promise.all([10, 210, 310, 999, 11].map(at));
   expect(answers).toEqual(["10", "210", "310", "POINT_NOT_FOUND", "OVERLOADED"]);
   expect(await at(11)).toBe("11");

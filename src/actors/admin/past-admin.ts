@@ -18,7 +18,7 @@ import type {
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import { formatAddress, parsePlainAddress } from "../message/address.ts";
-import type { Inspector } from "../past/inspector.ts";
+import type { Inspector } from "../inspector/inspector.ts";
 
 export interface PastAdminPorts {
   readonly inspector: Inspector;

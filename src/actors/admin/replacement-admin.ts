@@ -23,7 +23,7 @@ import type {
   ReplaceOutcome,
   ReplaceRequest,
 } from "../partition/replacement/replacements.ts";
-import type { Inspector } from "../past/inspector.ts";
+import type { Inspector } from "../inspector/inspector.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export interface ReplacementPorts {

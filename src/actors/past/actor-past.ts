@@ -3,30 +3,12 @@ import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { HistoryReach } from "../contract/past.ts";
 import { plainAddress } from "../message/address.ts";
-import type { Actor, PendingTimer } from "../partition/state/actor.ts";
+import type { Actor } from "../partition/state/actor.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
 import type { WasmInstance } from "../wasm/instance.ts";
 import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
 import type { LoggedStep } from "./steps.ts";
-
-/** An actor between two turns, as plain data. */
-export interface ActorSnapshot {
-  readonly address: string;
-  readonly turn: number;
-  readonly timeMs: number;
-  readonly revision: number;
-  /** Bytes of `TurnExecutor.image`. Undefined if only a replay can restore the memory. */
-  readonly memory: Uint8Array | undefined;
-  readonly state: ReadonlyMap<string, Uint8Array>;
-  /** `leftMs` is Infinity for an interval whose tick is not handled yet. */
-  readonly timers: readonly (Pick<PendingTimer, "id" | "rootSeq" | "everyMs"> & {
-    readonly leftMs: number;
-    readonly payload: Uint8Array;
-  })[];
-  /** Whether the actor has open handlers, or other work that the snapshot lacks. */
-  readonly isBusy: boolean;
-}
 
 export class ActorPast {
   /** The escaped address. */
@@ -35,14 +17,12 @@ export class ActorPast {
   /** The entry that has just been applied. Undefined if the moment was not chosen by an entry of the actor. */
   step: LoggedStep | undefined;
   readonly #cursor: PartitionCursor;
-  readonly #ports: MemoryPorts;
   readonly #memory: PastMemory;
 
   constructor(address: string, reach: HistoryReach, cursor: PartitionCursor, ports: MemoryPorts) {
     this.address = address;
     this.reach = reach;
     this.#cursor = cursor;
-    this.#ports = ports;
     this.#memory = new PastMemory(ports, cursor);
   }
 
@@ -98,23 +78,6 @@ export class ActorPast {
   /** Returns the actor's instance at this moment. Later turns run in it, so the caller must not change it. */
   memory(): Promise<WasmInstance> {
     return this.#memory.load(this.existing());
-  }
-
-  async snapshot(): Promise<ActorSnapshot> {
-    await this.memory();
-    const actor = this.existing();
-    const { address, turn, timeMs, partition } = this;
-    const memory = this.#ports.executor.image(actor);
-    return {
-      ...{ address, turn, timeMs, revision: actor.revision.id, isBusy: actor.isBusy },
-      memory: memory && Uint8Array.from(memory),
-      // Copies the bytes, because a view would be sent to another thread with its whole frame.
-      state: new Map([...actor.state].map(([key, value]) => [key, Uint8Array.from(value)])),
-      timers: [...actor.timers.values()].map(({ id, rootSeq, everyMs, dueMs, payload }) => ({
-        ...{ id, rootSeq, everyMs, payload: Uint8Array.from(payload) },
-        leftMs: Math.max(0, dueMs - partition.time.elapsedMs),
-      })),
-    };
   }
 
   /** Returns the actor, or throws ACTOR_NOT_FOUND. */

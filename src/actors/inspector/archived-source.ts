@@ -9,7 +9,7 @@ import type { FrameRange, LogRecord } from "../../storage/index.ts";
 import type { ArchiveReader } from "../archive/archive-reader.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { Timeline } from "../archive/layout.ts";
-import type { HistoryStart, PastSource } from "./source.ts";
+import type { HistoryStart, PastSource } from "../past/source.ts";
 
 /** Time for which listings are used, and for which a failure is remembered. */
 const LISTED_MS = 5000;

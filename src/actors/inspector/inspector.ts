@@ -8,7 +8,7 @@ import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { GUEST_STACK_MEGABYTES } from "../wasm/rewrite/bounds.ts";
 import type { JobItem, JobName, JobRequest } from "./jobs.ts";
-import type { PastPorts } from "./past.ts";
+import type { PastPorts } from "../past/past.ts";
 import { servedSource } from "./remote-source.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 

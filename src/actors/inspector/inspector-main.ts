@@ -5,10 +5,10 @@ import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../../base/assert.ts";
 import type { InspectorStart } from "./inspector.ts";
 import { type JobName, JOBS } from "./jobs.ts";
-import { PastCode } from "./past-code.ts";
-import { Past } from "./past.ts";
+import { PastCode } from "../past/past-code.ts";
+import { Past } from "../past/past.ts";
 import { remoteSource } from "./remote-source.ts";
-import type { HistoryBounds } from "./seek.ts";
+import type { HistoryBounds } from "../past/seek.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 
 /** Number of modules from which the next job loads its own, so that old ones are freed. */

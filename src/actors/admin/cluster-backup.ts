@@ -9,12 +9,12 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { ClusterHold, Storage } from "../../storage/index.ts";
 import type { BackupOperations } from "../contract/kernel.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
-import type { Inspector } from "../past/inspector.ts";
+import type { Inspector } from "../inspector/inspector.ts";
 import type { HistoryStart } from "../past/source.ts";
 import { storedSource } from "../past/stored-source.ts";
-import { cutEntries } from "./cut-entries.ts";
-import type { RecordValues } from "./fit-records.ts";
-import { isDamage } from "./partition-ends.ts";
+import { cutEntries } from "../restore/cut-entries.ts";
+import type { RecordValues } from "../restore/fit-records.ts";
+import { isDamage } from "../restore/partition-ends.ts";
 
 /** Attempts before a frame is copied. A deletion that began before the hold can spoil the first ones. */
 const ATTEMPTS_MAX = 5;

@@ -6,11 +6,11 @@ import type {
   RehearsalRequest,
   RehearsalSample,
   TurnRange,
-} from "../../contract/rehearsal.ts";
-import type { Deployer } from "../../deploy/deployer.ts";
-import type { Trial } from "../../deploy/trial-code.ts";
-import type { Inspector } from "../inspector.ts";
-import { Tally } from "./tally.ts";
+} from "../contract/rehearsal.ts";
+import type { Deployer } from "../deploy/deployer.ts";
+import type { Trial } from "../deploy/trial-code.ts";
+import type { Inspector } from "../inspector/inspector.ts";
+import { Tally } from "../past/rehearsal/tally.ts";
 
 export class Rehearser implements RehearsalOperations {
   readonly #inspector: Inspector;

@@ -1,6 +1,6 @@
 /** Offers a `PastSource` of the main thread to the inspector's thread. */
 import type { FrameRange, LogRecord } from "../../storage/index.ts";
-import type { PastSource } from "./source.ts";
+import type { PastSource } from "../past/source.ts";
 import type { ThreadCalls, ThreadFunctions } from "./thread-calls.ts";
 
 /** Size from which a group of frames is sent. The main thread copies it in well under a millisecond. */

@@ -10,9 +10,9 @@ import { agentOf, hashAddressText, partitionOf } from "../message/address.ts";
 import type { KernelData } from "../node-runtime.ts";
 import { ArchivedSource } from "./archived-source.ts";
 import { Inspector } from "./inspector.ts";
-import type { HistoryBounds } from "./seek.ts";
-import type { PastSource } from "./source.ts";
-import { storedSource } from "./stored-source.ts";
+import type { HistoryBounds } from "../past/seek.ts";
+import type { PastSource } from "../past/source.ts";
+import { storedSource } from "../past/stored-source.ts";
 
 export function openInspector(options: KernelOptions, data: KernelData): Inspector {
   const { config, storage, retention = () => config.retention } = options;

@@ -1,0 +1,35 @@
+/**
+ * The work that runs on the inspector's thread. A job gets a `Past` and a request, and yields items. Requests and items are plain
+ * data; a Buffer arrives as a Uint8Array.
+ */
+import { latestCut } from "../restore/latest-cut.ts";
+import type { Past } from "../past/past.ts";
+import { record } from "../past/rehearsal/record-job.ts";
+import { rehearse } from "../past/rehearsal/rehearse-job.ts";
+import { copyActor } from "../past/replacement/copy-actor.ts";
+import { replacementTurns, takenBack } from "../past/replacement/later-turns.ts";
+import { contents, search, value, watch } from "../past/views/script-jobs.ts";
+import { steps } from "../past/views/steps-job.ts";
+import { explain } from "../past/views/trace-job.ts";
+import { verify } from "../past/verification.ts";
+
+export const JOBS = {
+  latestCut,
+  verify,
+  steps,
+  contents,
+  value,
+  watch,
+  search,
+  explain,
+  rehearse,
+  record,
+  copyActor,
+  takenBack,
+  replacementTurns,
+} satisfies Record<string, (past: Past, request: never) => AsyncIterable<unknown>>;
+
+export type JobName = keyof typeof JOBS;
+export type JobRequest<N extends JobName> = Parameters<(typeof JOBS)[N]>[1];
+export type JobItem<N extends JobName> =
+  ReturnType<(typeof JOBS)[N]> extends AsyncIterable<infer Item> ? Item : never;
