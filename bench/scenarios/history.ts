@@ -69,7 +69,9 @@ async function lookAtTurns({ wire, client }: Node, options: HistoryOptions): Pro
   const address = counterAddress(0);
   say(`an actor with ${turns} turns`);
   await deployCounter(wire, "js");
-  await eachConcurrently(turns, FILLING_ASKS, async () => void (await wire.ask(address, NOTHING)));
+  await eachConcurrently(turns, FILLING_ASKS, async () => {
+    await wire.ask(address, NOTHING);
+  });
   const times: number[] = [];
   // Evenly spread up to the last turn before the first checkpoint, which is the slowest.
   for (const point of [0, ...shuffled(POINTS)]) {
@@ -103,7 +105,9 @@ async function createActors({ wire }: Node, { actors, say }: HistoryOptions): Pr
 
 async function searchActors({ wire, client }: Node, options: HistoryOptions): Promise<Figures> {
   const { actors, seconds, say } = options;
-  const ask = async (): Promise<void> => void (await wire.ask("default/echo/one", NOTHING));
+  const ask = async (): Promise<void> => {
+    await wire.ask("default/echo/one", NOTHING);
+  };
   const asksUntil = async (isOver: () => boolean): Promise<number[]> => {
     const times: number[] = [];
     while (!isOver()) times.push(...(await inTurn(ASKS_PER_ROUND, ask)));

@@ -45,9 +45,11 @@ export function backupVerifyCommand(): Command {
         const { nodeId, at, partitions, frames, blobs, records } = found;
         const parts = `${partitions} partitions, ${frames} frames, ${blobs} blobs, ${records} records`;
         const text = `${file} is complete: node ${nodeId} as of ${at}, ${parts}`;
-        if (!replay) return printer.sentence(text, found);
-        const turns = await read();
-        printer.sentence(`${text}. ${turns} turns ${replayed}.`, { ...found, turns });
+        const turns = replay ? await read() : undefined;
+        printer.sentence(replay ? `${text}. ${turns} turns ${replayed}.` : text, {
+          ...found,
+          turns,
+        });
       }),
   );
 }

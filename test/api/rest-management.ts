@@ -1,4 +1,4 @@
-/** The tests of rest.test.ts for flags, tokens, secrets and releases. They use its server. */
+/** The tests of rest.test.ts for flags, tokens, secrets, releases and backups. They use its server. */
 import { expect, test } from "vitest";
 import { fixtureModule, manifest } from "../support/wire.ts";
 
@@ -24,6 +24,13 @@ export function testManagementPaths(call: Call): void {
     expect(flags).toMatchObject([{ name: "prompt.v2", keys: { named: "b" }, set: true }]);
     expect((await call("DELETE", flag)).status).toBe(200);
     expect((await call("DELETE", flag)).status).toBe(404);
+  });
+
+  test("a node without an archive and without a pause", async () => {
+    const notPaused = { report: { paused: false, agents: [] } };
+    expect((await call("GET", "/api/v1/backup/status")).json).toMatchObject({ url: "" });
+    expect((await call("GET", "/api/v1/backup/pause")).json).toMatchObject(notPaused);
+    expect((await call("POST", "/api/v1/backup/pause:resume")).json).toMatchObject(notPaused);
   });
 
   test("a token for an end user", async () => {

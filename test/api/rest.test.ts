@@ -224,10 +224,6 @@ describe("the paths", () => {
     });
     const reloaded = await call("POST", "/api/v1/node/config:reload");
     expect(reloaded.json).toEqual({ applied: [], needsRestart: [] });
-    const notPaused = { report: { paused: false, agents: [] } };
-    expect((await call("GET", "/api/v1/backup/status")).json).toMatchObject({ url: "" });
-    expect((await call("GET", "/api/v1/backup/pause")).json).toMatchObject(notPaused);
-    expect((await call("POST", "/api/v1/backup/pause:resume")).json).toMatchObject(notPaused);
     const { json } = await call("GET", "/api/v1/node/diagnostics");
     expect(json["metrics"]).toContain("caxton_ready 1");
     const lines = (json["logLines"] as string[]).map((line) => JSON.parse(line) as { msg: string });

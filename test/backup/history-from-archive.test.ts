@@ -41,7 +41,7 @@ async function start(directory: string, sets: readonly string[]) {
         })
         .then(
           ({ value }) => value!.json,
-          ({ code }) => code,
+          (error: unknown) => (error as { code: string }).code,
         ),
   };
 }

@@ -103,7 +103,7 @@ test("shows nothing before the bounds", async () => {
   const past = await openPast({ position, timeMs: 0 });
   expect((await past.open(ADDRESS, { kind: "earliest" })).turn).toBe(250);
   const codeAt = (point: Parameters<Past["open"]>[1]) =>
-    past.open(ADDRESS, point).catch(({ code }) => code);
+    past.open(ADDRESS, point).catch((error: unknown) => (error as { code: string }).code);
   expect(await codeAt({ kind: "turn", turn: 249 })).toBe("HISTORY_UNAVAILABLE");
   expect(await codeAt({ kind: "time", timeMs: 1 })).toBe("HISTORY_UNAVAILABLE");
   expect(await codeAt({ kind: "position", position: position - 1 })).toBe("HISTORY_UNAVAILABLE");
@@ -149,7 +149,7 @@ test("runs jobs on another thread, and refuses more than limits.historyJobsMax",
       .first("value", { address: ADDRESS, expression: "total", at: { kind: "turn", turn } })
       .then(
         ({ json }) => json,
-        ({ code }) => code,
+        (error: unknown) => (error as { code: string }).code,
       );
   const answers = await Promise.all([10, 210, 310, 999, 11].map(at));
   expect(answers).toEqual(["10", "210", "310", "POINT_NOT_FOUND", "OVERLOADED"]);

@@ -6,7 +6,7 @@ import { AT_FLAGS, envelopeFlags, envelopeParts } from "./envelope.ts";
 import { ACTOR_MESSAGE_ID_BYTES, sendNoOf } from "./message-id.ts";
 
 /** Flag of an envelope that old work has sent. It is set after the turn's digest, so replays don't depend on it. */
-export const FLAG_OLD_WORK = 64;
+const FLAG_OLD_WORK = 64;
 
 /** Time that the restored server may need for old work, beyond the time that the old server had. */
 const MARGIN_MS = 600_000;

@@ -63,7 +63,7 @@ export function encodeReplacement(replacement: Replacement): Buffer {
 }
 
 /** Decodes a replacement. The result shares the buffer. */
-export function decodeReplacement(bytes: Buffer): Replacement {
+function decodeReplacement(bytes: Buffer): Replacement {
   const reader = new BinaryReader(bytes);
   const kind = reader.u8() === 1 ? "fork" : "revert";
   return {

@@ -74,7 +74,7 @@ export class ClientIds {
   }
 
   /** Returns the entries in the order in which a checkpoint restores them. */
-  *values(): IterableIterator<ClientEntry> {
+  *values(): Generator<ClientEntry> {
     if (this.webhooks !== undefined) yield* this.webhooks.values();
     yield* this.entries.values();
   }

@@ -9,7 +9,7 @@ import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
-import type { OldWork } from "../old-work.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
 
 /** The control entries that this folder writes (see ../control.ts). All of them need cluster version 3. */
 export type TurnControl =
@@ -36,7 +36,9 @@ export interface TurnHost extends MailHost {
   readonly upgrades: Upgrades;
   readonly turns: MailHost["turns"] & { requestReplay(actor: Actor): void };
   readonly crashSuspects: CrashGuard;
-  readonly oldWork: Pick<OldWork, "turn">;
+  readonly oldWork: {
+    turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void;
+  };
   readonly ports: TurnPorts;
   control(control: TurnControl): void;
   backOff(actor: Actor, retryAtMs: number): void;

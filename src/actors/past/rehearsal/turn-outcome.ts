@@ -53,7 +53,7 @@ export interface TurnOutcome {
   readonly cancels: string[];
 }
 
-export const askKey = (number: bigint): string => `ask ${number}`;
+const askKey = (number: bigint): string => `ask ${number}`;
 export const timerKey = (id: bigint): string => `timer ${id}`;
 
 /** Returns the key of the wait that a message ends, or undefined if the message is no reply, failure or timer. */

@@ -124,7 +124,7 @@ beforeEach(() => {
 });
 
 function reportRecovery(): void {
-  const ends = { lastFrameNo: 0, logFloor: 0, cursors: [], sent: [] };
+  const ends = { lastFrameNo: 0, logFloor: 0, logBytes: 0, cursors: [], sent: [] };
   life.recovered({ kind: "recovered", partition: life.id, pending: 0, blobs: [], ...ends });
 }
 
