@@ -87,18 +87,20 @@ function addNamedCommands(command: Command): void {
   withYes(command.command("delete"))
     .description("delete an agent, its actors and their state")
     .argument(...argument)
-    .option("--drop-dead-letters", "also delete its dead letters and unhandled messages")
-    .action((text: string, options: YesOptions & { dropDeadLetters?: true }, own: Command) =>
+    .option("--erase", "also erase its dead letters, history, log lines and events")
+    .action((text: string, options: YesOptions & { erase?: true }, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         await confirm(`Delete ${text}, its actors and all their state?`, options);
         const answer = await client.agents.deleteAgent({
           ...agentName(text),
-          dropDeadLetters: options.dropDeadLetters,
+          erase: options.erase,
         });
         printer.sentence(`${text} is deleted`, answer);
-        if (answer.erasedByMs === 0 || printer.isForPrograms) return;
-        const kept = options.dropDeadLetters ? "" : " Its dead letters are kept.";
-        note(`${erasureText(answer)}.${kept}`);
+        if (options.erase && answer.erasedByMs === 0)
+          note(
+            "warning: nothing is erased: the storage is full, or the server is of an earlier release",
+          );
+        else if (options.erase && !printer.isForPrograms) note(erasureText(answer));
       }),
     );
   command

@@ -121,11 +121,28 @@ test("a deleted actor frees its quota, and an agent with the name of a deleted o
   await expect.poll(() => client.ask("default/single/b", "read"), POLL).toBeDefined();
 
   await plant(client, "default/single/b", "SECRET-S");
-  await caxton("agent", "delete", "single", "--yes", "--drop-dead-letters");
+  await caxton("agent", "delete", "single", "--yes", "--erase");
   await deployNotes(server, "single");
   await plant(client, "default/single/b", "NEW-S");
   expect(await showing("default/single/b", "SECRET-S")).toEqual([]);
   expect(await showing("default/single/b", "NEW-S")).toEqual(ALL);
+});
+
+test("an agent that is deleted without --erase leaves its past, but not to the next one with its name", async () => {
+  const address = "default/plain/a";
+  await deployNotes(server, "plain");
+  await plant(client, address, "OLD-P");
+  expect(await caxton("agent", "delete", "plain", "--yes")).toBe("plain is deleted\n");
+  await deployNotes(server, "plain");
+  await plant(client, address, "NEW-P");
+  expect(await showing(address, "OLD-P")).toEqual(ALL.filter((each) => each !== "actor history"));
+  expect(await showing(address, "NEW-P")).toEqual(ALL);
+
+  await caxton("agent", "delete", "plain", "--yes");
+  expect(await caxton("agent", "delete", "plain", "--yes")).toContain("AGENT_NOT_FOUND");
+  expect(await caxton("agent", "delete", "typo", "--yes", "--erase")).toContain("AGENT_NOT_FOUND");
+  expect(await caxton("agent", "delete", "plain", "--yes", "--erase")).toContain("gone from");
+  expect(await showing(address, "NEW-P")).toEqual([]);
 });
 
 test("completes the mark of a deletion that a kill has interrupted", async () => {

@@ -58,7 +58,7 @@ test.concurrent("the embedded engine and the archive have no byte of deleted act
   };
   await expect.poll(() => wake().then(inArchive), POLL).toEqual([true, true]);
 
-  await client.agents.deleteAgent({ namespace: "default", name: "other", dropDeadLetters: true });
+  await client.agents.deleteAgent({ namespace: "default", name: "other", erase: true });
   for (const key of GONE) await client.actors.deleteActor({ address: `default/notes/${key}` });
   expect((await server.ended).signal).toBe("SIGKILL");
   client.close();

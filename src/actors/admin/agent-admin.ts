@@ -121,12 +121,16 @@ export class AgentAdmin implements AgentOperations {
     return describe(record, revision, await this.controller.sharesOf(fullName(record)));
   }
 
-  async delete(namespace: string, name: string, dropsDeadLetters = false): Promise<ErasureTimes> {
-    const times = await this.controller.alone(() => {
-      const record = this.registry.get(namespace, name);
-      return this.erasure.deleteAgent(fullName(record), dropsDeadLetters, () =>
-        this.controller.remove(record),
-      );
+  async delete(namespace: string, name: string, erases = false): Promise<ErasureTimes> {
+    const { registry, controller, erasure } = this;
+    const agent = fullName({ namespace, name });
+    const times = await controller.alone(async () => {
+      const isGone = registry.find(namespace, name) === undefined;
+      // An erasure can be repeated, and can follow a deletion without one.
+      if (isGone && erases && (await erasure.hasMarked(agent)))
+        return erasure.deleteAgent(agent, true, () => controller.reconcile(agent));
+      const record = registry.get(namespace, name);
+      return erasure.deleteAgent(agent, erases, () => controller.remove(record));
     });
     void this.removeUnused();
     return times;

@@ -494,8 +494,8 @@ export interface AgentOperations {
   deploy(request: DeployRequest): Promise<DeployResult>;
   list(namespace: string | undefined): Promise<AgentInfo[]>;
   get(namespace: string, name: string): Promise<AgentInfo>;
-  /** The times are 0 if the cluster version allows no erasure yet. */
-  delete(namespace: string, name: string, dropsDeadLetters?: boolean): Promise<ErasureTimes>;
+  /** The times are 0 if nothing is erased. */
+  delete(namespace: string, name: string, erases?: boolean): Promise<ErasureTimes>;
   suspend(namespace: string, name: string, reason: string): Promise<AgentInfo>;
   resume(namespace: string, name: string): Promise<AgentInfo>;
   /** Returns the observed use of all agents, of those of a namespace, or of one. Rejects with AGENT_NOT_FOUND for an unknown one. */

@@ -14,7 +14,12 @@ import { JsonRecord, type Storage } from "../../storage/index.ts";
 import { historyRecord } from "../log/kept-starts.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
-import type { DeletionMark, DeletionMarks, Deletions } from "../history/deletion-marks.ts";
+import {
+  type DeletionMark,
+  type DeletionMarks,
+  type Deletions,
+  isKeptId,
+} from "../history/deletion-marks.ts";
 import { oldestArchived } from "./archive-reach.ts";
 
 type Stage =
@@ -135,7 +140,7 @@ export class ErasureRounds {
   ): Promise<ErasureProgress | undefined> {
     const { nowMs, spacingMs, dataId } = this.#ports;
     const waiting = [...marks].filter(
-      ([, { atMs, round = Infinity }]) => atMs > 0 && round > doneRound,
+      ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
     if (waiting.length === 0 || Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;

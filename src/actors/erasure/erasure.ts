@@ -16,7 +16,13 @@ import type {
 import type { ActorOperations, DeadLetter } from "../contract/kernel.ts";
 import { escapeAddress } from "../message/address.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
-import { type Deletions, markIdOf } from "../history/deletion-marks.ts";
+import {
+  type DeletionMark,
+  type Deletions,
+  isKeptId,
+  keptIdOf,
+  markIdOf,
+} from "../history/deletion-marks.ts";
 import {
   type ErasureProgress,
   ErasureRounds,
@@ -92,22 +98,26 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
         throw error;
       },
     );
-    const pending = await beginMark(this.#markPorts, actor, [partition]);
+    const pending = await beginMark(this.#markPorts, markIdOf(actor), [partition]);
     await partitions.control(partition, { kind: "delete", actor });
     this.#ports.faultPoint("erasure.before-mark");
     await completeMark(this.#markPorts, markIdOf(actor), pending);
     return { existed, ...this.#times };
   }
 
-  /** Runs `remove`, which writes the entries that delete the agent, and marks the agent. */
+  /**
+   * Runs `remove`, which writes the entries that delete the agent, and marks the agent. Without `erases`, its dead letters,
+   * traces, log lines and events stay.
+   */
   async deleteAgent(
     agent: string,
-    dropsDeadLetters: boolean,
+    erases: boolean,
     remove: () => Promise<void>,
   ): Promise<ErasureTimes> {
     const { partitions, clusterVersion, log } = this.#ports;
-    if (dropsDeadLetters)
-      requireClusterVersion("Dropping dead letters", HISTORY_CLUSTER_VERSION, clusterVersion());
+    if (erases)
+      requireClusterVersion("Erasing an agent", HISTORY_CLUSTER_VERSION, clusterVersion());
+    const id = erases ? markIdOf(agent) : keptIdOf(agent);
     // Deleting an agent is a way to free space, so it must work without.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
@@ -116,13 +126,17 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     const pending =
       clusterVersion() < HISTORY_CLUSTER_VERSION
         ? undefined
-        : await beginMark(this.#markPorts, agent, partitions.ids).catch(unlessFull);
+        : await beginMark(this.#markPorts, id, partitions.ids).catch(unlessFull);
     await remove();
-    if (dropsDeadLetters)
-      await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
-    if (pending === undefined) return { erasedByMs: 0, archiveErasedByMs: 0 };
-    await completeMark(this.#markPorts, markIdOf(agent), pending).catch(unlessFull);
-    return this.#times;
+    if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
+    if (pending !== undefined) await completeMark(this.#markPorts, id, pending).catch(unlessFull);
+    return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
+  }
+
+  /** Whether the agent was deleted so recently that the server still has its past. */
+  async hasMarked(agent: string): Promise<boolean> {
+    const { marks } = await this.#ports.marks.read();
+    return marks.has(markIdOf(agent)) || marks.has(keptIdOf(agent));
   }
 
   /** A deletion may have to wait for a round that has just begun. */
@@ -181,6 +195,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
         continue;
       await completeMark(this.#markPorts, id, pending);
     }
+    await this.#dropKeptMarks(deletions);
     const { round, beganMs, stage } = before;
     if (
       stage.kind !== "done" &&
@@ -194,5 +209,17 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     this.#nextStepMs =
       nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
     await this.#rounds.step(deletions);
+  }
+
+  /** Drops the marks of agents that were not erased, when all history before them has expired. */
+  async #dropKeptMarks(deletions: Deletions): Promise<void> {
+    const { marks, nowMs, backup } = this.#ports;
+    const expiredMs = nowMs() - this.#roundMs - archiveDelayMs(backup);
+    const isSpent = (mark: DeletionMark | undefined): boolean =>
+      mark !== undefined && mark.pending === undefined && mark.atMs < expiredMs;
+    const ids = [...deletions.marks].flatMap(([id, mark]) =>
+      isKeptId(id) && isSpent(mark) ? id : [],
+    );
+    await marks.change(ids, (mark) => (isSpent(mark) ? undefined : mark));
   }
 }

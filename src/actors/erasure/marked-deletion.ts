@@ -23,13 +23,13 @@ export interface MarkPorts {
 /** Called before the entries that delete an actor or an agent are written to these partitions. */
 export async function beginMark(
   { log, marks, nowMs }: MarkPorts,
-  name: string,
+  id: string,
   partitions: readonly number[],
 ): Promise<PendingDeletion> {
-  const ends = partitions.map(async (id) => [id, await log.lastSequence(id)] as const);
+  const ends = partitions.map(async (each) => [each, await log.lastSequence(each)] as const);
   const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
   let kept: PendingDeletion = pending;
-  await marks.change([markIdOf(name)], (mark) => {
+  await marks.change([id], (mark) => {
     // An interrupted deletion may have left entries, which must still be found.
     kept = { ...pending, after: mark?.pending?.after ?? pending.after };
     return { atMs: 0, positions: {}, ...mark, pending: kept };
@@ -70,7 +70,7 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
     const control = (json: string, entry: number): void => {
       const name = deletedBy(json);
-      if (name === undefined || markIdOf(name) !== id) return;
+      if (name === undefined || !id.startsWith(markIdOf(name))) return;
       found.positions.set(header.partition, logPosition(header.frameNo, entry));
       found.timeMs = header.timeMs;
     };
@@ -82,5 +82,6 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
 function deletedBy(json: string): string | undefined {
   const control = decodeControl(json);
   if (control.kind === "delete") return control.actor;
+  if (control.kind === "dead-letters-drop") return control.deletedAgent;
   return control.kind === "remove" ? control.agent : undefined;
 }

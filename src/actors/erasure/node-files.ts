@@ -1,6 +1,6 @@
 /** Removes the data of deleted actors from the files that each node has for itself, once for each round of erasure. */
-import { readFile, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import type { Logger } from "../../base/log/log.ts";
 import type { IsDeleted } from "../contract/erasure.ts";
 import type { Deletions } from "../history/deletion-marks.ts";
@@ -31,7 +31,8 @@ export async function eraseNodeFiles(
       log.warn({ name }, "removed the copy from before an upgrade, which may have deleted actors");
     }
   }
-  // The folder is missing if the node keeps no log lines.
+  // Without the file, each start would delete the copy again, also that of a later upgrade. A node on NATS may have no directory.
+  await mkdir(dirname(path), { mode: 0o700 }).catch(() => undefined);
   await writeFile(path, String(round)).catch(ifMissing);
 }
 

@@ -11,6 +11,7 @@ import { agentOf } from "../message/address.ts";
 
 const PREFIX = "erasure/marks/";
 const ID_LENGTH = 32;
+const KEPT_SUFFIX = "-kept";
 
 /** Numbers by partition. */
 export type ByPartition = Readonly<Record<number, number>>;
@@ -33,6 +34,17 @@ export function markIdOf(name: string): string {
   return hash("sha256", name).slice(0, ID_LENGTH);
 }
 
+/**
+ * Returns the id for the deletion of an agent that is not erased. Such a mark gets no round, and only `beginningOf` reads it.
+ */
+export function keptIdOf(agent: string): string {
+  return markIdOf(agent) + KEPT_SUFFIX;
+}
+
+export function isKeptId(id: string): boolean {
+  return id.endsWith(KEPT_SUFFIX);
+}
+
 /** The marks of one moment. All addresses are escaped. */
 export class Deletions {
   readonly marks: ReadonlyMap<string, DeletionMark>;
@@ -50,6 +62,12 @@ export class Deletions {
   /** Returns the position of the actor's newest deletion in its partition, or 0. */
   positionOf(address: string, partition: number): number {
     return Math.max(0, ...this.of(address).map(({ positions }) => positions[partition] ?? 0));
+  }
+
+  /** Like `positionOf`, also for deletions that erase nothing. Earlier turns are those of another actor with this address. */
+  beginningOf(address: string, partition: number): number {
+    const kept = this.marks.get(keptIdOf(agentOf(address)))?.positions[partition] ?? 0;
+    return Math.max(kept, this.positionOf(address, partition));
   }
 
   /** Whether something that the actor did at this time is deleted. For data that has no position in the actor's log. */

@@ -23,7 +23,7 @@ export function openInspector(options: KernelOptions, data: KernelData): Inspect
   const bounds = async (address: string): Promise<HistoryBounds> => {
     const partition = partitionOf(hashAddressText(address), partitions);
     // The entry that deletes the actor is hidden too, because the state before it is the deleted one.
-    const position = (await marks.read()).positionOf(address, partition) + 1;
+    const position = (await marks.read()).beginningOf(address, partition) + 1;
     const agent = registry.named(agentOf(address));
     const keepMs = agent === undefined ? 0 : keepMsOf(registry, agent, retention().logMs);
     const archivedMs = archived === undefined ? 0 : config.backup.keepMs;

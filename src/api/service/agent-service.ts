@@ -75,7 +75,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
     },
     deleteAgent: async (request) => {
       checkAgentName(request);
-      return kernel.agents.delete(request.namespace, request.name, request.dropDeadLetters);
+      return kernel.agents.delete(request.namespace, request.name, request.erase);
     },
     suspendAgent: async (request: SuspendAgentRequest) => {
       checkAgentName(request);

@@ -620,12 +620,12 @@ export interface GetAgentResponse {
 export interface DeleteAgentRequest {
   namespace: string;
   name: string;
-  /** Also deletes the agent's dead letters, and the unhandled messages that would become dead letters. */
-  dropDeadLetters?: boolean | undefined;
+  /** Also deletes the agent's dead letters, unhandled messages, history, log lines and events, as DeleteActor does. */
+  erase?: boolean | undefined;
 }
 
 export interface DeleteAgentResponse {
-  /** Time by which the bytes of its actors are gone from the storage. 0 if the server can't erase them. */
+  /** Time by which the bytes of its actors are gone from the storage. 0 if they are not erased. */
   erasedByMs: number;
   /** The same for the archive. 0 if the server has none. */
   archiveErasedByMs: number;
@@ -3814,7 +3814,7 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
 };
 
 function createBaseDeleteAgentRequest(): DeleteAgentRequest {
-  return { namespace: "", name: "", dropDeadLetters: undefined };
+  return { namespace: "", name: "", erase: undefined };
 }
 
 export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
@@ -3825,8 +3825,8 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
     if (message.name !== "") {
       writer.uint32(18).string(message.name);
     }
-    if (message.dropDeadLetters !== undefined) {
-      writer.uint32(24).bool(message.dropDeadLetters);
+    if (message.erase !== undefined) {
+      writer.uint32(24).bool(message.erase);
     }
     return writer;
   },
@@ -3865,7 +3865,7 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
               break;
             }
 
-            message.dropDeadLetters = reader.bool();
+            message.erase = reader.bool();
             continue;
           }
         }
@@ -3887,7 +3887,7 @@ export const DeleteAgentRequest: MessageFns<DeleteAgentRequest> = {
     const message = createBaseDeleteAgentRequest();
     message.namespace = object.namespace ?? "";
     message.name = object.name ?? "";
-    message.dropDeadLetters = object.dropDeadLetters ?? undefined;
+    message.erase = object.erase ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,59 @@
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pino } from "pino";
+import { expect, onTestFinished, test } from "vitest";
+import { Erasure, type ErasurePorts } from "../../../../src/actors/erasure/erasure.ts";
+import { readProgress } from "../../../../src/actors/erasure/erasure-rounds.ts";
+import {
+  DeletionMarks,
+  keptIdOf,
+  markIdOf,
+} from "../../../../src/actors/history/deletion-marks.ts";
+import { recordsInMemory } from "../../../support/records-in-memory.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** A node without log lines, whose storage has one mark. */
+async function nodeWith(id: string) {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-erasure-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const copy = join(directory, "before-upgrade");
+  mkdirSync(copy);
+  const storage = { records: recordsInMemory() };
+  const marks = new DeletionMarks(storage);
+  await marks.change([id], () => ({ atMs: HOUR_MS, positions: { 0: 1 } }));
+  const ports = {
+    ...{ storage, marks, directory, dataId: "data", backup: {}, checkpointMs: 1000 },
+    partitions: { ids: [0], query: () => Promise.resolve(undefined) },
+    log: pino({ level: "silent" }),
+    keepMs: () => HOUR_MS,
+    isDriver: () => true,
+    eraseLines: () => Promise.resolve(),
+    faultPoint: () => undefined,
+  };
+  const startAt = (hours: number) =>
+    new Erasure({ ...ports, nowMs: () => hours * HOUR_MS } as unknown as ErasurePorts).check();
+  return { storage, marks, copy, startAt };
+}
+
+test("an agent that was deleted without erasure begins no round, and its mark expires with the history", async () => {
+  const { storage, marks, copy, startAt } = await nodeWith(keptIdOf("default/notes"));
+  await startAt(1);
+  await startAt(2);
+  expect((await marks.read()).beginningOf("default/notes/a", 0)).toBe(1);
+  await startAt(3);
+  expect((await marks.read()).marks.size).toBe(0);
+  expect((await readProgress(storage)).round).toBe(0);
+  expect(existsSync(copy)).toBe(true);
+});
+
+test("a round removes the copy from before an upgrade, but not that of a later upgrade", async () => {
+  const { copy, startAt } = await nodeWith(markIdOf("default/notes/a"));
+  await startAt(1);
+  await startAt(2);
+  expect(existsSync(copy)).toBe(false);
+  mkdirSync(copy);
+  await startAt(3);
+  expect(existsSync(copy)).toBe(true);
+});
