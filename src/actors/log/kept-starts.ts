@@ -97,12 +97,21 @@ export class KeptStarts {
   /** Size of the frames and blobs that are kept only for history. */
   get bytes(): number {
     const frames = this.#starts.slice(0, -1).map(({ logBytes }) => logBytes);
-    return sum(frames) + sum(this.#older.map(([, bytes]) => bytes));
+    return sum(frames) + this.blobBytes;
+  }
+
+  get blobBytes(): number {
+    return sum(this.#older.map(([, bytes]) => bytes));
+  }
+
+  /** Index of the oldest start from which a state can be rebuilt. */
+  get firstWhole(): number {
+    return this.#starts.findIndex(({ isWhole }) => isWhole);
   }
 
   /** Size of the blobs that `thin` can free. */
   get thinnableBytes(): number {
-    const { stateFrameNo: oldest } = this.#starts[0]!;
+    const { stateFrameNo: oldest } = this.#starts[this.firstWhole]!;
     return sum(this.#older.map(([, bytes, from]) => (from > oldest ? bytes : 0)));
   }
 
@@ -148,17 +157,26 @@ export class KeptStarts {
       this.#changed();
   }
 
-  /** Removes the start that leaves the shortest gap. Its moments can still be reached from the start before it. */
-  thin(): void {
-    const starts = this.#starts;
-    const gaps = starts.slice(2).map(({ timeMs }, i) => timeMs - starts[i]!.timeMs);
+  /** Keeps only the frames of the oldest whole start, which must not be the newest one. */
+  dropOldestState(): void {
+    const at = this.firstWhole;
+    this.#starts[at] = { ...this.#starts[at]!, sha256: undefined, isWhole: false };
+    this.#changed();
+  }
+
+  /** Removes the start after the index `from` that leaves the shortest gap. Its moments can still be reached from the one before it. */
+  thin(from = 0): void {
+    const [starts, { firstWhole }] = [this.#starts, this];
+    const gaps = starts
+      .slice(2)
+      .map(({ timeMs }, i) =>
+        i < from || i + 1 === firstWhole ? Infinity : timeMs - starts[i]!.timeMs,
+      );
     if (gaps.length === 0) return;
     const at = gaps.indexOf(Math.min(...gaps));
     const [before, removed] = [starts[at]!, starts[at + 1]!];
     starts.splice(at, 2, {
       ...before,
-      // Frames without a state have no use for a successor, so they expire with the frames that they take over.
-      ...(before.isWhole ? {} : { replacedAtMs: removed.replacedAtMs! }),
       logBytes: before.logBytes + removed.logBytes,
       revisions: [...new Set([...before.revisions, ...removed.revisions])],
     });

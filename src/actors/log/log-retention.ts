@@ -29,6 +29,8 @@ const BLOBS_MAX = 2000;
 const FULL_SHARE = 0.75;
 /** Share of the bound in bytes that checkpoints may take which only make the way to a moment shorter. */
 const THINNABLE_SHARE = 0.25;
+/** Share that all checkpoints may take at the cost of frames, which subscribers and traces need without any checkpoint. */
+const BLOBS_SHARE = 0.5;
 const CHECK_MS = 5000;
 const HELD_RETRY_MS = 1000;
 
@@ -192,12 +194,17 @@ export class LogRetention {
 
   #shrinkTo(bytesMax: number): void {
     while (this.#bytes > bytesMax) {
-      const dense = this.#all.filter(({ starts }) => starts.length > 2);
-      const sizes = dense.map(({ thinnableBytes }) => thinnableBytes);
+      const all = this.#all;
+      const sizes = all.map(({ thinnableBytes }) => thinnableBytes);
       if (sizes.reduce((sum, each) => sum + each, 0) > bytesMax * THINNABLE_SHARE) {
-        dense[sizes.indexOf(Math.max(...sizes))]!.thin();
+        const densest = all[sizes.indexOf(Math.max(...sizes))]!;
+        densest.thin(densest.firstWhole);
+      } else if (all.reduce((sum, { blobBytes }) => sum + blobBytes, 0) > bytesMax * BLOBS_SHARE) {
+        const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
+        const withBlobs = all.filter(({ blobBytes }) => blobBytes > 0);
+        withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a)).dropOldestState();
       } else {
-        this.#all.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
+        all.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
       }
     }
   }

@@ -142,6 +142,17 @@ test("thins out checkpoints that exceed the bound in bytes, and keeps the reach"
   expect([scene.firstFrame, scene.blobs.size]).toEqual([1, 8]);
 });
 
+test("keeps the frames for keepMs when the images of one checkpoint exceed the bound in bytes", async () => {
+  Object.assign(scene.policy, { keepMs: 0, bytesMax: 400 });
+  const images = (n: number) => Array.from({ length: 50 }, (_, i) => `p${n}-${i}`);
+  await scene.checkpoint(2, images(2));
+  scene.policy.keepMs = 200;
+  for (let n = 3; n <= 200; n++) await scene.checkpoint(n, images(n));
+  expect([scene.firstFrame, scene.blobs.size, retention.usage.sinceMs]).toEqual([3, 51, 200]);
+  await scene.checkpoint(203, images(203));
+  expect(scene.firstFrame).toBeGreaterThan(3);
+});
+
 test.each<[string, Partial<Scene>]>([
   ["the bound in bytes", { policy: { keepMs: 1e9, bytesMax: 2500, keepsStates: true } }],
   [
