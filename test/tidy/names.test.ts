@@ -24,7 +24,9 @@ function isTidy(path: string): boolean {
   if (path.startsWith("proto/") || path.startsWith("src/gen/")) return /^[a-z0-9_.]+$/.test(name);
   // Modules of Python, files of Go and classes of Java are named as their tools want.
   if (
-    /^(sdk\/client-|test\/clients\/drivers\/)(python|go|java)\/|^sdk\/python\/runtime\//.test(path)
+    /^(sdk\/client-|test\/clients\/drivers\/)(python|go|java)\/|^sdk\/python\/(runtime|script)\//.test(
+      path,
+    )
   ) {
     return /^[\w./-]+$/.test(path);
   }

@@ -94,6 +94,58 @@ func (ActorStatus) EnumDescriptor() ([]byte, []int) {
 	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{0}
 }
 
+type LastingEffectKind int32
+
+const (
+	LastingEffectKind_LASTING_EFFECT_KIND_UNSPECIFIED LastingEffectKind = 0
+	LastingEffectKind_LASTING_EFFECT_KIND_SEND        LastingEffectKind = 1
+	LastingEffectKind_LASTING_EFFECT_KIND_EVENT       LastingEffectKind = 2
+	LastingEffectKind_LASTING_EFFECT_KIND_HTTP        LastingEffectKind = 3
+)
+
+// Enum value maps for LastingEffectKind.
+var (
+	LastingEffectKind_name = map[int32]string{
+		0: "LASTING_EFFECT_KIND_UNSPECIFIED",
+		1: "LASTING_EFFECT_KIND_SEND",
+		2: "LASTING_EFFECT_KIND_EVENT",
+		3: "LASTING_EFFECT_KIND_HTTP",
+	}
+	LastingEffectKind_value = map[string]int32{
+		"LASTING_EFFECT_KIND_UNSPECIFIED": 0,
+		"LASTING_EFFECT_KIND_SEND":        1,
+		"LASTING_EFFECT_KIND_EVENT":       2,
+		"LASTING_EFFECT_KIND_HTTP":        3,
+	}
+)
+
+func (x LastingEffectKind) Enum() *LastingEffectKind {
+	p := new(LastingEffectKind)
+	*p = x
+	return p
+}
+
+func (x LastingEffectKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LastingEffectKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_caxton_v1_actor_proto_enumTypes[1].Descriptor()
+}
+
+func (LastingEffectKind) Type() protoreflect.EnumType {
+	return &file_caxton_v1_actor_proto_enumTypes[1]
+}
+
+func (x LastingEffectKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LastingEffectKind.Descriptor instead.
+func (LastingEffectKind) EnumDescriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{1}
+}
+
 type Actor struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Address   string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
@@ -580,6 +632,113 @@ func (x *ReleaseActorResponse) GetActor() *Actor {
 	return nil
 }
 
+type DeleteActorRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteActorRequest) Reset() {
+	*x = DeleteActorRequest{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteActorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteActorRequest) ProtoMessage() {}
+
+func (x *DeleteActorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteActorRequest.ProtoReflect.Descriptor instead.
+func (*DeleteActorRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DeleteActorRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+type DeleteActorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the actor was gone already.
+	Existed bool `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"`
+	// Time by which its bytes are gone from the storage, if the server keeps running.
+	ErasedByMs int64 `protobuf:"varint,2,opt,name=erased_by_ms,json=erasedByMs,proto3" json:"erased_by_ms,omitempty"`
+	// The same for the archive. 0 if the server has none.
+	ArchiveErasedByMs int64 `protobuf:"varint,3,opt,name=archive_erased_by_ms,json=archiveErasedByMs,proto3" json:"archive_erased_by_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *DeleteActorResponse) Reset() {
+	*x = DeleteActorResponse{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteActorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteActorResponse) ProtoMessage() {}
+
+func (x *DeleteActorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteActorResponse.ProtoReflect.Descriptor instead.
+func (*DeleteActorResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DeleteActorResponse) GetExisted() bool {
+	if x != nil {
+		return x.Existed
+	}
+	return false
+}
+
+func (x *DeleteActorResponse) GetErasedByMs() int64 {
+	if x != nil {
+		return x.ErasedByMs
+	}
+	return 0
+}
+
+func (x *DeleteActorResponse) GetArchiveErasedByMs() int64 {
+	if x != nil {
+		return x.ArchiveErasedByMs
+	}
+	return 0
+}
+
 type ResetActorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
@@ -589,7 +748,7 @@ type ResetActorRequest struct {
 
 func (x *ResetActorRequest) Reset() {
 	*x = ResetActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	mi := &file_caxton_v1_actor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +760,7 @@ func (x *ResetActorRequest) String() string {
 func (*ResetActorRequest) ProtoMessage() {}
 
 func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	mi := &file_caxton_v1_actor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +773,7 @@ func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorRequest.ProtoReflect.Descriptor instead.
 func (*ResetActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResetActorRequest) GetAddress() string {
@@ -633,7 +792,7 @@ type ResetActorResponse struct {
 
 func (x *ResetActorResponse) Reset() {
 	*x = ResetActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +804,7 @@ func (x *ResetActorResponse) String() string {
 func (*ResetActorResponse) ProtoMessage() {}
 
 func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +817,7 @@ func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorResponse.ProtoReflect.Descriptor instead.
 func (*ResetActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResetActorResponse) GetActor() *Actor {
@@ -668,11 +827,519 @@ func (x *ResetActorResponse) GetActor() *Actor {
 	return nil
 }
 
+type RevertActorRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	To      *PastPoint             `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// Only reports what the revert would do.
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Makes the call fail with ACTOR_CHANGED unless this is the actor's newest turn. Such a call can be repeated safely.
+	IfTurn        *int64 `protobuf:"varint,4,opt,name=if_turn,json=ifTurn,proto3,oneof" json:"if_turn,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevertActorRequest) Reset() {
+	*x = RevertActorRequest{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevertActorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevertActorRequest) ProtoMessage() {}
+
+func (x *RevertActorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevertActorRequest.ProtoReflect.Descriptor instead.
+func (*RevertActorRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RevertActorRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *RevertActorRequest) GetTo() *PastPoint {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *RevertActorRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RevertActorRequest) GetIfTurn() int64 {
+	if x != nil && x.IfTurn != nil {
+		return *x.IfTurn
+	}
+	return 0
+}
+
+type RevertActorResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Actor  *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Copied *CopiedState           `protobuf:"bytes,2,opt,name=copied,proto3" json:"copied,omitempty"`
+	// An earlier call with the same `if_turn` has made this revert.
+	Duplicate bool `protobuf:"varint,3,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	// The last turn that is taken back. The revert is the turn after it.
+	NewestTurn int64 `protobuf:"varint,4,opt,name=newest_turn,json=newestTurn,proto3" json:"newest_turn,omitempty"`
+	// A revert to this turn undoes the revert. It is earlier than `newest_turn` if the actor was busy.
+	UndoTurn int64 `protobuf:"varint,5,opt,name=undo_turn,json=undoTurn,proto3" json:"undo_turn,omitempty"`
+	// Numbers of the effects since the point, which stay done. Asks count as sends.
+	Sends     int64 `protobuf:"varint,6,opt,name=sends,proto3" json:"sends,omitempty"`
+	Events    int64 `protobuf:"varint,7,opt,name=events,proto3" json:"events,omitempty"`
+	HttpCalls int64 `protobuf:"varint,8,opt,name=http_calls,json=httpCalls,proto3" json:"http_calls,omitempty"`
+	Replies   int64 `protobuf:"varint,9,opt,name=replies,proto3" json:"replies,omitempty"`
+	// The newest 100 of the sends, events and HTTP calls, oldest first.
+	Effects []*LastingEffect `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
+	// Number of handlers that fail.
+	OpenHandlers int64 `protobuf:"varint,11,opt,name=open_handlers,json=openHandlers,proto3" json:"open_handlers,omitempty"`
+	// Number of asks, HTTP calls and events for which the actor no longer waits.
+	OpenAsks      int64 `protobuf:"varint,12,opt,name=open_asks,json=openAsks,proto3" json:"open_asks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevertActorResponse) Reset() {
+	*x = RevertActorResponse{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevertActorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevertActorResponse) ProtoMessage() {}
+
+func (x *RevertActorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevertActorResponse.ProtoReflect.Descriptor instead.
+func (*RevertActorResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RevertActorResponse) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *RevertActorResponse) GetCopied() *CopiedState {
+	if x != nil {
+		return x.Copied
+	}
+	return nil
+}
+
+func (x *RevertActorResponse) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
+func (x *RevertActorResponse) GetNewestTurn() int64 {
+	if x != nil {
+		return x.NewestTurn
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetUndoTurn() int64 {
+	if x != nil {
+		return x.UndoTurn
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetSends() int64 {
+	if x != nil {
+		return x.Sends
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetEvents() int64 {
+	if x != nil {
+		return x.Events
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetHttpCalls() int64 {
+	if x != nil {
+		return x.HttpCalls
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetReplies() int64 {
+	if x != nil {
+		return x.Replies
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetEffects() []*LastingEffect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *RevertActorResponse) GetOpenHandlers() int64 {
+	if x != nil {
+		return x.OpenHandlers
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetOpenAsks() int64 {
+	if x != nil {
+		return x.OpenAsks
+	}
+	return 0
+}
+
+// The past state that a revert or a fork gives to an actor.
+type CopiedState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It is the state after this turn.
+	Turn int64 `protobuf:"varint,1,opt,name=turn,proto3" json:"turn,omitempty"`
+	AtMs int64 `protobuf:"varint,2,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// The version of that time, if the state had to be upgraded.
+	UpgradedFrom string `protobuf:"bytes,3,opt,name=upgraded_from,json=upgradedFrom,proto3" json:"upgraded_from,omitempty"`
+	StateKeys    int64  `protobuf:"varint,4,opt,name=state_keys,json=stateKeys,proto3" json:"state_keys,omitempty"`
+	Timers       int64  `protobuf:"varint,5,opt,name=timers,proto3" json:"timers,omitempty"`
+	// Number of the timers whose time has passed. They fire at once.
+	OverdueTimers int64 `protobuf:"varint,6,opt,name=overdue_timers,json=overdueTimers,proto3" json:"overdue_timers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopiedState) Reset() {
+	*x = CopiedState{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopiedState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopiedState) ProtoMessage() {}
+
+func (x *CopiedState) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopiedState.ProtoReflect.Descriptor instead.
+func (*CopiedState) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CopiedState) GetTurn() int64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *CopiedState) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *CopiedState) GetUpgradedFrom() string {
+	if x != nil {
+		return x.UpgradedFrom
+	}
+	return ""
+}
+
+func (x *CopiedState) GetStateKeys() int64 {
+	if x != nil {
+		return x.StateKeys
+	}
+	return 0
+}
+
+func (x *CopiedState) GetTimers() int64 {
+	if x != nil {
+		return x.Timers
+	}
+	return 0
+}
+
+func (x *CopiedState) GetOverdueTimers() int64 {
+	if x != nil {
+		return x.OverdueTimers
+	}
+	return 0
+}
+
+// An effect that has left the actor, so that no revert takes it back.
+type LastingEffect struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  LastingEffectKind      `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.LastingEffectKind" json:"kind,omitempty"`
+	Turn  int64                  `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	AtMs  int64                  `protobuf:"varint,3,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// The receiver, the topic, or the method and the URL.
+	Target string `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	// Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one.
+	MessageId     string `protobuf:"bytes,5,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastingEffect) Reset() {
+	*x = LastingEffect{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastingEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastingEffect) ProtoMessage() {}
+
+func (x *LastingEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastingEffect.ProtoReflect.Descriptor instead.
+func (*LastingEffect) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *LastingEffect) GetKind() LastingEffectKind {
+	if x != nil {
+		return x.Kind
+	}
+	return LastingEffectKind_LASTING_EFFECT_KIND_UNSPECIFIED
+}
+
+func (x *LastingEffect) GetTurn() int64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *LastingEffect) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *LastingEffect) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *LastingEffect) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+type ForkActorRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Key of the new actor.
+	Key string     `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	At  *PastPoint `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	// Lets the timers run. Otherwise a fork that has timers is quarantined until it is released.
+	Release       bool `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForkActorRequest) Reset() {
+	*x = ForkActorRequest{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForkActorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForkActorRequest) ProtoMessage() {}
+
+func (x *ForkActorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForkActorRequest.ProtoReflect.Descriptor instead.
+func (*ForkActorRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ForkActorRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ForkActorRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ForkActorRequest) GetAt() *PastPoint {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *ForkActorRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+type ForkActorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new actor. The fork is its turn 1.
+	Actor  *Actor       `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Copied *CopiedState `protobuf:"bytes,2,opt,name=copied,proto3" json:"copied,omitempty"`
+	// An earlier call has made this fork, and it had no turn since.
+	Duplicate     bool `protobuf:"varint,3,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForkActorResponse) Reset() {
+	*x = ForkActorResponse{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForkActorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForkActorResponse) ProtoMessage() {}
+
+func (x *ForkActorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForkActorResponse.ProtoReflect.Descriptor instead.
+func (*ForkActorResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ForkActorResponse) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *ForkActorResponse) GetCopied() *CopiedState {
+	if x != nil {
+		return x.Copied
+	}
+	return nil
+}
+
+func (x *ForkActorResponse) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
 var File_caxton_v1_actor_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\x9c\x04\n" +
+	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\x9c\x04\n" +
 	"\x05Actor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
@@ -711,11 +1378,65 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x13ReleaseActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\">\n" +
 	"\x14ReleaseActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"-\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\".\n" +
+	"\x12DeleteActorRequest\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\x82\x01\n" +
+	"\x13DeleteActorResponse\x12\x18\n" +
+	"\aexisted\x18\x01 \x01(\bR\aexisted\x12 \n" +
+	"\ferased_by_ms\x18\x02 \x01(\x03R\n" +
+	"erasedByMs\x12/\n" +
+	"\x14archive_erased_by_ms\x18\x03 \x01(\x03R\x11archiveErasedByMs\"-\n" +
 	"\x11ResetActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\"<\n" +
 	"\x12ResetActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor*\xe5\x01\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"\x97\x01\n" +
+	"\x12RevertActorRequest\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12$\n" +
+	"\x02to\x18\x02 \x01(\v2\x14.caxton.v1.PastPointR\x02to\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1c\n" +
+	"\aif_turn\x18\x04 \x01(\x03H\x00R\x06ifTurn\x88\x01\x01B\n" +
+	"\n" +
+	"\b_if_turn\"\xa6\x03\n" +
+	"\x13RevertActorResponse\x12&\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12.\n" +
+	"\x06copied\x18\x02 \x01(\v2\x16.caxton.v1.CopiedStateR\x06copied\x12\x1c\n" +
+	"\tduplicate\x18\x03 \x01(\bR\tduplicate\x12\x1f\n" +
+	"\vnewest_turn\x18\x04 \x01(\x03R\n" +
+	"newestTurn\x12\x1b\n" +
+	"\tundo_turn\x18\x05 \x01(\x03R\bundoTurn\x12\x14\n" +
+	"\x05sends\x18\x06 \x01(\x03R\x05sends\x12\x16\n" +
+	"\x06events\x18\a \x01(\x03R\x06events\x12\x1d\n" +
+	"\n" +
+	"http_calls\x18\b \x01(\x03R\thttpCalls\x12\x18\n" +
+	"\areplies\x18\t \x01(\x03R\areplies\x122\n" +
+	"\aeffects\x18\n" +
+	" \x03(\v2\x18.caxton.v1.LastingEffectR\aeffects\x12#\n" +
+	"\ropen_handlers\x18\v \x01(\x03R\fopenHandlers\x12\x1b\n" +
+	"\topen_asks\x18\f \x01(\x03R\bopenAsks\"\xb9\x01\n" +
+	"\vCopiedState\x12\x12\n" +
+	"\x04turn\x18\x01 \x01(\x03R\x04turn\x12\x13\n" +
+	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12#\n" +
+	"\rupgraded_from\x18\x03 \x01(\tR\fupgradedFrom\x12\x1d\n" +
+	"\n" +
+	"state_keys\x18\x04 \x01(\x03R\tstateKeys\x12\x16\n" +
+	"\x06timers\x18\x05 \x01(\x03R\x06timers\x12%\n" +
+	"\x0eoverdue_timers\x18\x06 \x01(\x03R\roverdueTimers\"\xa1\x01\n" +
+	"\rLastingEffect\x120\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1c.caxton.v1.LastingEffectKindR\x04kind\x12\x12\n" +
+	"\x04turn\x18\x02 \x01(\x03R\x04turn\x12\x13\n" +
+	"\x05at_ms\x18\x03 \x01(\x03R\x04atMs\x12\x16\n" +
+	"\x06target\x18\x04 \x01(\tR\x06target\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x05 \x01(\tR\tmessageId\"~\n" +
+	"\x10ForkActorRequest\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12$\n" +
+	"\x02at\x18\x03 \x01(\v2\x14.caxton.v1.PastPointR\x02at\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\bR\arelease\"\x89\x01\n" +
+	"\x11ForkActorResponse\x12&\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12.\n" +
+	"\x06copied\x18\x02 \x01(\v2\x16.caxton.v1.CopiedStateR\x06copied\x12\x1c\n" +
+	"\tduplicate\x18\x03 \x01(\bR\tduplicate*\xe5\x01\n" +
 	"\vActorStatus\x12\x1c\n" +
 	"\x18ACTOR_STATUS_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11ACTOR_STATUS_IDLE\x10\x01\x12\x16\n" +
@@ -724,14 +1445,22 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x14ACTOR_STATUS_BACKOFF\x10\x04\x12\x1c\n" +
 	"\x18ACTOR_STATUS_QUARANTINED\x10\x05\x12\x19\n" +
 	"\x11ACTOR_STATUS_HELD\x10\x05\x1a\x02\b\x01\x12\x1b\n" +
-	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x012\xdf\x03\n" +
+	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*\x93\x01\n" +
+	"\x11LastingEffectKind\x12#\n" +
+	"\x1fLASTING_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18LASTING_EFFECT_KIND_SEND\x10\x01\x12\x1d\n" +
+	"\x19LASTING_EFFECT_KIND_EVENT\x10\x02\x12\x1c\n" +
+	"\x18LASTING_EFFECT_KIND_HTTP\x10\x032\xcd\x06\n" +
 	"\fActorService\x12a\n" +
 	"\n" +
 	"ListActors\x12\x1c.caxton.v1.ListActorsRequest\x1a\x1d.caxton.v1.ListActorsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/actors\x12k\n" +
 	"\bGetActor\x12\x1a.caxton.v1.GetActorRequest\x1a\x1b.caxton.v1.GetActorResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/actors/{address=*/*/*}\x12\x82\x01\n" +
-	"\fReleaseActor\x12\x1e.caxton.v1.ReleaseActorRequest\x1a\x1f.caxton.v1.ReleaseActorResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/api/v1/actors/{address=*/*/*}:release\x12z\n" +
+	"\fReleaseActor\x12\x1e.caxton.v1.ReleaseActorRequest\x1a\x1f.caxton.v1.ReleaseActorResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/api/v1/actors/{address=*/*/*}:release\x12t\n" +
+	"\vDeleteActor\x12\x1d.caxton.v1.DeleteActorRequest\x1a\x1e.caxton.v1.DeleteActorResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/api/v1/actors/{address=*/*/*}\x12z\n" +
 	"\n" +
-	"ResetActor\x12\x1c.caxton.v1.ResetActorRequest\x1a\x1d.caxton.v1.ResetActorResponse\"/\x82\xd3\xe4\x93\x02):\x01*\"$/api/v1/actors/{address=*/*/*}:resetBx\n" +
+	"ResetActor\x12\x1c.caxton.v1.ResetActorRequest\x1a\x1d.caxton.v1.ResetActorResponse\"/\x82\xd3\xe4\x93\x02):\x01*\"$/api/v1/actors/{address=*/*/*}:reset\x12~\n" +
+	"\vRevertActor\x12\x1d.caxton.v1.RevertActorRequest\x1a\x1e.caxton.v1.RevertActorResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/api/v1/actors/{address=*/*/*}:revert\x12v\n" +
+	"\tForkActor\x12\x1b.caxton.v1.ForkActorRequest\x1a\x1c.caxton.v1.ForkActorResponse\".\x82\xd3\xe4\x93\x02(:\x01*\"#/api/v1/actors/{address=*/*/*}:forkBx\n" +
 	"\rcom.caxton.v1B\n" +
 	"ActorProtoP\x01Z\x16caxton/client/caxtonv1\xa2\x02\x03CXX\xaa\x02\tCaxton.V1\xca\x02\tCaxton\\V1\xe2\x02\x15Caxton\\V1\\GPBMetadata\xea\x02\n" +
 	"Caxton::V1b\x06proto3"
@@ -748,40 +1477,64 @@ func file_caxton_v1_actor_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_actor_proto_rawDescData
 }
 
-var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_caxton_v1_actor_proto_goTypes = []any{
 	(ActorStatus)(0),             // 0: caxton.v1.ActorStatus
-	(*Actor)(nil),                // 1: caxton.v1.Actor
-	(*ListActorsRequest)(nil),    // 2: caxton.v1.ListActorsRequest
-	(*ListActorsResponse)(nil),   // 3: caxton.v1.ListActorsResponse
-	(*GetActorRequest)(nil),      // 4: caxton.v1.GetActorRequest
-	(*GetActorResponse)(nil),     // 5: caxton.v1.GetActorResponse
-	(*ReleaseActorRequest)(nil),  // 6: caxton.v1.ReleaseActorRequest
-	(*ReleaseActorResponse)(nil), // 7: caxton.v1.ReleaseActorResponse
-	(*ResetActorRequest)(nil),    // 8: caxton.v1.ResetActorRequest
-	(*ResetActorResponse)(nil),   // 9: caxton.v1.ResetActorResponse
+	(LastingEffectKind)(0),       // 1: caxton.v1.LastingEffectKind
+	(*Actor)(nil),                // 2: caxton.v1.Actor
+	(*ListActorsRequest)(nil),    // 3: caxton.v1.ListActorsRequest
+	(*ListActorsResponse)(nil),   // 4: caxton.v1.ListActorsResponse
+	(*GetActorRequest)(nil),      // 5: caxton.v1.GetActorRequest
+	(*GetActorResponse)(nil),     // 6: caxton.v1.GetActorResponse
+	(*ReleaseActorRequest)(nil),  // 7: caxton.v1.ReleaseActorRequest
+	(*ReleaseActorResponse)(nil), // 8: caxton.v1.ReleaseActorResponse
+	(*DeleteActorRequest)(nil),   // 9: caxton.v1.DeleteActorRequest
+	(*DeleteActorResponse)(nil),  // 10: caxton.v1.DeleteActorResponse
+	(*ResetActorRequest)(nil),    // 11: caxton.v1.ResetActorRequest
+	(*ResetActorResponse)(nil),   // 12: caxton.v1.ResetActorResponse
+	(*RevertActorRequest)(nil),   // 13: caxton.v1.RevertActorRequest
+	(*RevertActorResponse)(nil),  // 14: caxton.v1.RevertActorResponse
+	(*CopiedState)(nil),          // 15: caxton.v1.CopiedState
+	(*LastingEffect)(nil),        // 16: caxton.v1.LastingEffect
+	(*ForkActorRequest)(nil),     // 17: caxton.v1.ForkActorRequest
+	(*ForkActorResponse)(nil),    // 18: caxton.v1.ForkActorResponse
+	(*PastPoint)(nil),            // 19: caxton.v1.PastPoint
 }
 var file_caxton_v1_actor_proto_depIdxs = []int32{
 	0,  // 0: caxton.v1.Actor.status:type_name -> caxton.v1.ActorStatus
 	0,  // 1: caxton.v1.ListActorsRequest.status:type_name -> caxton.v1.ActorStatus
-	1,  // 2: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
-	1,  // 3: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
-	1,  // 4: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
-	1,  // 5: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
-	2,  // 6: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
-	4,  // 7: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
-	6,  // 8: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
-	8,  // 9: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
-	3,  // 10: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
-	5,  // 11: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
-	7,  // 12: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
-	9,  // 13: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	2,  // 2: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
+	2,  // 3: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
+	2,  // 4: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
+	2,  // 5: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
+	19, // 6: caxton.v1.RevertActorRequest.to:type_name -> caxton.v1.PastPoint
+	2,  // 7: caxton.v1.RevertActorResponse.actor:type_name -> caxton.v1.Actor
+	15, // 8: caxton.v1.RevertActorResponse.copied:type_name -> caxton.v1.CopiedState
+	16, // 9: caxton.v1.RevertActorResponse.effects:type_name -> caxton.v1.LastingEffect
+	1,  // 10: caxton.v1.LastingEffect.kind:type_name -> caxton.v1.LastingEffectKind
+	19, // 11: caxton.v1.ForkActorRequest.at:type_name -> caxton.v1.PastPoint
+	2,  // 12: caxton.v1.ForkActorResponse.actor:type_name -> caxton.v1.Actor
+	15, // 13: caxton.v1.ForkActorResponse.copied:type_name -> caxton.v1.CopiedState
+	3,  // 14: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
+	5,  // 15: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
+	7,  // 16: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
+	9,  // 17: caxton.v1.ActorService.DeleteActor:input_type -> caxton.v1.DeleteActorRequest
+	11, // 18: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
+	13, // 19: caxton.v1.ActorService.RevertActor:input_type -> caxton.v1.RevertActorRequest
+	17, // 20: caxton.v1.ActorService.ForkActor:input_type -> caxton.v1.ForkActorRequest
+	4,  // 21: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
+	6,  // 22: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
+	8,  // 23: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
+	10, // 24: caxton.v1.ActorService.DeleteActor:output_type -> caxton.v1.DeleteActorResponse
+	12, // 25: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
+	14, // 26: caxton.v1.ActorService.RevertActor:output_type -> caxton.v1.RevertActorResponse
+	18, // 27: caxton.v1.ActorService.ForkActor:output_type -> caxton.v1.ForkActorResponse
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_actor_proto_init() }
@@ -789,13 +1542,15 @@ func file_caxton_v1_actor_proto_init() {
 	if File_caxton_v1_actor_proto != nil {
 		return
 	}
+	file_caxton_v1_past_point_proto_init()
+	file_caxton_v1_actor_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_actor_proto_rawDesc), len(file_caxton_v1_actor_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   9,
+			NumEnums:      2,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,7 +22,10 @@ const (
 	ActorService_ListActors_FullMethodName   = "/caxton.v1.ActorService/ListActors"
 	ActorService_GetActor_FullMethodName     = "/caxton.v1.ActorService/GetActor"
 	ActorService_ReleaseActor_FullMethodName = "/caxton.v1.ActorService/ReleaseActor"
+	ActorService_DeleteActor_FullMethodName  = "/caxton.v1.ActorService/DeleteActor"
 	ActorService_ResetActor_FullMethodName   = "/caxton.v1.ActorService/ResetActor"
+	ActorService_RevertActor_FullMethodName  = "/caxton.v1.ActorService/RevertActor"
+	ActorService_ForkActor_FullMethodName    = "/caxton.v1.ActorService/ForkActor"
 )
 
 // ActorServiceClient is the client API for ActorService service.
@@ -33,8 +36,14 @@ type ActorServiceClient interface {
 	GetActor(ctx context.Context, in *GetActorRequest, opts ...grpc.CallOption) (*GetActorResponse, error)
 	// Lets a quarantined actor continue from its last committed turn.
 	ReleaseActor(ctx context.Context, in *ReleaseActorRequest, opts ...grpc.CallOption) (*ReleaseActorResponse, error)
+	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
+	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(ctx context.Context, in *ResetActorRequest, opts ...grpc.CallOption) (*ResetActorResponse, error)
+	// Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn.
+	RevertActor(ctx context.Context, in *RevertActorRequest, opts ...grpc.CallOption) (*RevertActorResponse, error)
+	// Creates an actor of the same agent with the memory, the key-value state and the timers of this one.
+	ForkActor(ctx context.Context, in *ForkActorRequest, opts ...grpc.CallOption) (*ForkActorResponse, error)
 }
 
 type actorServiceClient struct {
@@ -75,10 +84,40 @@ func (c *actorServiceClient) ReleaseActor(ctx context.Context, in *ReleaseActorR
 	return out, nil
 }
 
+func (c *actorServiceClient) DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteActorResponse)
+	err := c.cc.Invoke(ctx, ActorService_DeleteActor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *actorServiceClient) ResetActor(ctx context.Context, in *ResetActorRequest, opts ...grpc.CallOption) (*ResetActorResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResetActorResponse)
 	err := c.cc.Invoke(ctx, ActorService_ResetActor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *actorServiceClient) RevertActor(ctx context.Context, in *RevertActorRequest, opts ...grpc.CallOption) (*RevertActorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevertActorResponse)
+	err := c.cc.Invoke(ctx, ActorService_RevertActor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *actorServiceClient) ForkActor(ctx context.Context, in *ForkActorRequest, opts ...grpc.CallOption) (*ForkActorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForkActorResponse)
+	err := c.cc.Invoke(ctx, ActorService_ForkActor_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -93,8 +132,14 @@ type ActorServiceServer interface {
 	GetActor(context.Context, *GetActorRequest) (*GetActorResponse, error)
 	// Lets a quarantined actor continue from its last committed turn.
 	ReleaseActor(context.Context, *ReleaseActorRequest) (*ReleaseActorResponse, error)
+	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
+	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(context.Context, *ResetActorRequest) (*ResetActorResponse, error)
+	// Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn.
+	RevertActor(context.Context, *RevertActorRequest) (*RevertActorResponse, error)
+	// Creates an actor of the same agent with the memory, the key-value state and the timers of this one.
+	ForkActor(context.Context, *ForkActorRequest) (*ForkActorResponse, error)
 	mustEmbedUnimplementedActorServiceServer()
 }
 
@@ -114,8 +159,17 @@ func (UnimplementedActorServiceServer) GetActor(context.Context, *GetActorReques
 func (UnimplementedActorServiceServer) ReleaseActor(context.Context, *ReleaseActorRequest) (*ReleaseActorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseActor not implemented")
 }
+func (UnimplementedActorServiceServer) DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteActor not implemented")
+}
 func (UnimplementedActorServiceServer) ResetActor(context.Context, *ResetActorRequest) (*ResetActorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResetActor not implemented")
+}
+func (UnimplementedActorServiceServer) RevertActor(context.Context, *RevertActorRequest) (*RevertActorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RevertActor not implemented")
+}
+func (UnimplementedActorServiceServer) ForkActor(context.Context, *ForkActorRequest) (*ForkActorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ForkActor not implemented")
 }
 func (UnimplementedActorServiceServer) mustEmbedUnimplementedActorServiceServer() {}
 func (UnimplementedActorServiceServer) testEmbeddedByValue()                      {}
@@ -192,6 +246,24 @@ func _ActorService_ReleaseActor_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ActorService_DeleteActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteActorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorServiceServer).DeleteActor(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorService_DeleteActor_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorServiceServer).DeleteActor(ctx, req.(*DeleteActorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ActorService_ResetActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ResetActorRequest)
 	if err := dec(in); err != nil {
@@ -206,6 +278,42 @@ func _ActorService_ResetActor_Handler(srv interface{}, ctx context.Context, dec 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ActorServiceServer).ResetActor(ctx, req.(*ResetActorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ActorService_RevertActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevertActorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorServiceServer).RevertActor(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorService_RevertActor_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorServiceServer).RevertActor(ctx, req.(*RevertActorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ActorService_ForkActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForkActorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorServiceServer).ForkActor(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorService_ForkActor_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorServiceServer).ForkActor(ctx, req.(*ForkActorRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -230,8 +338,20 @@ var ActorService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ActorService_ReleaseActor_Handler,
 		},
 		{
+			MethodName: "DeleteActor",
+			Handler:    _ActorService_DeleteActor_Handler,
+		},
+		{
 			MethodName: "ResetActor",
 			Handler:    _ActorService_ResetActor_Handler,
+		},
+		{
+			MethodName: "RevertActor",
+			Handler:    _ActorService_RevertActor_Handler,
+		},
+		{
+			MethodName: "ForkActor",
+			Handler:    _ActorService_ForkActor_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -577,7 +577,9 @@ type DeployAgentResponse struct {
 	// Only in a dry run: how the version differs from the newest one of the agent.
 	Differences []*Difference `protobuf:"bytes,10,rep,name=differences,proto3" json:"differences,omitempty"`
 	// The URL below which this node serves the routes of the agent. Empty if it has none.
-	Url           string `protobuf:"bytes,11,opt,name=url,proto3" json:"url,omitempty"`
+	Url string `protobuf:"bytes,11,opt,name=url,proto3" json:"url,omitempty"`
+	// The result of spec.upgrade.rehearse, if the manifest has that key and the agent has actors.
+	Rehearsal     *RehearsalReport `protobuf:"bytes,12,opt,name=rehearsal,proto3" json:"rehearsal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +689,13 @@ func (x *DeployAgentResponse) GetUrl() string {
 		return x.Url
 	}
 	return ""
+}
+
+func (x *DeployAgentResponse) GetRehearsal() *RehearsalReport {
+	if x != nil {
+		return x.Rehearsal
+	}
+	return nil
 }
 
 // Both texts are empty for packages, for the runtime, and for files after the first megabyte.
@@ -2166,9 +2175,11 @@ func (x *GetAgentResponse) GetUrl() string {
 }
 
 type DeleteAgentRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Also deletes the agent's dead letters, unhandled messages, history, log lines and events, as DeleteActor does.
+	Erase         *bool `protobuf:"varint,3,opt,name=erase,proto3,oneof" json:"erase,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2217,10 +2228,21 @@ func (x *DeleteAgentRequest) GetName() string {
 	return ""
 }
 
+func (x *DeleteAgentRequest) GetErase() bool {
+	if x != nil && x.Erase != nil {
+		return *x.Erase
+	}
+	return false
+}
+
 type DeleteAgentResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Time by which the bytes of its actors are gone from the storage. 0 if they are not erased.
+	ErasedByMs int64 `protobuf:"varint,1,opt,name=erased_by_ms,json=erasedByMs,proto3" json:"erased_by_ms,omitempty"`
+	// The same for the archive. 0 if the server has none.
+	ArchiveErasedByMs int64 `protobuf:"varint,2,opt,name=archive_erased_by_ms,json=archiveErasedByMs,proto3" json:"archive_erased_by_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DeleteAgentResponse) Reset() {
@@ -2251,6 +2273,20 @@ func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeleteAgentResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAgentResponse) Descriptor() ([]byte, []int) {
 	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DeleteAgentResponse) GetErasedByMs() int64 {
+	if x != nil {
+		return x.ErasedByMs
+	}
+	return 0
+}
+
+func (x *DeleteAgentResponse) GetArchiveErasedByMs() int64 {
+	if x != nil {
+		return x.ArchiveErasedByMs
+	}
+	return 0
 }
 
 type SuspendAgentRequest struct {
@@ -2634,7 +2670,7 @@ var File_caxton_v1_agent_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/agent.proto\x12\tcaxton.v1\x1a\x15caxton/v1/error.proto\x1a\x15caxton/v1/quota.proto\x1a\x17caxton/v1/release.proto\x1a\x1cgoogle/api/annotations.proto\"\xe9\x02\n" +
+	"\x15caxton/v1/agent.proto\x12\tcaxton.v1\x1a\x15caxton/v1/error.proto\x1a\x15caxton/v1/quota.proto\x1a\x19caxton/v1/rehearsal.proto\x1a\x17caxton/v1/release.proto\x1a\x1cgoogle/api/annotations.proto\"\xe9\x02\n" +
 	"\x12DeployAgentRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x18\n" +
 	"\x06module\x18\x02 \x01(\fH\x00R\x06module\x121\n" +
@@ -2670,7 +2706,7 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\" \n" +
 	"\bFileList\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xf5\x03\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xaf\x04\n" +
 	"\x13DeployAgentResponse\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12.\n" +
@@ -2683,7 +2719,8 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\arollout\x18\t \x01(\v2\x12.caxton.v1.RolloutR\arollout\x127\n" +
 	"\vdifferences\x18\n" +
 	" \x03(\v2\x15.caxton.v1.DifferenceR\vdifferences\x12\x10\n" +
-	"\x03url\x18\v \x01(\tR\x03url\"N\n" +
+	"\x03url\x18\v \x01(\tR\x03url\x128\n" +
+	"\trehearsal\x18\f \x01(\v2\x1a.caxton.v1.RehearsalReportR\trehearsal\"N\n" +
 	"\n" +
 	"Difference\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -2832,11 +2869,16 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x10GetAgentResponse\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12%\n" +
 	"\x03use\x18\x02 \x03(\v2\x13.caxton.v1.QuotaUseR\x03use\x12\x10\n" +
-	"\x03url\x18\x03 \x01(\tR\x03url\"F\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\"k\n" +
 	"\x12DeleteAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x15\n" +
-	"\x13DeleteAgentResponse\"_\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\x05erase\x18\x03 \x01(\bH\x00R\x05erase\x88\x01\x01B\b\n" +
+	"\x06_erase\"h\n" +
+	"\x13DeleteAgentResponse\x12 \n" +
+	"\ferased_by_ms\x18\x01 \x01(\x03R\n" +
+	"erasedByMs\x12/\n" +
+	"\x14archive_erased_by_ms\x18\x02 \x01(\x03R\x11archiveErasedByMs\"_\n" +
 	"\x13SuspendAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -2961,7 +3003,8 @@ var file_caxton_v1_agent_proto_goTypes = []any{
 	nil,                            // 41: caxton.v1.EgressRule.HeadersEntry
 	(*Finding)(nil),                // 42: caxton.v1.Finding
 	(*Rollout)(nil),                // 43: caxton.v1.Rollout
-	(*QuotaUse)(nil),               // 44: caxton.v1.QuotaUse
+	(*RehearsalReport)(nil),        // 44: caxton.v1.RehearsalReport
+	(*QuotaUse)(nil),               // 45: caxton.v1.QuotaUse
 }
 var file_caxton_v1_agent_proto_depIdxs = []int32{
 	5,  // 0: caxton.v1.DeployAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
@@ -2975,51 +3018,52 @@ var file_caxton_v1_agent_proto_depIdxs = []int32{
 	10, // 8: caxton.v1.DeployAgentResponse.upgrade:type_name -> caxton.v1.UpgradePreview
 	43, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
 	9,  // 10: caxton.v1.DeployAgentResponse.differences:type_name -> caxton.v1.Difference
-	11, // 11: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
-	0,  // 12: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
-	42, // 13: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
-	37, // 14: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
-	1,  // 15: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
-	15, // 16: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
-	14, // 17: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
-	2,  // 18: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
-	38, // 19: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
-	20, // 20: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
-	21, // 21: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
-	39, // 22: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
-	40, // 23: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
-	18, // 24: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
-	16, // 25: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
-	19, // 26: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
-	17, // 27: caxton.v1.HttpRoute.sockets:type_name -> caxton.v1.SocketLimits
-	41, // 28: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
-	22, // 29: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
-	13, // 30: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
-	13, // 31: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
-	44, // 32: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
-	13, // 33: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
-	13, // 34: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
-	3,  // 35: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
-	3,  // 36: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
-	4,  // 37: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
-	23, // 38: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
-	25, // 39: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
-	27, // 40: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
-	29, // 41: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
-	31, // 42: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
-	33, // 43: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
-	8,  // 44: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
-	24, // 45: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
-	26, // 46: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
-	28, // 47: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
-	30, // 48: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
-	32, // 49: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
-	34, // 50: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
-	44, // [44:51] is the sub-list for method output_type
-	37, // [37:44] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	44, // 11: caxton.v1.DeployAgentResponse.rehearsal:type_name -> caxton.v1.RehearsalReport
+	11, // 12: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
+	0,  // 13: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
+	42, // 14: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
+	37, // 15: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
+	1,  // 16: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
+	15, // 17: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
+	14, // 18: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
+	2,  // 19: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
+	38, // 20: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
+	20, // 21: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
+	21, // 22: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
+	39, // 23: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
+	40, // 24: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
+	18, // 25: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
+	16, // 26: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
+	19, // 27: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
+	17, // 28: caxton.v1.HttpRoute.sockets:type_name -> caxton.v1.SocketLimits
+	41, // 29: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
+	22, // 30: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
+	13, // 31: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
+	13, // 32: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
+	45, // 33: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
+	13, // 34: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
+	13, // 35: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
+	3,  // 36: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
+	3,  // 37: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
+	4,  // 38: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
+	23, // 39: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
+	25, // 40: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
+	27, // 41: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
+	29, // 42: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
+	31, // 43: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
+	33, // 44: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
+	8,  // 45: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
+	24, // 46: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
+	26, // 47: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
+	28, // 48: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
+	30, // 49: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
+	32, // 50: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
+	34, // 51: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
+	45, // [45:52] is the sub-list for method output_type
+	38, // [38:45] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_agent_proto_init() }
@@ -3029,6 +3073,7 @@ func file_caxton_v1_agent_proto_init() {
 	}
 	file_caxton_v1_error_proto_init()
 	file_caxton_v1_quota_proto_init()
+	file_caxton_v1_rehearsal_proto_init()
 	file_caxton_v1_release_proto_init()
 	file_caxton_v1_agent_proto_msgTypes[0].OneofWrappers = []any{
 		(*DeployAgentRequest_Module)(nil),
@@ -3036,6 +3081,7 @@ func file_caxton_v1_agent_proto_init() {
 	}
 	file_caxton_v1_agent_proto_msgTypes[1].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[14].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[23].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

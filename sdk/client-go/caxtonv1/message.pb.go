@@ -898,7 +898,11 @@ type TraceMessageResponse struct {
 	// In the order of the log; at most 1,000.
 	Events []*TraceEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// The whole log was searched: neither the time nor the number of events ran out.
-	Complete      bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
+	// A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again.
+	ReplayFailure string `protobuf:"bytes,3,opt,name=replay_failure,json=replayFailure,proto3" json:"replay_failure,omitempty"`
+	// Time from which the logs of all partitions have their messages. 0 if they have all since the server was created.
+	ReachMs       int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -947,6 +951,20 @@ func (x *TraceMessageResponse) GetComplete() bool {
 	return false
 }
 
+func (x *TraceMessageResponse) GetReplayFailure() string {
+	if x != nil {
+		return x.ReplayFailure
+	}
+	return ""
+}
+
+func (x *TraceMessageResponse) GetReachMs() int64 {
+	if x != nil {
+		return x.ReachMs
+	}
+	return 0
+}
+
 type TraceEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  TraceEventKind         `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.TraceEventKind" json:"kind,omitempty"`
@@ -973,7 +991,9 @@ type TraceEvent struct {
 	Reason   string `protobuf:"bytes,13,opt,name=reason,proto3" json:"reason,omitempty"`
 	Attempts uint32 `protobuf:"varint,14,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	// Failed: time of the next attempt.
-	RetryAtMs     int64 `protobuf:"varint,15,opt,name=retry_at_ms,json=retryAtMs,proto3" json:"retry_at_ms,omitempty"`
+	RetryAtMs int64 `protobuf:"varint,15,opt,name=retry_at_ms,json=retryAtMs,proto3" json:"retry_at_ms,omitempty"`
+	// Handled: version of the agent. Empty if the turn is older than the history of its actor.
+	Version       string `protobuf:"bytes,16,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1113,6 +1133,13 @@ func (x *TraceEvent) GetRetryAtMs() int64 {
 	return 0
 }
 
+func (x *TraceEvent) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 type TraceEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  TraceEffectKind        `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.TraceEffectKind" json:"kind,omitempty"`
@@ -1121,7 +1148,9 @@ type TraceEffect struct {
 	// Id of the message that was sent.
 	MessageId string `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// Size of the content, value or payload.
-	Bytes         int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The whole HTTP request, made again by a replay.
+	Request       *HttpMessage `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1184,11 +1213,18 @@ func (x *TraceEffect) GetBytes() int64 {
 	return 0
 }
 
+func (x *TraceEffect) GetRequest() *HttpMessage {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
 var File_caxton_v1_message_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x17caxton/v1/message.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\x81\x04\n" +
+	"\x17caxton/v1/message.proto\x12\tcaxton.v1\x1a\x1ccaxton/v1/http_message.proto\x1a\x1cgoogle/api/annotations.proto\"\x81\x04\n" +
 	"\aMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1a\n" +
@@ -1261,10 +1297,12 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x02 \x01(\tR\tmessageId\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\"a\n" +
+	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\"\xa3\x01\n" +
 	"\x14TraceMessageResponse\x12-\n" +
 	"\x06events\x18\x01 \x03(\v2\x15.caxton.v1.TraceEventR\x06events\x12\x1a\n" +
-	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\xdb\x03\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12%\n" +
+	"\x0ereplay_failure\x18\x03 \x01(\tR\rreplayFailure\x12\x19\n" +
+	"\breach_ms\x18\x04 \x01(\x03R\areachMs\"\xf5\x03\n" +
 	"\n" +
 	"TraceEvent\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.caxton.v1.TraceEventKindR\x04kind\x12\x13\n" +
@@ -1283,13 +1321,15 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\x04code\x18\f \x01(\tR\x04code\x12\x16\n" +
 	"\x06reason\x18\r \x01(\tR\x06reason\x12\x1a\n" +
 	"\battempts\x18\x0e \x01(\rR\battempts\x12\x1e\n" +
-	"\vretry_at_ms\x18\x0f \x01(\x03R\tretryAtMs\"\x86\x01\n" +
+	"\vretry_at_ms\x18\x0f \x01(\x03R\tretryAtMs\x12\x18\n" +
+	"\aversion\x18\x10 \x01(\tR\aversion\"\xb8\x01\n" +
 	"\vTraceEffect\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.caxton.v1.TraceEffectKindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x03 \x01(\tR\tmessageId\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x03R\x05bytes*\xaf\x01\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x120\n" +
+	"\arequest\x18\x05 \x01(\v2\x16.caxton.v1.HttpMessageR\arequest*\xaf\x01\n" +
 	"\x0eTraceEventKind\x12 \n" +
 	"\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n" +
@@ -1345,6 +1385,7 @@ var file_caxton_v1_message_proto_goTypes = []any{
 	(*TraceEffect)(nil),               // 13: caxton.v1.TraceEffect
 	nil,                               // 14: caxton.v1.Message.HeadersEntry
 	nil,                               // 15: caxton.v1.OutgoingMessage.HeadersEntry
+	(*HttpMessage)(nil),               // 16: caxton.v1.HttpMessage
 }
 var file_caxton_v1_message_proto_depIdxs = []int32{
 	14, // 0: caxton.v1.Message.headers:type_name -> caxton.v1.Message.HeadersEntry
@@ -1358,19 +1399,20 @@ var file_caxton_v1_message_proto_depIdxs = []int32{
 	2,  // 8: caxton.v1.TraceEvent.message:type_name -> caxton.v1.Message
 	13, // 9: caxton.v1.TraceEvent.effects:type_name -> caxton.v1.TraceEffect
 	1,  // 10: caxton.v1.TraceEffect.kind:type_name -> caxton.v1.TraceEffectKind
-	4,  // 11: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
-	6,  // 12: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
-	8,  // 13: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
-	10, // 14: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
-	5,  // 15: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
-	7,  // 16: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
-	9,  // 17: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
-	11, // 18: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	16, // 11: caxton.v1.TraceEffect.request:type_name -> caxton.v1.HttpMessage
+	4,  // 12: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
+	6,  // 13: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
+	8,  // 14: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
+	10, // 15: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
+	5,  // 16: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
+	7,  // 17: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
+	9,  // 18: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
+	11, // 19: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_message_proto_init() }
@@ -1378,6 +1420,7 @@ func file_caxton_v1_message_proto_init() {
 	if File_caxton_v1_message_proto != nil {
 		return
 	}
+	file_caxton_v1_http_message_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

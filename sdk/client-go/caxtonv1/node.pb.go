@@ -199,7 +199,11 @@ type NodeStatus struct {
 	Limits  map[string]float64 `protobuf:"bytes,9,rep,name=limits,proto3" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	Process *ProcessStatus     `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
 	// Faults that leave the node ready, such as a Redis that is down.
-	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Missing for nodes of earlier releases.
+	History *HistoryStatus `protobuf:"bytes,12,opt,name=history,proto3" json:"history,omitempty"`
+	// The server was restored, and runs no timers, schedules or HTTP calls until it is resumed.
+	Paused        bool `protobuf:"varint,13,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +315,92 @@ func (x *NodeStatus) GetWarnings() []string {
 	return nil
 }
 
+func (x *NodeStatus) GetHistory() *HistoryStatus {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// The history that a node keeps for its partitions.
+type HistoryStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Time from which all of them can be inspected. 0 if the node has none.
+	SinceMs int64 `protobuf:"varint,1,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// Longest time that an agent asks for.
+	KeepMs int64 `protobuf:"varint,2,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
+	Bytes  int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The setting retention.logBytesMax.
+	BytesMax      int64 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryStatus) Reset() {
+	*x = HistoryStatus{}
+	mi := &file_caxton_v1_node_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryStatus) ProtoMessage() {}
+
+func (x *HistoryStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_node_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryStatus.ProtoReflect.Descriptor instead.
+func (*HistoryStatus) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HistoryStatus) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *HistoryStatus) GetKeepMs() int64 {
+	if x != nil {
+		return x.KeepMs
+	}
+	return 0
+}
+
+func (x *HistoryStatus) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *HistoryStatus) GetBytesMax() int64 {
+	if x != nil {
+		return x.BytesMax
+	}
+	return 0
+}
+
 // Resources that the server's process uses, over all threads.
 type ProcessStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -328,7 +418,7 @@ type ProcessStatus struct {
 
 func (x *ProcessStatus) Reset() {
 	*x = ProcessStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[5]
+	mi := &file_caxton_v1_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -340,7 +430,7 @@ func (x *ProcessStatus) String() string {
 func (*ProcessStatus) ProtoMessage() {}
 
 func (x *ProcessStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[5]
+	mi := &file_caxton_v1_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -353,7 +443,7 @@ func (x *ProcessStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessStatus.ProtoReflect.Descriptor instead.
 func (*ProcessStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{5}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ProcessStatus) GetRssBytes() int64 {
@@ -407,7 +497,7 @@ type CgroupStatus struct {
 
 func (x *CgroupStatus) Reset() {
 	*x = CgroupStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	mi := &file_caxton_v1_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +509,7 @@ func (x *CgroupStatus) String() string {
 func (*CgroupStatus) ProtoMessage() {}
 
 func (x *CgroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[6]
+	mi := &file_caxton_v1_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +522,7 @@ func (x *CgroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CgroupStatus.ProtoReflect.Descriptor instead.
 func (*CgroupStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CgroupStatus) GetPart() string {
@@ -505,7 +595,7 @@ type CgroupPressure struct {
 
 func (x *CgroupPressure) Reset() {
 	*x = CgroupPressure{}
-	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	mi := &file_caxton_v1_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +607,7 @@ func (x *CgroupPressure) String() string {
 func (*CgroupPressure) ProtoMessage() {}
 
 func (x *CgroupPressure) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[7]
+	mi := &file_caxton_v1_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +620,7 @@ func (x *CgroupPressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CgroupPressure.ProtoReflect.Descriptor instead.
 func (*CgroupPressure) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CgroupPressure) GetResource() string {
@@ -576,7 +666,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[8]
+	mi := &file_caxton_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +678,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[8]
+	mi := &file_caxton_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +691,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartitionStatus) GetPartition() uint32 {
@@ -709,7 +799,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_caxton_v1_node_proto_msgTypes[9]
+	mi := &file_caxton_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +811,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[9]
+	mi := &file_caxton_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +824,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StorageStatus) GetEngine() string {
@@ -815,7 +905,7 @@ type GetConfigRequest struct {
 
 func (x *GetConfigRequest) Reset() {
 	*x = GetConfigRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[10]
+	mi := &file_caxton_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +917,7 @@ func (x *GetConfigRequest) String() string {
 func (*GetConfigRequest) ProtoMessage() {}
 
 func (x *GetConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[10]
+	mi := &file_caxton_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +930,7 @@ func (x *GetConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetConfigRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 type GetConfigResponse struct {
@@ -852,7 +942,7 @@ type GetConfigResponse struct {
 
 func (x *GetConfigResponse) Reset() {
 	*x = GetConfigResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[11]
+	mi := &file_caxton_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +954,7 @@ func (x *GetConfigResponse) String() string {
 func (*GetConfigResponse) ProtoMessage() {}
 
 func (x *GetConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[11]
+	mi := &file_caxton_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +967,7 @@ func (x *GetConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigResponse.ProtoReflect.Descriptor instead.
 func (*GetConfigResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetConfigResponse) GetSettings() []*Setting {
@@ -903,7 +993,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_caxton_v1_node_proto_msgTypes[12]
+	mi := &file_caxton_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1005,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[12]
+	mi := &file_caxton_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1018,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Setting) GetKey() string {
@@ -967,7 +1057,7 @@ type ReloadConfigRequest struct {
 
 func (x *ReloadConfigRequest) Reset() {
 	*x = ReloadConfigRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[13]
+	mi := &file_caxton_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1069,7 @@ func (x *ReloadConfigRequest) String() string {
 func (*ReloadConfigRequest) ProtoMessage() {}
 
 func (x *ReloadConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[13]
+	mi := &file_caxton_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1082,7 @@ func (x *ReloadConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadConfigRequest.ProtoReflect.Descriptor instead.
 func (*ReloadConfigRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 type ReloadConfigResponse struct {
@@ -1007,7 +1097,7 @@ type ReloadConfigResponse struct {
 
 func (x *ReloadConfigResponse) Reset() {
 	*x = ReloadConfigResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[14]
+	mi := &file_caxton_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1109,7 @@ func (x *ReloadConfigResponse) String() string {
 func (*ReloadConfigResponse) ProtoMessage() {}
 
 func (x *ReloadConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[14]
+	mi := &file_caxton_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1122,7 @@ func (x *ReloadConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadConfigResponse.ProtoReflect.Descriptor instead.
 func (*ReloadConfigResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReloadConfigResponse) GetApplied() []*SettingChange {
@@ -1061,7 +1151,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_caxton_v1_node_proto_msgTypes[15]
+	mi := &file_caxton_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1163,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[15]
+	mi := &file_caxton_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1176,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SettingChange) GetKey() string {
@@ -1118,7 +1208,7 @@ type GetDiagnosticsRequest struct {
 
 func (x *GetDiagnosticsRequest) Reset() {
 	*x = GetDiagnosticsRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[16]
+	mi := &file_caxton_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1220,7 @@ func (x *GetDiagnosticsRequest) String() string {
 func (*GetDiagnosticsRequest) ProtoMessage() {}
 
 func (x *GetDiagnosticsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[16]
+	mi := &file_caxton_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1233,7 @@ func (x *GetDiagnosticsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDiagnosticsRequest.ProtoReflect.Descriptor instead.
 func (*GetDiagnosticsRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 type GetDiagnosticsResponse struct {
@@ -1164,7 +1254,7 @@ type GetDiagnosticsResponse struct {
 
 func (x *GetDiagnosticsResponse) Reset() {
 	*x = GetDiagnosticsResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[17]
+	mi := &file_caxton_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1266,7 @@ func (x *GetDiagnosticsResponse) String() string {
 func (*GetDiagnosticsResponse) ProtoMessage() {}
 
 func (x *GetDiagnosticsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[17]
+	mi := &file_caxton_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1279,7 @@ func (x *GetDiagnosticsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDiagnosticsResponse.ProtoReflect.Descriptor instead.
 func (*GetDiagnosticsResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetDiagnosticsResponse) GetMetrics() string {
@@ -1249,7 +1339,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[18]
+	mi := &file_caxton_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1351,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[18]
+	mi := &file_caxton_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1364,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 type CreateBackupResponse struct {
@@ -1286,7 +1376,7 @@ type CreateBackupResponse struct {
 
 func (x *CreateBackupResponse) Reset() {
 	*x = CreateBackupResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[19]
+	mi := &file_caxton_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1388,7 @@ func (x *CreateBackupResponse) String() string {
 func (*CreateBackupResponse) ProtoMessage() {}
 
 func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[19]
+	mi := &file_caxton_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1401,7 @@ func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupResponse.ProtoReflect.Descriptor instead.
 func (*CreateBackupResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateBackupResponse) GetData() []byte {
@@ -1329,7 +1419,7 @@ type GetVersionRequest struct {
 
 func (x *GetVersionRequest) Reset() {
 	*x = GetVersionRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[20]
+	mi := &file_caxton_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1431,7 @@ func (x *GetVersionRequest) String() string {
 func (*GetVersionRequest) ProtoMessage() {}
 
 func (x *GetVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[20]
+	mi := &file_caxton_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1444,7 @@ func (x *GetVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVersionRequest.ProtoReflect.Descriptor instead.
 func (*GetVersionRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 type GetVersionResponse struct {
@@ -1373,7 +1463,7 @@ type GetVersionResponse struct {
 
 func (x *GetVersionResponse) Reset() {
 	*x = GetVersionResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[21]
+	mi := &file_caxton_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1385,7 +1475,7 @@ func (x *GetVersionResponse) String() string {
 func (*GetVersionResponse) ProtoMessage() {}
 
 func (x *GetVersionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[21]
+	mi := &file_caxton_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1398,7 +1488,7 @@ func (x *GetVersionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVersionResponse.ProtoReflect.Descriptor instead.
 func (*GetVersionResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetVersionResponse) GetVersion() string {
@@ -1441,7 +1531,7 @@ type GetAdviceRequest struct {
 
 func (x *GetAdviceRequest) Reset() {
 	*x = GetAdviceRequest{}
-	mi := &file_caxton_v1_node_proto_msgTypes[22]
+	mi := &file_caxton_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1543,7 @@ func (x *GetAdviceRequest) String() string {
 func (*GetAdviceRequest) ProtoMessage() {}
 
 func (x *GetAdviceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[22]
+	mi := &file_caxton_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1556,7 @@ func (x *GetAdviceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAdviceRequest.ProtoReflect.Descriptor instead.
 func (*GetAdviceRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetAdviceRequest) GetNamespace() string {
@@ -1495,7 +1585,7 @@ type GetAdviceResponse struct {
 
 func (x *GetAdviceResponse) Reset() {
 	*x = GetAdviceResponse{}
-	mi := &file_caxton_v1_node_proto_msgTypes[23]
+	mi := &file_caxton_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1597,7 @@ func (x *GetAdviceResponse) String() string {
 func (*GetAdviceResponse) ProtoMessage() {}
 
 func (x *GetAdviceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[23]
+	mi := &file_caxton_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1610,7 @@ func (x *GetAdviceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAdviceResponse.ProtoReflect.Descriptor instead.
 func (*GetAdviceResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetAdviceResponse) GetAgents() []*AgentAdvice {
@@ -1557,7 +1647,7 @@ type AgentAdvice struct {
 
 func (x *AgentAdvice) Reset() {
 	*x = AgentAdvice{}
-	mi := &file_caxton_v1_node_proto_msgTypes[24]
+	mi := &file_caxton_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1659,7 @@ func (x *AgentAdvice) String() string {
 func (*AgentAdvice) ProtoMessage() {}
 
 func (x *AgentAdvice) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[24]
+	mi := &file_caxton_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1672,7 @@ func (x *AgentAdvice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentAdvice.ProtoReflect.Descriptor instead.
 func (*AgentAdvice) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AgentAdvice) GetNamespace() string {
@@ -1649,7 +1739,7 @@ type ServerAdvice struct {
 
 func (x *ServerAdvice) Reset() {
 	*x = ServerAdvice{}
-	mi := &file_caxton_v1_node_proto_msgTypes[25]
+	mi := &file_caxton_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1751,7 @@ func (x *ServerAdvice) String() string {
 func (*ServerAdvice) ProtoMessage() {}
 
 func (x *ServerAdvice) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[25]
+	mi := &file_caxton_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1764,7 @@ func (x *ServerAdvice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAdvice.ProtoReflect.Descriptor instead.
 func (*ServerAdvice) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServerAdvice) GetTurns() int64 {
@@ -1718,7 +1808,7 @@ type Recommendation struct {
 
 func (x *Recommendation) Reset() {
 	*x = Recommendation{}
-	mi := &file_caxton_v1_node_proto_msgTypes[26]
+	mi := &file_caxton_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1820,7 @@ func (x *Recommendation) String() string {
 func (*Recommendation) ProtoMessage() {}
 
 func (x *Recommendation) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_node_proto_msgTypes[26]
+	mi := &file_caxton_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1833,7 @@ func (x *Recommendation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recommendation.ProtoReflect.Descriptor instead.
 func (*Recommendation) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_caxton_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recommendation) GetKey() string {
@@ -1784,7 +1874,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\v2\x15.caxton.v1.NodeStatusR\x06status\"\x12\n" +
 	"\x10ListNodesRequest\"@\n" +
 	"\x11ListNodesResponse\x12+\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x15.caxton.v1.NodeStatusR\x05nodes\"\xe6\x03\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x15.caxton.v1.NodeStatusR\x05nodes\"\xb2\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
@@ -1800,10 +1890,17 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x06limits\x18\t \x03(\v2!.caxton.v1.NodeStatus.LimitsEntryR\x06limits\x122\n" +
 	"\aprocess\x18\n" +
 	" \x01(\v2\x18.caxton.v1.ProcessStatusR\aprocess\x12\x1a\n" +
-	"\bwarnings\x18\v \x03(\tR\bwarnings\x1a9\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\x122\n" +
+	"\ahistory\x18\f \x01(\v2\x18.caxton.v1.HistoryStatusR\ahistory\x12\x16\n" +
+	"\x06paused\x18\r \x01(\bR\x06paused\x1a9\n" +
 	"\vLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\x9f\x01\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"v\n" +
+	"\rHistoryStatus\x12\x19\n" +
+	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x17\n" +
+	"\akeep_ms\x18\x02 \x01(\x03R\x06keepMs\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x1b\n" +
+	"\tbytes_max\x18\x04 \x01(\x03R\bbytesMax\"\x9f\x01\n" +
 	"\rProcessStatus\x12\x1b\n" +
 	"\trss_bytes\x18\x01 \x01(\x03R\brssBytes\x12\x1d\n" +
 	"\n" +
@@ -1946,76 +2043,78 @@ func file_caxton_v1_node_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_node_proto_rawDescData
 }
 
-var file_caxton_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_caxton_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_caxton_v1_node_proto_goTypes = []any{
 	(*GetStatusRequest)(nil),       // 0: caxton.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),      // 1: caxton.v1.GetStatusResponse
 	(*ListNodesRequest)(nil),       // 2: caxton.v1.ListNodesRequest
 	(*ListNodesResponse)(nil),      // 3: caxton.v1.ListNodesResponse
 	(*NodeStatus)(nil),             // 4: caxton.v1.NodeStatus
-	(*ProcessStatus)(nil),          // 5: caxton.v1.ProcessStatus
-	(*CgroupStatus)(nil),           // 6: caxton.v1.CgroupStatus
-	(*CgroupPressure)(nil),         // 7: caxton.v1.CgroupPressure
-	(*PartitionStatus)(nil),        // 8: caxton.v1.PartitionStatus
-	(*StorageStatus)(nil),          // 9: caxton.v1.StorageStatus
-	(*GetConfigRequest)(nil),       // 10: caxton.v1.GetConfigRequest
-	(*GetConfigResponse)(nil),      // 11: caxton.v1.GetConfigResponse
-	(*Setting)(nil),                // 12: caxton.v1.Setting
-	(*ReloadConfigRequest)(nil),    // 13: caxton.v1.ReloadConfigRequest
-	(*ReloadConfigResponse)(nil),   // 14: caxton.v1.ReloadConfigResponse
-	(*SettingChange)(nil),          // 15: caxton.v1.SettingChange
-	(*GetDiagnosticsRequest)(nil),  // 16: caxton.v1.GetDiagnosticsRequest
-	(*GetDiagnosticsResponse)(nil), // 17: caxton.v1.GetDiagnosticsResponse
-	(*CreateBackupRequest)(nil),    // 18: caxton.v1.CreateBackupRequest
-	(*CreateBackupResponse)(nil),   // 19: caxton.v1.CreateBackupResponse
-	(*GetVersionRequest)(nil),      // 20: caxton.v1.GetVersionRequest
-	(*GetVersionResponse)(nil),     // 21: caxton.v1.GetVersionResponse
-	(*GetAdviceRequest)(nil),       // 22: caxton.v1.GetAdviceRequest
-	(*GetAdviceResponse)(nil),      // 23: caxton.v1.GetAdviceResponse
-	(*AgentAdvice)(nil),            // 24: caxton.v1.AgentAdvice
-	(*ServerAdvice)(nil),           // 25: caxton.v1.ServerAdvice
-	(*Recommendation)(nil),         // 26: caxton.v1.Recommendation
-	nil,                            // 27: caxton.v1.NodeStatus.LimitsEntry
-	nil,                            // 28: caxton.v1.GetDiagnosticsResponse.RuntimeEntry
+	(*HistoryStatus)(nil),          // 5: caxton.v1.HistoryStatus
+	(*ProcessStatus)(nil),          // 6: caxton.v1.ProcessStatus
+	(*CgroupStatus)(nil),           // 7: caxton.v1.CgroupStatus
+	(*CgroupPressure)(nil),         // 8: caxton.v1.CgroupPressure
+	(*PartitionStatus)(nil),        // 9: caxton.v1.PartitionStatus
+	(*StorageStatus)(nil),          // 10: caxton.v1.StorageStatus
+	(*GetConfigRequest)(nil),       // 11: caxton.v1.GetConfigRequest
+	(*GetConfigResponse)(nil),      // 12: caxton.v1.GetConfigResponse
+	(*Setting)(nil),                // 13: caxton.v1.Setting
+	(*ReloadConfigRequest)(nil),    // 14: caxton.v1.ReloadConfigRequest
+	(*ReloadConfigResponse)(nil),   // 15: caxton.v1.ReloadConfigResponse
+	(*SettingChange)(nil),          // 16: caxton.v1.SettingChange
+	(*GetDiagnosticsRequest)(nil),  // 17: caxton.v1.GetDiagnosticsRequest
+	(*GetDiagnosticsResponse)(nil), // 18: caxton.v1.GetDiagnosticsResponse
+	(*CreateBackupRequest)(nil),    // 19: caxton.v1.CreateBackupRequest
+	(*CreateBackupResponse)(nil),   // 20: caxton.v1.CreateBackupResponse
+	(*GetVersionRequest)(nil),      // 21: caxton.v1.GetVersionRequest
+	(*GetVersionResponse)(nil),     // 22: caxton.v1.GetVersionResponse
+	(*GetAdviceRequest)(nil),       // 23: caxton.v1.GetAdviceRequest
+	(*GetAdviceResponse)(nil),      // 24: caxton.v1.GetAdviceResponse
+	(*AgentAdvice)(nil),            // 25: caxton.v1.AgentAdvice
+	(*ServerAdvice)(nil),           // 26: caxton.v1.ServerAdvice
+	(*Recommendation)(nil),         // 27: caxton.v1.Recommendation
+	nil,                            // 28: caxton.v1.NodeStatus.LimitsEntry
+	nil,                            // 29: caxton.v1.GetDiagnosticsResponse.RuntimeEntry
 }
 var file_caxton_v1_node_proto_depIdxs = []int32{
 	4,  // 0: caxton.v1.GetStatusResponse.status:type_name -> caxton.v1.NodeStatus
 	4,  // 1: caxton.v1.ListNodesResponse.nodes:type_name -> caxton.v1.NodeStatus
-	8,  // 2: caxton.v1.NodeStatus.partitions:type_name -> caxton.v1.PartitionStatus
-	9,  // 3: caxton.v1.NodeStatus.storage:type_name -> caxton.v1.StorageStatus
-	27, // 4: caxton.v1.NodeStatus.limits:type_name -> caxton.v1.NodeStatus.LimitsEntry
-	5,  // 5: caxton.v1.NodeStatus.process:type_name -> caxton.v1.ProcessStatus
-	6,  // 6: caxton.v1.ProcessStatus.cgroups:type_name -> caxton.v1.CgroupStatus
-	7,  // 7: caxton.v1.CgroupStatus.pressure:type_name -> caxton.v1.CgroupPressure
-	12, // 8: caxton.v1.GetConfigResponse.settings:type_name -> caxton.v1.Setting
-	15, // 9: caxton.v1.ReloadConfigResponse.applied:type_name -> caxton.v1.SettingChange
-	15, // 10: caxton.v1.ReloadConfigResponse.needs_restart:type_name -> caxton.v1.SettingChange
-	28, // 11: caxton.v1.GetDiagnosticsResponse.runtime:type_name -> caxton.v1.GetDiagnosticsResponse.RuntimeEntry
-	24, // 12: caxton.v1.GetAdviceResponse.agents:type_name -> caxton.v1.AgentAdvice
-	25, // 13: caxton.v1.GetAdviceResponse.server:type_name -> caxton.v1.ServerAdvice
-	26, // 14: caxton.v1.AgentAdvice.recommendations:type_name -> caxton.v1.Recommendation
-	26, // 15: caxton.v1.ServerAdvice.recommendations:type_name -> caxton.v1.Recommendation
-	0,  // 16: caxton.v1.NodeService.GetStatus:input_type -> caxton.v1.GetStatusRequest
-	2,  // 17: caxton.v1.NodeService.ListNodes:input_type -> caxton.v1.ListNodesRequest
-	10, // 18: caxton.v1.NodeService.GetConfig:input_type -> caxton.v1.GetConfigRequest
-	13, // 19: caxton.v1.NodeService.ReloadConfig:input_type -> caxton.v1.ReloadConfigRequest
-	16, // 20: caxton.v1.NodeService.GetDiagnostics:input_type -> caxton.v1.GetDiagnosticsRequest
-	18, // 21: caxton.v1.NodeService.CreateBackup:input_type -> caxton.v1.CreateBackupRequest
-	22, // 22: caxton.v1.NodeService.GetAdvice:input_type -> caxton.v1.GetAdviceRequest
-	20, // 23: caxton.v1.NodeService.GetVersion:input_type -> caxton.v1.GetVersionRequest
-	1,  // 24: caxton.v1.NodeService.GetStatus:output_type -> caxton.v1.GetStatusResponse
-	3,  // 25: caxton.v1.NodeService.ListNodes:output_type -> caxton.v1.ListNodesResponse
-	11, // 26: caxton.v1.NodeService.GetConfig:output_type -> caxton.v1.GetConfigResponse
-	14, // 27: caxton.v1.NodeService.ReloadConfig:output_type -> caxton.v1.ReloadConfigResponse
-	17, // 28: caxton.v1.NodeService.GetDiagnostics:output_type -> caxton.v1.GetDiagnosticsResponse
-	19, // 29: caxton.v1.NodeService.CreateBackup:output_type -> caxton.v1.CreateBackupResponse
-	23, // 30: caxton.v1.NodeService.GetAdvice:output_type -> caxton.v1.GetAdviceResponse
-	21, // 31: caxton.v1.NodeService.GetVersion:output_type -> caxton.v1.GetVersionResponse
-	24, // [24:32] is the sub-list for method output_type
-	16, // [16:24] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	9,  // 2: caxton.v1.NodeStatus.partitions:type_name -> caxton.v1.PartitionStatus
+	10, // 3: caxton.v1.NodeStatus.storage:type_name -> caxton.v1.StorageStatus
+	28, // 4: caxton.v1.NodeStatus.limits:type_name -> caxton.v1.NodeStatus.LimitsEntry
+	6,  // 5: caxton.v1.NodeStatus.process:type_name -> caxton.v1.ProcessStatus
+	5,  // 6: caxton.v1.NodeStatus.history:type_name -> caxton.v1.HistoryStatus
+	7,  // 7: caxton.v1.ProcessStatus.cgroups:type_name -> caxton.v1.CgroupStatus
+	8,  // 8: caxton.v1.CgroupStatus.pressure:type_name -> caxton.v1.CgroupPressure
+	13, // 9: caxton.v1.GetConfigResponse.settings:type_name -> caxton.v1.Setting
+	16, // 10: caxton.v1.ReloadConfigResponse.applied:type_name -> caxton.v1.SettingChange
+	16, // 11: caxton.v1.ReloadConfigResponse.needs_restart:type_name -> caxton.v1.SettingChange
+	29, // 12: caxton.v1.GetDiagnosticsResponse.runtime:type_name -> caxton.v1.GetDiagnosticsResponse.RuntimeEntry
+	25, // 13: caxton.v1.GetAdviceResponse.agents:type_name -> caxton.v1.AgentAdvice
+	26, // 14: caxton.v1.GetAdviceResponse.server:type_name -> caxton.v1.ServerAdvice
+	27, // 15: caxton.v1.AgentAdvice.recommendations:type_name -> caxton.v1.Recommendation
+	27, // 16: caxton.v1.ServerAdvice.recommendations:type_name -> caxton.v1.Recommendation
+	0,  // 17: caxton.v1.NodeService.GetStatus:input_type -> caxton.v1.GetStatusRequest
+	2,  // 18: caxton.v1.NodeService.ListNodes:input_type -> caxton.v1.ListNodesRequest
+	11, // 19: caxton.v1.NodeService.GetConfig:input_type -> caxton.v1.GetConfigRequest
+	14, // 20: caxton.v1.NodeService.ReloadConfig:input_type -> caxton.v1.ReloadConfigRequest
+	17, // 21: caxton.v1.NodeService.GetDiagnostics:input_type -> caxton.v1.GetDiagnosticsRequest
+	19, // 22: caxton.v1.NodeService.CreateBackup:input_type -> caxton.v1.CreateBackupRequest
+	23, // 23: caxton.v1.NodeService.GetAdvice:input_type -> caxton.v1.GetAdviceRequest
+	21, // 24: caxton.v1.NodeService.GetVersion:input_type -> caxton.v1.GetVersionRequest
+	1,  // 25: caxton.v1.NodeService.GetStatus:output_type -> caxton.v1.GetStatusResponse
+	3,  // 26: caxton.v1.NodeService.ListNodes:output_type -> caxton.v1.ListNodesResponse
+	12, // 27: caxton.v1.NodeService.GetConfig:output_type -> caxton.v1.GetConfigResponse
+	15, // 28: caxton.v1.NodeService.ReloadConfig:output_type -> caxton.v1.ReloadConfigResponse
+	18, // 29: caxton.v1.NodeService.GetDiagnostics:output_type -> caxton.v1.GetDiagnosticsResponse
+	20, // 30: caxton.v1.NodeService.CreateBackup:output_type -> caxton.v1.CreateBackupResponse
+	24, // 31: caxton.v1.NodeService.GetAdvice:output_type -> caxton.v1.GetAdviceResponse
+	22, // 32: caxton.v1.NodeService.GetVersion:output_type -> caxton.v1.GetVersionResponse
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_node_proto_init() }
@@ -2029,7 +2128,7 @@ func file_caxton_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_node_proto_rawDesc), len(file_caxton_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

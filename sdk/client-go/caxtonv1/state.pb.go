@@ -377,6 +377,8 @@ type ListStateChangesResponse struct {
 	Changes []*StateChange         `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	// Empty at the end.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Time from which the log has the changes. 0 if it has all.
+	ReachMs       int64 `protobuf:"varint,3,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,6 +425,13 @@ func (x *ListStateChangesResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ListStateChangesResponse) GetReachMs() int64 {
+	if x != nil {
+		return x.ReachMs
+	}
+	return 0
 }
 
 type StateChange struct {
@@ -557,10 +566,11 @@ const file_caxton_v1_state_proto_rawDesc = "" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"t\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\"\x8f\x01\n" +
 	"\x18ListStateChangesResponse\x120\n" +
 	"\achanges\x18\x01 \x03(\v2\x16.caxton.v1.StateChangeR\achanges\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd5\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x19\n" +
+	"\breach_ms\x18\x03 \x01(\x03R\areachMs\"\xd5\x01\n" +
 	"\vStateChange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +

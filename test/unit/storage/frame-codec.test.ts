@@ -201,7 +201,7 @@ function decode(frame: Buffer): unknown[] {
     turnFailed: (...fields) => seen.push(["turnFailed", ...fields]),
     deadLetter: (failure) => seen.push(["deadLetter", failure]),
     crashMarker: (...fields) => seen.push(["intent", ...fields]),
-    control: (...fields) => seen.push(["control", ...fields]),
+    control: (json) => seen.push(["control", json]),
     systemSend: (sendNo, bytes, offset, length) =>
       seen.push(["systemSend", sendNo, slice(bytes, offset, length)]),
     moved: (seq, bytes, offset, length) => seen.push(["moved", seq, slice(bytes, offset, length)]),

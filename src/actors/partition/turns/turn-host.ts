@@ -9,7 +9,6 @@ import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
 
 /** The control entries that this folder writes (see ../control.ts). All of them need cluster version 3. */
 export type TurnControl =

@@ -45,6 +45,8 @@ function besides(path: string): Record<string, string> {
   if (path === "api.tls.cert") return { CAXTON_API_TLS_KEY: "key.pem" };
   if (path === "api.tls.clientCa") return { CAXTON_API_TLS_CERT: "a", CAXTON_API_TLS_KEY: "b" };
   if (path === "api.tls.key") return { CAXTON_API_TLS_CERT: "cert.pem" };
+  if (path === "backup.s3.accessKeyId") return { CAXTON_BACKUP_S3_SECRET_ACCESS_KEY_FILE: "a" };
+  if (path === "backup.s3.secretAccessKeyFile") return { CAXTON_BACKUP_S3_ACCESS_KEY_ID: "a" };
   if (path === "rates.redis.caFile") return { CAXTON_RATES_REDIS_URL: "rediss://localhost" };
   const engine = { CAXTON_STORAGE_ENGINE: "jetstream" };
   const peers = { ...engine, CAXTON_CLUSTER_PEERS: "a,b,c" };
@@ -74,9 +76,7 @@ function textFor(path: string): string {
   if (path === "rates.redis.url") return "redis://localhost";
   if (path === "egress.allowedAddresses") return "127.0.0.1";
   if (path === "egress.vaultUrl") return "http://localhost/v1/secret/data/caxton";
-  return /^tracing\.endpoint$|^egress\.proxy$|Origins$/.test(path)
-    ? "http://localhost"
-    : "localhost";
+  return /\.endpoint$|^egress\.proxy$|Origins$/.test(path) ? "http://localhost" : "localhost";
 }
 
 describe("values", () => {

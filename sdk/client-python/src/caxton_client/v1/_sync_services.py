@@ -6,15 +6,20 @@ from . import access_pb2
 from . import actor_pb2
 from . import agent_pb2
 from . import audit_pb2
+from . import backup_pb2
 from . import cluster_pb2
 from . import dead_letter_pb2
 from . import error_pb2
 from . import flag_pb2
+from . import history_pb2
+from . import http_message_pb2
 from . import login_pb2
 from . import message_pb2
 from . import namespace_pb2
 from . import node_pb2
+from . import past_point_pb2
 from . import quota_pb2
+from . import rehearsal_pb2
 from . import release_pb2
 from . import schedule_pb2
 from . import secret_pb2
@@ -40,7 +45,10 @@ class ActorService:
         self.list_actors = Method(connection, "/caxton.v1.ActorService/ListActors", actor_pb2.ListActorsRequest, actor_pb2.ListActorsResponse)
         self.get_actor = Method(connection, "/caxton.v1.ActorService/GetActor", actor_pb2.GetActorRequest, actor_pb2.GetActorResponse)
         self.release_actor = Method(connection, "/caxton.v1.ActorService/ReleaseActor", actor_pb2.ReleaseActorRequest, actor_pb2.ReleaseActorResponse)
+        self.delete_actor = Method(connection, "/caxton.v1.ActorService/DeleteActor", actor_pb2.DeleteActorRequest, actor_pb2.DeleteActorResponse)
         self.reset_actor = Method(connection, "/caxton.v1.ActorService/ResetActor", actor_pb2.ResetActorRequest, actor_pb2.ResetActorResponse)
+        self.revert_actor = Method(connection, "/caxton.v1.ActorService/RevertActor", actor_pb2.RevertActorRequest, actor_pb2.RevertActorResponse)
+        self.fork_actor = Method(connection, "/caxton.v1.ActorService/ForkActor", actor_pb2.ForkActorRequest, actor_pb2.ForkActorResponse)
 
 
 class ReleaseService:
@@ -74,6 +82,13 @@ class AuditService:
         self.verify_audit = Method(connection, "/caxton.v1.AuditService/VerifyAudit", audit_pb2.VerifyAuditRequest, audit_pb2.VerifyAuditResponse)
 
 
+class BackupService:
+    def __init__(self, connection: Connection) -> None:
+        self.get_backup_status = Method(connection, "/caxton.v1.BackupService/GetBackupStatus", backup_pb2.GetBackupStatusRequest, backup_pb2.GetBackupStatusResponse)
+        self.get_pause = Method(connection, "/caxton.v1.BackupService/GetPause", backup_pb2.GetPauseRequest, backup_pb2.GetPauseResponse)
+        self.resume_server = Method(connection, "/caxton.v1.BackupService/ResumeServer", backup_pb2.ResumeServerRequest, backup_pb2.ResumeServerResponse)
+
+
 class ClusterService:
     def __init__(self, connection: Connection) -> None:
         self.get_cluster = Method(connection, "/caxton.v1.ClusterService/GetCluster", cluster_pb2.GetClusterRequest, cluster_pb2.GetClusterResponse)
@@ -104,6 +119,17 @@ class FlagService:
         self.set_flag = Method(connection, "/caxton.v1.FlagService/SetFlag", flag_pb2.SetFlagRequest, flag_pb2.SetFlagResponse)
         self.remove_flag = Method(connection, "/caxton.v1.FlagService/RemoveFlag", flag_pb2.RemoveFlagRequest, flag_pb2.RemoveFlagResponse)
         self.get_flag_report = Method(connection, "/caxton.v1.FlagService/GetFlagReport", flag_pb2.GetFlagReportRequest, flag_pb2.GetFlagReportResponse)
+
+
+class HistoryService:
+    def __init__(self, connection: Connection) -> None:
+        self.stream_actor_history = StreamMethod(connection, "/caxton.v1.HistoryService/StreamActorHistory", history_pb2.StreamActorHistoryRequest, history_pb2.StreamActorHistoryResponse)
+        self.get_past_actor = Method(connection, "/caxton.v1.HistoryService/GetPastActor", history_pb2.GetPastActorRequest, history_pb2.GetPastActorResponse)
+        self.evaluate_actor = Method(connection, "/caxton.v1.HistoryService/EvaluateActor", history_pb2.EvaluateActorRequest, history_pb2.EvaluateActorResponse)
+        self.replay_actor = StreamMethod(connection, "/caxton.v1.HistoryService/ReplayActor", history_pb2.ReplayActorRequest, history_pb2.ReplayActorResponse)
+        self.find_actors = StreamMethod(connection, "/caxton.v1.HistoryService/FindActors", history_pb2.FindActorsRequest, history_pb2.FindActorsResponse)
+        self.rehearse_agent = StreamMethod(connection, "/caxton.v1.HistoryService/RehearseAgent", history_pb2.RehearseAgentRequest, history_pb2.RehearseAgentResponse)
+        self.export_actor = StreamMethod(connection, "/caxton.v1.HistoryService/ExportActor", history_pb2.ExportActorRequest, history_pb2.ExportActorResponse)
 
 
 class LoginService:
@@ -173,10 +199,12 @@ class Services:
         self.releases = ReleaseService(connection)
         self.agents = AgentService(connection)
         self.audits = AuditService(connection)
+        self.backups = BackupService(connection)
         self.cluster = ClusterService(connection)
         self.messages = MessageService(connection)
         self.dead_letters = DeadLetterService(connection)
         self.flags = FlagService(connection)
+        self.historys = HistoryService(connection)
         self.logins = LoginService(connection)
         self.namespaces = NamespaceService(connection)
         self.node = NodeService(connection)

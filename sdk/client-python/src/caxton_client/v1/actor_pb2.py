@@ -12,9 +12,10 @@ from google.protobuf.internal import builder as _builder
 _sym_db = _symbol_database.Default()
 
 
+from caxton_client.v1 import past_point_pb2 as caxton__client_dot_v1_dot_past__point__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/actor.proto\x12\tcaxton.v1\"\xe5\x02\n\x05\x41\x63tor\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x11\n\tpartition\x18\x02 \x01(\r\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.caxton.v1.ActorStatus\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\r\n\x05turns\x18\x05 \x01(\x03\x12\x18\n\x10mailbox_messages\x18\x06 \x01(\x03\x12\x12\n\nstate_keys\x18\x07 \x01(\x03\x12\x13\n\x0bstate_bytes\x18\x08 \x01(\x03\x12\x0e\n\x06timers\x18\t \x01(\x03\x12\x10\n\x08\x61ttempts\x18\n \x01(\r\x12\x10\n\x08restarts\x18\x0b \x01(\r\x12\x14\n\x0cmemory_bytes\x18\x0c \x01(\x03\x12\r\n\x05\x66rame\x18\r \x01(\x03\x12\x0f\n\x07version\x18\x0e \x01(\t\x12\x0e\n\x06pinned\x18\x0f \x01(\x08\x12\x17\n\x0fupgrade_failure\x18\x10 \x01(\t\x12\x1b\n\x13restorable_until_ms\x18\x11 \x01(\x03\"\x84\x01\n\x11ListActorsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05\x61gent\x18\x02 \x01(\t\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.caxton.v1.ActorStatus\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"O\n\x12ListActorsResponse\x12 \n\x06\x61\x63tors\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Actor\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\"\n\x0fGetActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"3\n\x10GetActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\"&\n\x13ReleaseActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"7\n\x14ReleaseActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\"$\n\x11ResetActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"5\n\x12ResetActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor*\xe5\x01\n\x0b\x41\x63torStatus\x12\x1c\n\x18\x41\x43TOR_STATUS_UNSPECIFIED\x10\x00\x12\x15\n\x11\x41\x43TOR_STATUS_IDLE\x10\x01\x12\x16\n\x12\x41\x43TOR_STATUS_READY\x10\x02\x12\x15\n\x11\x41\x43TOR_STATUS_OPEN\x10\x03\x12\x18\n\x14\x41\x43TOR_STATUS_BACKOFF\x10\x04\x12\x1c\n\x18\x41\x43TOR_STATUS_QUARANTINED\x10\x05\x12\x19\n\x11\x41\x43TOR_STATUS_HELD\x10\x05\x1a\x02\x08\x01\x12\x1b\n\x17\x41\x43TOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01\x32\xc2\x02\n\x0c\x41\x63torService\x12K\n\nListActors\x12\x1c.caxton.v1.ListActorsRequest\x1a\x1d.caxton.v1.ListActorsResponse\"\x00\x12\x45\n\x08GetActor\x12\x1a.caxton.v1.GetActorRequest\x1a\x1b.caxton.v1.GetActorResponse\"\x00\x12Q\n\x0cReleaseActor\x12\x1e.caxton.v1.ReleaseActorRequest\x1a\x1f.caxton.v1.ReleaseActorResponse\"\x00\x12K\n\nResetActor\x12\x1c.caxton.v1.ResetActorRequest\x1a\x1d.caxton.v1.ResetActorResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/actor.proto\x12\tcaxton.v1\x1a!caxton_client/v1/past_point.proto\"\xe5\x02\n\x05\x41\x63tor\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x11\n\tpartition\x18\x02 \x01(\r\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.caxton.v1.ActorStatus\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\r\n\x05turns\x18\x05 \x01(\x03\x12\x18\n\x10mailbox_messages\x18\x06 \x01(\x03\x12\x12\n\nstate_keys\x18\x07 \x01(\x03\x12\x13\n\x0bstate_bytes\x18\x08 \x01(\x03\x12\x0e\n\x06timers\x18\t \x01(\x03\x12\x10\n\x08\x61ttempts\x18\n \x01(\r\x12\x10\n\x08restarts\x18\x0b \x01(\r\x12\x14\n\x0cmemory_bytes\x18\x0c \x01(\x03\x12\r\n\x05\x66rame\x18\r \x01(\x03\x12\x0f\n\x07version\x18\x0e \x01(\t\x12\x0e\n\x06pinned\x18\x0f \x01(\x08\x12\x17\n\x0fupgrade_failure\x18\x10 \x01(\t\x12\x1b\n\x13restorable_until_ms\x18\x11 \x01(\x03\"\x84\x01\n\x11ListActorsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05\x61gent\x18\x02 \x01(\t\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.caxton.v1.ActorStatus\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"O\n\x12ListActorsResponse\x12 \n\x06\x61\x63tors\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Actor\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\"\n\x0fGetActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"3\n\x10GetActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\"&\n\x13ReleaseActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"7\n\x14ReleaseActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\"%\n\x12\x44\x65leteActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"Z\n\x13\x44\x65leteActorResponse\x12\x0f\n\x07\x65xisted\x18\x01 \x01(\x08\x12\x14\n\x0c\x65rased_by_ms\x18\x02 \x01(\x03\x12\x1c\n\x14\x61rchive_erased_by_ms\x18\x03 \x01(\x03\"$\n\x11ResetActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"5\n\x12ResetActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\"z\n\x12RevertActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12 \n\x02to\x18\x02 \x01(\x0b\x32\x14.caxton.v1.PastPoint\x12\x0f\n\x07\x64ry_run\x18\x03 \x01(\x08\x12\x14\n\x07if_turn\x18\x04 \x01(\x03H\x00\x88\x01\x01\x42\n\n\x08_if_turn\"\xb2\x02\n\x13RevertActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12&\n\x06\x63opied\x18\x02 \x01(\x0b\x32\x16.caxton.v1.CopiedState\x12\x11\n\tduplicate\x18\x03 \x01(\x08\x12\x13\n\x0bnewest_turn\x18\x04 \x01(\x03\x12\x11\n\tundo_turn\x18\x05 \x01(\x03\x12\r\n\x05sends\x18\x06 \x01(\x03\x12\x0e\n\x06\x65vents\x18\x07 \x01(\x03\x12\x12\n\nhttp_calls\x18\x08 \x01(\x03\x12\x0f\n\x07replies\x18\t \x01(\x03\x12)\n\x07\x65\x66\x66\x65\x63ts\x18\n \x03(\x0b\x32\x18.caxton.v1.LastingEffect\x12\x15\n\ropen_handlers\x18\x0b \x01(\x03\x12\x11\n\topen_asks\x18\x0c \x01(\x03\"}\n\x0b\x43opiedState\x12\x0c\n\x04turn\x18\x01 \x01(\x03\x12\r\n\x05\x61t_ms\x18\x02 \x01(\x03\x12\x15\n\rupgraded_from\x18\x03 \x01(\t\x12\x12\n\nstate_keys\x18\x04 \x01(\x03\x12\x0e\n\x06timers\x18\x05 \x01(\x03\x12\x16\n\x0eoverdue_timers\x18\x06 \x01(\x03\"|\n\rLastingEffect\x12*\n\x04kind\x18\x01 \x01(\x0e\x32\x1c.caxton.v1.LastingEffectKind\x12\x0c\n\x04turn\x18\x02 \x01(\x03\x12\r\n\x05\x61t_ms\x18\x03 \x01(\x03\x12\x0e\n\x06target\x18\x04 \x01(\t\x12\x12\n\nmessage_id\x18\x05 \x01(\t\"c\n\x10\x46orkActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0b\n\x03key\x18\x02 \x01(\t\x12 \n\x02\x61t\x18\x03 \x01(\x0b\x32\x14.caxton.v1.PastPoint\x12\x0f\n\x07release\x18\x04 \x01(\x08\"o\n\x11\x46orkActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12&\n\x06\x63opied\x18\x02 \x01(\x0b\x32\x16.caxton.v1.CopiedState\x12\x11\n\tduplicate\x18\x03 \x01(\x08*\xe5\x01\n\x0b\x41\x63torStatus\x12\x1c\n\x18\x41\x43TOR_STATUS_UNSPECIFIED\x10\x00\x12\x15\n\x11\x41\x43TOR_STATUS_IDLE\x10\x01\x12\x16\n\x12\x41\x43TOR_STATUS_READY\x10\x02\x12\x15\n\x11\x41\x43TOR_STATUS_OPEN\x10\x03\x12\x18\n\x14\x41\x43TOR_STATUS_BACKOFF\x10\x04\x12\x1c\n\x18\x41\x43TOR_STATUS_QUARANTINED\x10\x05\x12\x19\n\x11\x41\x43TOR_STATUS_HELD\x10\x05\x1a\x02\x08\x01\x12\x1b\n\x17\x41\x43TOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*\x93\x01\n\x11LastingEffectKind\x12#\n\x1fLASTING_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LASTING_EFFECT_KIND_SEND\x10\x01\x12\x1d\n\x19LASTING_EFFECT_KIND_EVENT\x10\x02\x12\x1c\n\x18LASTING_EFFECT_KIND_HTTP\x10\x03\x32\xac\x04\n\x0c\x41\x63torService\x12K\n\nListActors\x12\x1c.caxton.v1.ListActorsRequest\x1a\x1d.caxton.v1.ListActorsResponse\"\x00\x12\x45\n\x08GetActor\x12\x1a.caxton.v1.GetActorRequest\x1a\x1b.caxton.v1.GetActorResponse\"\x00\x12Q\n\x0cReleaseActor\x12\x1e.caxton.v1.ReleaseActorRequest\x1a\x1f.caxton.v1.ReleaseActorResponse\"\x00\x12N\n\x0b\x44\x65leteActor\x12\x1d.caxton.v1.DeleteActorRequest\x1a\x1e.caxton.v1.DeleteActorResponse\"\x00\x12K\n\nResetActor\x12\x1c.caxton.v1.ResetActorRequest\x1a\x1d.caxton.v1.ResetActorResponse\"\x00\x12N\n\x0bRevertActor\x12\x1d.caxton.v1.RevertActorRequest\x1a\x1e.caxton.v1.RevertActorResponse\"\x00\x12H\n\tForkActor\x12\x1b.caxton.v1.ForkActorRequest\x1a\x1c.caxton.v1.ForkActorResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -25,26 +26,44 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_ACTORSTATUS']._serialized_options = b'\020\001'
   _globals['_ACTORSTATUS'].values_by_name["ACTOR_STATUS_HELD"]._options = None
   _globals['_ACTORSTATUS'].values_by_name["ACTOR_STATUS_HELD"]._serialized_options = b'\010\001'
-  _globals['_ACTORSTATUS']._serialized_start=899
-  _globals['_ACTORSTATUS']._serialized_end=1128
-  _globals['_ACTOR']._serialized_start=44
-  _globals['_ACTOR']._serialized_end=401
-  _globals['_LISTACTORSREQUEST']._serialized_start=404
-  _globals['_LISTACTORSREQUEST']._serialized_end=536
-  _globals['_LISTACTORSRESPONSE']._serialized_start=538
-  _globals['_LISTACTORSRESPONSE']._serialized_end=617
-  _globals['_GETACTORREQUEST']._serialized_start=619
-  _globals['_GETACTORREQUEST']._serialized_end=653
-  _globals['_GETACTORRESPONSE']._serialized_start=655
-  _globals['_GETACTORRESPONSE']._serialized_end=706
-  _globals['_RELEASEACTORREQUEST']._serialized_start=708
-  _globals['_RELEASEACTORREQUEST']._serialized_end=746
-  _globals['_RELEASEACTORRESPONSE']._serialized_start=748
-  _globals['_RELEASEACTORRESPONSE']._serialized_end=803
-  _globals['_RESETACTORREQUEST']._serialized_start=805
-  _globals['_RESETACTORREQUEST']._serialized_end=841
-  _globals['_RESETACTORRESPONSE']._serialized_start=843
-  _globals['_RESETACTORRESPONSE']._serialized_end=896
-  _globals['_ACTORSERVICE']._serialized_start=1131
-  _globals['_ACTORSERVICE']._serialized_end=1453
+  _globals['_ACTORSTATUS']._serialized_start=1965
+  _globals['_ACTORSTATUS']._serialized_end=2194
+  _globals['_LASTINGEFFECTKIND']._serialized_start=2197
+  _globals['_LASTINGEFFECTKIND']._serialized_end=2344
+  _globals['_ACTOR']._serialized_start=79
+  _globals['_ACTOR']._serialized_end=436
+  _globals['_LISTACTORSREQUEST']._serialized_start=439
+  _globals['_LISTACTORSREQUEST']._serialized_end=571
+  _globals['_LISTACTORSRESPONSE']._serialized_start=573
+  _globals['_LISTACTORSRESPONSE']._serialized_end=652
+  _globals['_GETACTORREQUEST']._serialized_start=654
+  _globals['_GETACTORREQUEST']._serialized_end=688
+  _globals['_GETACTORRESPONSE']._serialized_start=690
+  _globals['_GETACTORRESPONSE']._serialized_end=741
+  _globals['_RELEASEACTORREQUEST']._serialized_start=743
+  _globals['_RELEASEACTORREQUEST']._serialized_end=781
+  _globals['_RELEASEACTORRESPONSE']._serialized_start=783
+  _globals['_RELEASEACTORRESPONSE']._serialized_end=838
+  _globals['_DELETEACTORREQUEST']._serialized_start=840
+  _globals['_DELETEACTORREQUEST']._serialized_end=877
+  _globals['_DELETEACTORRESPONSE']._serialized_start=879
+  _globals['_DELETEACTORRESPONSE']._serialized_end=969
+  _globals['_RESETACTORREQUEST']._serialized_start=971
+  _globals['_RESETACTORREQUEST']._serialized_end=1007
+  _globals['_RESETACTORRESPONSE']._serialized_start=1009
+  _globals['_RESETACTORRESPONSE']._serialized_end=1062
+  _globals['_REVERTACTORREQUEST']._serialized_start=1064
+  _globals['_REVERTACTORREQUEST']._serialized_end=1186
+  _globals['_REVERTACTORRESPONSE']._serialized_start=1189
+  _globals['_REVERTACTORRESPONSE']._serialized_end=1495
+  _globals['_COPIEDSTATE']._serialized_start=1497
+  _globals['_COPIEDSTATE']._serialized_end=1622
+  _globals['_LASTINGEFFECT']._serialized_start=1624
+  _globals['_LASTINGEFFECT']._serialized_end=1748
+  _globals['_FORKACTORREQUEST']._serialized_start=1750
+  _globals['_FORKACTORREQUEST']._serialized_end=1849
+  _globals['_FORKACTORRESPONSE']._serialized_start=1851
+  _globals['_FORKACTORRESPONSE']._serialized_end=1962
+  _globals['_ACTORSERVICE']._serialized_start=2347
+  _globals['_ACTORSERVICE']._serialized_end=2903
 # @@protoc_insertion_point(module_scope)

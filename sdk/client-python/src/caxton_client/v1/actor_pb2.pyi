@@ -1,3 +1,4 @@
+from caxton_client.v1 import past_point_pb2 as _past_point_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -16,6 +17,13 @@ class ActorStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ACTOR_STATUS_QUARANTINED: _ClassVar[ActorStatus]
     ACTOR_STATUS_HELD: _ClassVar[ActorStatus]
     ACTOR_STATUS_RECOVERING: _ClassVar[ActorStatus]
+
+class LastingEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    LASTING_EFFECT_KIND_UNSPECIFIED: _ClassVar[LastingEffectKind]
+    LASTING_EFFECT_KIND_SEND: _ClassVar[LastingEffectKind]
+    LASTING_EFFECT_KIND_EVENT: _ClassVar[LastingEffectKind]
+    LASTING_EFFECT_KIND_HTTP: _ClassVar[LastingEffectKind]
 ACTOR_STATUS_UNSPECIFIED: ActorStatus
 ACTOR_STATUS_IDLE: ActorStatus
 ACTOR_STATUS_READY: ActorStatus
@@ -24,6 +32,10 @@ ACTOR_STATUS_BACKOFF: ActorStatus
 ACTOR_STATUS_QUARANTINED: ActorStatus
 ACTOR_STATUS_HELD: ActorStatus
 ACTOR_STATUS_RECOVERING: ActorStatus
+LASTING_EFFECT_KIND_UNSPECIFIED: LastingEffectKind
+LASTING_EFFECT_KIND_SEND: LastingEffectKind
+LASTING_EFFECT_KIND_EVENT: LastingEffectKind
+LASTING_EFFECT_KIND_HTTP: LastingEffectKind
 
 class Actor(_message.Message):
     __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms")
@@ -109,6 +121,22 @@ class ReleaseActorResponse(_message.Message):
     actor: Actor
     def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ...) -> None: ...
 
+class DeleteActorRequest(_message.Message):
+    __slots__ = ("address",)
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    def __init__(self, address: _Optional[str] = ...) -> None: ...
+
+class DeleteActorResponse(_message.Message):
+    __slots__ = ("existed", "erased_by_ms", "archive_erased_by_ms")
+    EXISTED_FIELD_NUMBER: _ClassVar[int]
+    ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    existed: bool
+    erased_by_ms: int
+    archive_erased_by_ms: int
+    def __init__(self, existed: bool = ..., erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
+
 class ResetActorRequest(_message.Message):
     __slots__ = ("address",)
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
@@ -120,3 +148,95 @@ class ResetActorResponse(_message.Message):
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     actor: Actor
     def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ...) -> None: ...
+
+class RevertActorRequest(_message.Message):
+    __slots__ = ("address", "to", "dry_run", "if_turn")
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    IF_TURN_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    to: _past_point_pb2.PastPoint
+    dry_run: bool
+    if_turn: int
+    def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ...) -> None: ...
+
+class RevertActorResponse(_message.Message):
+    __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks")
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    COPIED_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_TURN_FIELD_NUMBER: _ClassVar[int]
+    UNDO_TURN_FIELD_NUMBER: _ClassVar[int]
+    SENDS_FIELD_NUMBER: _ClassVar[int]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    HTTP_CALLS_FIELD_NUMBER: _ClassVar[int]
+    REPLIES_FIELD_NUMBER: _ClassVar[int]
+    EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    OPEN_HANDLERS_FIELD_NUMBER: _ClassVar[int]
+    OPEN_ASKS_FIELD_NUMBER: _ClassVar[int]
+    actor: Actor
+    copied: CopiedState
+    duplicate: bool
+    newest_turn: int
+    undo_turn: int
+    sends: int
+    events: int
+    http_calls: int
+    replies: int
+    effects: _containers.RepeatedCompositeFieldContainer[LastingEffect]
+    open_handlers: int
+    open_asks: int
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ...) -> None: ...
+
+class CopiedState(_message.Message):
+    __slots__ = ("turn", "at_ms", "upgraded_from", "state_keys", "timers", "overdue_timers")
+    TURN_FIELD_NUMBER: _ClassVar[int]
+    AT_MS_FIELD_NUMBER: _ClassVar[int]
+    UPGRADED_FROM_FIELD_NUMBER: _ClassVar[int]
+    STATE_KEYS_FIELD_NUMBER: _ClassVar[int]
+    TIMERS_FIELD_NUMBER: _ClassVar[int]
+    OVERDUE_TIMERS_FIELD_NUMBER: _ClassVar[int]
+    turn: int
+    at_ms: int
+    upgraded_from: str
+    state_keys: int
+    timers: int
+    overdue_timers: int
+    def __init__(self, turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., upgraded_from: _Optional[str] = ..., state_keys: _Optional[int] = ..., timers: _Optional[int] = ..., overdue_timers: _Optional[int] = ...) -> None: ...
+
+class LastingEffect(_message.Message):
+    __slots__ = ("kind", "turn", "at_ms", "target", "message_id")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    TURN_FIELD_NUMBER: _ClassVar[int]
+    AT_MS_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    kind: LastingEffectKind
+    turn: int
+    at_ms: int
+    target: str
+    message_id: str
+    def __init__(self, kind: _Optional[_Union[LastingEffectKind, str]] = ..., turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., target: _Optional[str] = ..., message_id: _Optional[str] = ...) -> None: ...
+
+class ForkActorRequest(_message.Message):
+    __slots__ = ("address", "key", "at", "release")
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    key: str
+    at: _past_point_pb2.PastPoint
+    release: bool
+    def __init__(self, address: _Optional[str] = ..., key: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., release: bool = ...) -> None: ...
+
+class ForkActorResponse(_message.Message):
+    __slots__ = ("actor", "copied", "duplicate")
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    COPIED_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    actor: Actor
+    copied: CopiedState
+    duplicate: bool
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ...) -> None: ...

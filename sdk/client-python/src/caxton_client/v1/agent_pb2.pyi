@@ -1,5 +1,6 @@
 from caxton_client.v1 import error_pb2 as _error_pb2
 from caxton_client.v1 import quota_pb2 as _quota_pb2
+from caxton_client.v1 import rehearsal_pb2 as _rehearsal_pb2
 from caxton_client.v1 import release_pb2 as _release_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -122,7 +123,7 @@ class FileList(_message.Message):
     def __init__(self, paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DeployAgentResponse(_message.Message):
-    __slots__ = ("agent", "changed", "stages", "actors_with_open_handlers", "actors_with_timers", "messages_ended", "warnings", "upgrade", "rollout", "differences", "url")
+    __slots__ = ("agent", "changed", "stages", "actors_with_open_handlers", "actors_with_timers", "messages_ended", "warnings", "upgrade", "rollout", "differences", "url", "rehearsal")
     AGENT_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     STAGES_FIELD_NUMBER: _ClassVar[int]
@@ -134,6 +135,7 @@ class DeployAgentResponse(_message.Message):
     ROLLOUT_FIELD_NUMBER: _ClassVar[int]
     DIFFERENCES_FIELD_NUMBER: _ClassVar[int]
     URL_FIELD_NUMBER: _ClassVar[int]
+    REHEARSAL_FIELD_NUMBER: _ClassVar[int]
     agent: Agent
     changed: bool
     stages: _containers.RepeatedCompositeFieldContainer[DeployStage]
@@ -145,7 +147,8 @@ class DeployAgentResponse(_message.Message):
     rollout: _release_pb2.Rollout
     differences: _containers.RepeatedCompositeFieldContainer[Difference]
     url: str
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: bool = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., url: _Optional[str] = ...) -> None: ...
+    rehearsal: _rehearsal_pb2.RehearsalReport
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: bool = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., url: _Optional[str] = ..., rehearsal: _Optional[_Union[_rehearsal_pb2.RehearsalReport, _Mapping]] = ...) -> None: ...
 
 class Difference(_message.Message):
     __slots__ = ("name", "before", "after")
@@ -451,16 +454,22 @@ class GetAgentResponse(_message.Message):
     def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ..., url: _Optional[str] = ...) -> None: ...
 
 class DeleteAgentRequest(_message.Message):
-    __slots__ = ("namespace", "name")
+    __slots__ = ("namespace", "name", "erase")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    ERASE_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     name: str
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+    erase: bool
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., erase: bool = ...) -> None: ...
 
 class DeleteAgentResponse(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("erased_by_ms", "archive_erased_by_ms")
+    ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    erased_by_ms: int
+    archive_erased_by_ms: int
+    def __init__(self, erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
 
 class SuspendAgentRequest(_message.Message):
     __slots__ = ("namespace", "name", "reason")

@@ -1,3 +1,4 @@
+from caxton_client.v1 import http_message_pb2 as _http_message_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -191,15 +192,19 @@ class TraceMessageRequest(_message.Message):
     def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
 
 class TraceMessageResponse(_message.Message):
-    __slots__ = ("events", "complete")
+    __slots__ = ("events", "complete", "replay_failure", "reach_ms")
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    REPLAY_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    REACH_MS_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[TraceEvent]
     complete: bool
-    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: bool = ...) -> None: ...
+    replay_failure: str
+    reach_ms: int
+    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: bool = ..., replay_failure: _Optional[str] = ..., reach_ms: _Optional[int] = ...) -> None: ...
 
 class TraceEvent(_message.Message):
-    __slots__ = ("kind", "at_ms", "partition", "frame", "message_id", "receiver", "message", "content_bytes", "cause_id", "effects", "open", "code", "reason", "attempts", "retry_at_ms")
+    __slots__ = ("kind", "at_ms", "partition", "frame", "message_id", "receiver", "message", "content_bytes", "cause_id", "effects", "open", "code", "reason", "attempts", "retry_at_ms", "version")
     KIND_FIELD_NUMBER: _ClassVar[int]
     AT_MS_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
@@ -215,6 +220,7 @@ class TraceEvent(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     RETRY_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
     kind: TraceEventKind
     at_ms: int
     partition: int
@@ -230,16 +236,19 @@ class TraceEvent(_message.Message):
     reason: str
     attempts: int
     retry_at_ms: int
-    def __init__(self, kind: _Optional[_Union[TraceEventKind, str]] = ..., at_ms: _Optional[int] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., receiver: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., content_bytes: _Optional[int] = ..., cause_id: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[TraceEffect, _Mapping]]] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., retry_at_ms: _Optional[int] = ...) -> None: ...
+    version: str
+    def __init__(self, kind: _Optional[_Union[TraceEventKind, str]] = ..., at_ms: _Optional[int] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., receiver: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., content_bytes: _Optional[int] = ..., cause_id: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[TraceEffect, _Mapping]]] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., retry_at_ms: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
 
 class TraceEffect(_message.Message):
-    __slots__ = ("kind", "name", "message_id", "bytes")
+    __slots__ = ("kind", "name", "message_id", "bytes", "request")
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
     kind: TraceEffectKind
     name: str
     message_id: str
     bytes: int
-    def __init__(self, kind: _Optional[_Union[TraceEffectKind, str]] = ..., name: _Optional[str] = ..., message_id: _Optional[str] = ..., bytes: _Optional[int] = ...) -> None: ...
+    request: _http_message_pb2.HttpMessage
+    def __init__(self, kind: _Optional[_Union[TraceEffectKind, str]] = ..., name: _Optional[str] = ..., message_id: _Optional[str] = ..., bytes: _Optional[int] = ..., request: _Optional[_Union[_http_message_pb2.HttpMessage, _Mapping]] = ...) -> None: ...

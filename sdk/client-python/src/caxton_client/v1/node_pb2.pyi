@@ -26,7 +26,7 @@ class ListNodesResponse(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node_id", "version", "started_at_ms", "ready", "not_ready", "workers", "partitions", "storage", "limits", "process", "warnings")
+    __slots__ = ("node_id", "version", "started_at_ms", "ready", "not_ready", "workers", "partitions", "storage", "limits", "process", "warnings", "history", "paused")
     class LimitsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -45,6 +45,8 @@ class NodeStatus(_message.Message):
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
     node_id: str
     version: str
     started_at_ms: int
@@ -56,7 +58,21 @@ class NodeStatus(_message.Message):
     limits: _containers.ScalarMap[str, float]
     process: ProcessStatus
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: bool = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    history: HistoryStatus
+    paused: bool
+    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: bool = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ..., history: _Optional[_Union[HistoryStatus, _Mapping]] = ..., paused: bool = ...) -> None: ...
+
+class HistoryStatus(_message.Message):
+    __slots__ = ("since_ms", "keep_ms", "bytes", "bytes_max")
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_MS_FIELD_NUMBER: _ClassVar[int]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    since_ms: int
+    keep_ms: int
+    bytes: int
+    bytes_max: int
+    def __init__(self, since_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ...) -> None: ...
 
 class ProcessStatus(_message.Message):
     __slots__ = ("rss_bytes", "heap_bytes", "cpu_seconds", "cgroups")

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/state.proto\x12\tcaxton.v1\"7\n\nStateEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\"/\n\x0fGetStateRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0b\n\x03key\x18\x02 \x01(\t\"8\n\x10GetStateResponse\x12$\n\x05\x65ntry\x18\x01 \x01(\x0b\x32\x15.caxton.v1.StateEntry\"Z\n\x10ListStateRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0e\n\x06prefix\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"T\n\x11ListStateResponse\x12&\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x15.caxton.v1.StateEntry\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"a\n\x17ListStateChangesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0e\n\x06prefix\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"\\\n\x18ListStateChangesResponse\x12\'\n\x07\x63hanges\x18\x01 \x03(\x0b\x32\x16.caxton.v1.StateChange\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x92\x01\n\x0bStateChange\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x12\x0f\n\x07\x64\x65leted\x18\x03 \x01(\x08\x12\r\n\x05\x61t_ms\x18\x04 \x01(\x03\x12\r\n\x05\x66rame\x18\x05 \x01(\x03\x12\x12\n\nmessage_id\x18\x06 \x01(\t\x12\x0e\n\x06sender\x18\x07 \x01(\t\x12\x14\n\x0cperformative\x18\x08 \x01(\t2\xfe\x01\n\x0cStateService\x12\x45\n\x08GetState\x12\x1a.caxton.v1.GetStateRequest\x1a\x1b.caxton.v1.GetStateResponse\"\x00\x12H\n\tListState\x12\x1b.caxton.v1.ListStateRequest\x1a\x1c.caxton.v1.ListStateResponse\"\x00\x12]\n\x10ListStateChanges\x12\".caxton.v1.ListStateChangesRequest\x1a#.caxton.v1.ListStateChangesResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/state.proto\x12\tcaxton.v1\"7\n\nStateEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\"/\n\x0fGetStateRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0b\n\x03key\x18\x02 \x01(\t\"8\n\x10GetStateResponse\x12$\n\x05\x65ntry\x18\x01 \x01(\x0b\x32\x15.caxton.v1.StateEntry\"Z\n\x10ListStateRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0e\n\x06prefix\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"T\n\x11ListStateResponse\x12&\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x15.caxton.v1.StateEntry\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"a\n\x17ListStateChangesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0e\n\x06prefix\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"n\n\x18ListStateChangesResponse\x12\'\n\x07\x63hanges\x18\x01 \x03(\x0b\x32\x16.caxton.v1.StateChange\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\x12\x10\n\x08reach_ms\x18\x03 \x01(\x03\"\x92\x01\n\x0bStateChange\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x12\x0f\n\x07\x64\x65leted\x18\x03 \x01(\x08\x12\r\n\x05\x61t_ms\x18\x04 \x01(\x03\x12\r\n\x05\x66rame\x18\x05 \x01(\x03\x12\x12\n\nmessage_id\x18\x06 \x01(\t\x12\x0e\n\x06sender\x18\x07 \x01(\t\x12\x14\n\x0cperformative\x18\x08 \x01(\t2\xfe\x01\n\x0cStateService\x12\x45\n\x08GetState\x12\x1a.caxton.v1.GetStateRequest\x1a\x1b.caxton.v1.GetStateResponse\"\x00\x12H\n\tListState\x12\x1b.caxton.v1.ListStateRequest\x1a\x1c.caxton.v1.ListStateResponse\"\x00\x12]\n\x10ListStateChanges\x12\".caxton.v1.ListStateChangesRequest\x1a#.caxton.v1.ListStateChangesResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,9 +34,9 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_LISTSTATECHANGESREQUEST']._serialized_start=385
   _globals['_LISTSTATECHANGESREQUEST']._serialized_end=482
   _globals['_LISTSTATECHANGESRESPONSE']._serialized_start=484
-  _globals['_LISTSTATECHANGESRESPONSE']._serialized_end=576
-  _globals['_STATECHANGE']._serialized_start=579
-  _globals['_STATECHANGE']._serialized_end=725
-  _globals['_STATESERVICE']._serialized_start=728
-  _globals['_STATESERVICE']._serialized_end=982
+  _globals['_LISTSTATECHANGESRESPONSE']._serialized_end=594
+  _globals['_STATECHANGE']._serialized_start=597
+  _globals['_STATECHANGE']._serialized_end=743
+  _globals['_STATESERVICE']._serialized_start=746
+  _globals['_STATESERVICE']._serialized_end=1000
 # @@protoc_insertion_point(module_scope)

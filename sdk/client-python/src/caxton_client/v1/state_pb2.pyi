@@ -62,12 +62,14 @@ class ListStateChangesRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ..., prefix: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListStateChangesResponse(_message.Message):
-    __slots__ = ("changes", "next_page_token")
+    __slots__ = ("changes", "next_page_token", "reach_ms")
     CHANGES_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    REACH_MS_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[StateChange]
     next_page_token: str
-    def __init__(self, changes: _Optional[_Iterable[_Union[StateChange, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    reach_ms: int
+    def __init__(self, changes: _Optional[_Iterable[_Union[StateChange, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., reach_ms: _Optional[int] = ...) -> None: ...
 
 class StateChange(_message.Message):
     __slots__ = ("key", "value", "deleted", "at_ms", "frame", "message_id", "sender", "performative")
