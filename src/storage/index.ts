@@ -19,7 +19,7 @@ export { keepCopy } from "./keep-copy.ts";
 export { prepareRecovery } from "./jetstream/membership/recovery.ts";
 export { LineFiles } from "./line-files.ts";
 export { copyStorage, partitionsOf } from "./copy-storage.ts";
-export { LOSS_ACCEPTED_RECORD, NODE_RECORD } from "./port.ts";
+export { LOSS_ACCEPTED_RECORD, NODE_RECORD, RECOVERED_RECORD } from "./port.ts";
 export { ClusterHold } from "./cluster-hold.ts";
 export { beginRestore, checkRestoreTarget } from "./embedded/restore-mark.ts";
 export { withCheckpointFrame } from "./frame-header-edit.ts";

@@ -197,6 +197,8 @@ export const NODE_RECORD = "node/identity";
 
 /** Key of a record that exists after `caxton cluster recover`: logs may then lack frames that other logs depend on. */
 export const LOSS_ACCEPTED_RECORD = "cluster/loss-accepted";
+/** Key of a record that exists from then until the server has continued its archive, which may have what the server has lost. */
+export const RECOVERED_RECORD = "backup/recovered";
 
 export interface NodeIdentity {
   readonly incarnation: number;

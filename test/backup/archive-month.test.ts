@@ -9,6 +9,7 @@ import {
   baseName,
   basePartName,
   batchName,
+  blobName,
   HOUR_MS,
   RECORDS_TRACK,
 } from "../../src/actors/archive/layout.ts";
@@ -47,11 +48,13 @@ async function writeFrame(name: string, track: number, sequence: number, ends: u
   await archive.objects.write(`t/${name}`, { runs, ends }, [blocks.take()[0]!.bytes]);
 }
 
-async function writeBase(track: number, atMs: number, frameNo: number): Promise<void> {
+async function writeBase(track: number, atMs: number, frameNo: number, head = {}) {
   const frames = { stateNo: frameNo - 1, floor: frameNo, upTo: frameNo, gapFrameNo: 0, gapMs: 0 };
   const base = { track, atMs, timeMs: atMs, sha256: undefined, ...frames };
   await writeFrame(basePartName(base, 0), track, frameNo);
-  await archive.objects.write(`t/${baseName(base, true)}`, { blobs: [], crc: 0, parts: [frameNo] });
+  const name = `t/${baseName(base, true)}`;
+  await archive.objects.write(name, { blobs: [], crc: 0, parts: [frameNo], ...head });
+  return name;
 }
 
 // Partition 0 gets a frame in each batch, and a base each day. Partition 1 is idle.
@@ -111,4 +114,36 @@ test("reports partitions of which no node uploads anything", async () => {
     faultPoint: () => undefined,
   });
   await expect(expiry).rejects.toThrow("gets no uploads of partition 0, 1");
+});
+
+/** Writes a base of the records that has one revision, and its code. */
+async function deploy(id: number, hour: number): Promise<string> {
+  const revisions = { [id]: JSON.stringify({ id, manifest: { limits: {} } }) };
+  await archive.objects.write(`t/${blobName(`code${id}`, NO_KEY.id)}`, {});
+  const head = { blobs: [`code${id}`], revisions };
+  return writeBase(RECORDS_TRACK, START_MS + hour * HOUR_MS, hour, head);
+}
+
+test("keeps a replaced revision for as long as the oldest base of a partition may need it", async () => {
+  // Partition 0 has bases at the hours 48 and 72.
+  for (const [i, hour] of [30, 40, 50, 55].entries()) await deploy(i + 1, hour);
+  const keptAt = async (hour: number) => {
+    const run = { timeline: "t", sinceMs: END_MS, nowMs: END_MS, faultPoint: () => undefined };
+    await expireArchive(archive, { ...run, keepMs: (HOURS - hour) * HOUR_MS });
+    const reader = archive.reader(timeline);
+    const revisions = await Promise.all([1, 2, 3, 4].map((id) => reader.revision(id)));
+    const blobs = (await bucket.list("t/blobs")).map((name) => Number(name[4]));
+    expect(revisions.flatMap((each) => each?.id ?? [])).toEqual(blobs);
+    return blobs;
+  };
+  expect(await keptAt(60)).toEqual([2, 3, 4]);
+  expect(await keptAt(61)).toEqual([2, 3, 4]);
+  expect(await keptAt(73)).toEqual([4]);
+  expect(await bucket.list("t/bases/records")).toHaveLength(1);
+});
+
+test("finds a revision although the oldest base with it is damaged", async () => {
+  const [oldest] = [await deploy(5, 80), await deploy(5, 90)];
+  stored.set(oldest, Buffer.of());
+  expect(await archive.reader(timeline).revision(5)).toMatchObject({ id: 5 });
 });

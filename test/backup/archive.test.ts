@@ -5,7 +5,9 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { BaseHead } from "../../src/actors/archive/layout.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
-import { decodeJson, encodeJson, NODE_RECORD } from "../../src/storage/index.ts";
+import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
+import { loadConfig } from "../../src/base/config/config.ts";
+import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
 import {
@@ -312,6 +314,67 @@ test("refuses the archive of another server, and fills an emptied one again", as
   fs.mkdirSync(`${folder}.real`);
   putBack();
   expect(await (await caughtUp(archive)).starts(0)).toHaveLength(1);
+});
+
+test("begins a timeline after an accepted loss of archived frames, and keeps the old one", async () => {
+  const [folder, disks] = [testFolder(), testFolder()];
+  const archive = await archiveAt(folder);
+  const runOn = async (disk: string) => {
+    const node = await start(folder, [`storage.directory=${join(disks, disk)}`]);
+    await node.deploy("counter", COUNTER);
+    await count(node, "a", 2);
+    await caughtUp(archive);
+    await node.stop();
+  };
+  await runOn("lost");
+  fs.cpSync(join(disks, "lost"), join(disks, "behind"), { recursive: true });
+  await runOn("lost");
+  const node = await start(folder, [`storage.directory=${join(disks, "behind")}`]);
+  expect(await failure(node)).toMatchObject({ code: "ARCHIVE_FOREIGN" });
+  await node.storage.records.put(RECOVERED_RECORD, Buffer.from("yes"), null);
+  await caughtUp(archive);
+  const readers = (await archive.timelines()).map((each) => archive.reader(each));
+  expect(await Promise.all(readers.map((each) => archivedTotal(each, "a")))).toEqual([4, 2]);
+  expect(await node.storage.records.get(RECOVERED_RECORD)).toBeUndefined();
+});
+
+test("restores an agent whose record was not uploaded before a restart", async () => {
+  const folder = linkedFolder();
+  const archive = await archiveAt(`${folder}.real`);
+  const node = await start(folder);
+  await caughtUp(archive);
+  const putBack = await takeAway(folder, node);
+  await node.deploy("counter", COUNTER);
+  await count(node, "a", 1);
+  const toMs = Date.now();
+  await node.restart();
+  putBack();
+  await caughtUp(archive);
+  const wish = { timeline: undefined, toMs, limits: loadConfig({}).limits, progress: () => {} };
+  const heads: unknown[] = [];
+  for await (const { head } of (await ArchiveRestore.open(archive, wish)).entries())
+    heads.push(head);
+  expect(heads).toContainEqual({ kind: "record", key: "agents/default/counter" });
+});
+
+test("uploads a blob again with the next base if the archive has lost it", async () => {
+  const folder = testFolder();
+  const archive = await archiveAt(folder);
+  const node = await start(folder);
+  await node.deploy("counter", COUNTER);
+  await count(node, "a", 1);
+  const { moduleSha256, originalSha256 } = (await (await caughtUp(archive)).revision(1))!;
+  const pathOf = (sha256: string) =>
+    join(
+      folder,
+      objectsIn(folder).find((name) => name.includes(sha256))!,
+    );
+  fs.truncateSync(pathOf(originalSha256), 10);
+  fs.rmSync(pathOf(moduleSha256));
+  await node.deploy("other", COUNTER);
+  const reader = await caughtUp(archive);
+  expect(await reader.blobs.get(originalSha256)).toBeDefined();
+  expect(await archivedTotal(reader, "a")).toBe(1);
 });
 
 test("refuses a second server that runs on a copy of the data", async () => {

@@ -2,7 +2,7 @@
  * Reads one timeline of an archive. A reader keeps its listings, so it does not see later uploads: open another one for them.
  * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
  */
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { decodeJson, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
 import { readRevision, type RevisionRecord } from "../deploy/agent-records.ts";
 import type { HistoryStart, PastSource } from "../past/source.ts";
@@ -109,11 +109,21 @@ export class ArchiveReader implements PastSource {
 
   async revision(id: number): Promise<RevisionRecord | undefined> {
     await this.#index.ends();
-    for (const { stateNo: newestId, name } of await this.#index.bases(RECORDS_TRACK)) {
+    let damage: Error | undefined;
+    // Includes the announcements, in which expiry leaves the revisions that are still needed.
+    const bases = await this.#index.allBases(RECORDS_TRACK);
+    for (const { stateNo: newestId, name, isComplete } of bases) {
       if (newestId < id) continue;
-      const stored = (await this.#index.open<BaseHead>(name)).head.revisions![id];
-      if (stored !== undefined) return readRevision(Buffer.from(stored));
+      try {
+        const stored = (await this.#index.open<BaseHead>(name)).head.revisions?.[id];
+        if (stored !== undefined) return readRevision(Buffer.from(stored));
+      } catch (error) {
+        // This base may have expired since the listing, and later ones mostly have the revision too.
+        if (!hasCode(error, "ARCHIVE_DAMAGED") && !hasCode(error, "ARCHIVE_KEY_WRONG")) throw error;
+        if (isComplete) damage ??= error as Error;
+      }
     }
+    if (damage !== undefined) throw damage;
     return undefined;
   }
 

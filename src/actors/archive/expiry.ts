@@ -4,7 +4,9 @@
  * 1. The **anchor** of a track is its newest base that is older than `keepMs`. It stays, with everything after it.
  * 2. A base stops being listed as complete before its parts are deleted, and the list of its blobs is deleted last. So a kill
  *    leaves no broken base, and the next run finishes the work.
- * 3. Another timeline expires by its own `keepMs`, and only while no server writes it.
+ * 3. The anchor of a partition may need revisions that the anchor of the records no longer has. They stay in the announcements
+ *    of the earlier bases, with their blobs.
+ * 4. Another timeline expires by its own `keepMs`, and only while no server writes it.
  */
 import { baseIntervalMs } from "../../base/config/config-backup.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -93,25 +95,45 @@ class TimelineExpiry {
 
   async run(): Promise<void> {
     const anchors = new Map<number, ListedBase>();
-    await mapAhead(this.#index.tracks, async (track) => {
+    const expire = async (track: number, revisionsFromMs: number): Promise<void> => {
       const bases = await this.#index.allBases(track);
       const anchor = bases.findLast(
         ({ isComplete, atMs }) => isComplete && atMs <= this.#horizonMs,
       );
       if (anchor === undefined) return;
       anchors.set(track, anchor);
-      await this.#expireBases(bases, anchor);
+      await this.#expireBases(bases, anchor, revisionsFromMs);
+    };
+    const partitions = this.#index.tracks.filter((track) => track !== RECORDS_TRACK);
+    const ends = await this.#index.ends();
+    await mapAhead(partitions, (track) => expire(track, Infinity));
+    // A partition without later frames has only revisions that still exist.
+    const changed = await mapAhead(partitions, async (track) => {
+      const oldest = anchors.get(track) ?? (await this.#index.bases(track))[0];
+      return oldest && oldest.upTo < ends.get(track)!.frameNo ? oldest.atMs : Infinity;
     });
+    await expire(RECORDS_TRACK, Math.min(...changed));
     await this.#expireBatches(anchors);
   }
 
-  async #expireBases(bases: readonly ListedBase[], anchor: ListedBase): Promise<void> {
+  /** Keeps the revisions that have existed since `revisionsFromMs`. */
+  async #expireBases(
+    bases: readonly ListedBase[],
+    anchor: ListedBase,
+    revisionsFromMs: number,
+  ): Promise<void> {
     const index = this.#index;
     const expired = bases.filter(({ atMs }) => atMs < anchor.atMs);
     if (expired.length === 0) return;
     const kept = bases.filter(({ atMs }) => atMs >= anchor.atMs);
-    const used = new Set((await index.open<BaseHead>(anchor.name)).head.blobs);
     const heads = await mapAhead(expired, ({ name }) => this.#readable<BaseHead>(name));
+    const holders = expired.filter((_, i) => heads[i]?.revisions !== undefined);
+    const heldFromMs =
+      [...holders, anchor].findLast(({ atMs }) => atMs <= revisionsFromMs)?.atMs ?? 0;
+    const used = new Set([
+      ...(await index.open<BaseHead>(anchor.name)).head.blobs,
+      ...heads.flatMap((head, i) => (expired[i]!.atMs >= heldFromMs && head?.blobs) || []),
+    ]);
     const unused = new Set(heads.flatMap((head) => head?.blobs ?? [])).difference(used);
     // A pack that a checkpoint has dropped never returns. The code of an agent may, and a fenced owner may add an older state.
     const canReturn =
@@ -125,13 +147,16 @@ class TimelineExpiry {
     const announced = expired.map((base) => baseName(base, false));
     for (const [i, { name, isComplete }] of expired.entries()) {
       if (!isComplete) continue;
-      await index.objects.write(index.path(announced[i]!), { blobs: heads[i]?.blobs ?? [] });
+      const { blobs = [], revisions } = heads[i] ?? {};
+      await index.objects.write(index.path(announced[i]!), { blobs, revisions });
       await this.#delete(name);
     }
     for (const sha256 of unused) await this.#deleteAll("blobs", sha256);
     const parts = basePartsFolder(anchor.track);
     for (const { atMs } of expired) await this.#deleteAll(parts, stamp(atMs));
-    for (const name of announced) await this.#delete(name);
+    for (const [i, name] of announced.entries()) {
+      if (expired[i]!.atMs < heldFromMs) await this.#delete(name);
+    }
   }
 
   /** Deletes the oldest batches, up to the first one with a frame after the anchor of its track. */

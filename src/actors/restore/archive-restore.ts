@@ -116,6 +116,9 @@ export class ArchiveRestore {
       listings: async ({ partitions }) => {
         const lastMs = Math.max(...partitions.map(({ end }) => end.wallMs));
         const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
+        // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
+        const laterMs = (await this.#reader.recordBases()).find((timeMs) => timeMs > toMs);
+        if (laterMs !== undefined) others.push(laterMs);
         const listings = await Promise.all(others.map((ms) => this.#recordsIfIntact(ms)));
         return [await this.#records(toMs), ...listings.filter((each) => each !== undefined)];
       },

@@ -21,7 +21,7 @@ const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
 /** Revisions are added by the caller. Kept history references frames and blobs that the cut lacks. */
 const LEFT_OUT = /^(agents|environments|retired|history)\//;
 
-/** `listings` begins with the records that were read next after the cut. Earlier ones follow, the newest first. */
+/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. */
 export function fitRecords(
   partitions: readonly Pick<CutPartition, "end">[],
   listings: readonly RecordValues[],

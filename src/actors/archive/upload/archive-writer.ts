@@ -101,6 +101,20 @@ export class ArchiveWriter {
     return this.write(`${timeline.id}/${blobName(sha256, key.id)}`, {}, blocks);
   }
 
+  /** Returns those of the blobs whose objects exist and have an intact head. */
+  async presentBlobs(timeline: Timeline, hashes: readonly string[]): Promise<string[]> {
+    const { objects } = await this.#open();
+    const found = await mapAhead(hashes, (sha256) =>
+      objects
+        .find(`${timeline.id}/${blobName(sha256, objects.keys[0]!.id)}`)
+        .catch((error: unknown) => {
+          if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+        })
+        .then((object) => (object === undefined ? [] : [sha256])),
+    );
+    return found.flat();
+  }
+
   async delete(name: string): Promise<void> {
     await (await this.#open()).objects.bucket.delete(name);
   }

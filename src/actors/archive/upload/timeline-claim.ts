@@ -7,9 +7,9 @@
  */
 import { randomBytes } from "node:crypto";
 import { asBuffer } from "../../../base/bytes.ts";
-import { CaxtonError } from "../../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import { crcOfFrame } from "../../../storage/frame-codec.ts";
-import type { NodeIdentity, Storage } from "../../../storage/index.ts";
+import { type NodeIdentity, RECOVERED_RECORD, type Storage } from "../../../storage/index.ts";
 import { type ClaimHead, RECORDS_TRACK, type Timeline, type TrackEnd } from "../layout.ts";
 import {
   OWN_TIMELINE,
@@ -41,12 +41,7 @@ export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline>
   if (owner.incarnation !== incarnation) {
     throw new CaxtonError("ARCHIVE_FOREIGN", `${config.url} has the archive of another server.`);
   }
-  const timeline = await ownTimeline(ports);
-  // Checks before it claims, so that an outdated copy does not displace the original.
-  await checkClaim(ports, timeline);
-  for (const [track, { end }] of (await thread.call("survey", [timeline])).tracks) {
-    if (track !== RECORDS_TRACK) await checkLogHas(storage, track, end);
-  }
+  const timeline = await timelineToContinue(ports);
   const token = randomBytes(16).toString("hex");
   for (;;) {
     const { value, revision } = await OWN_TIMELINE.read(storage);
@@ -89,14 +84,35 @@ export async function checkLogHas({ log }: Storage, partition: number, end: Trac
   throw new CaxtonError("ARCHIVE_FOREIGN", text);
 }
 
-/** Returns the timeline in the records. Begins one for a new or a restored server. */
-async function ownTimeline(ports: ClaimPorts): Promise<Timeline> {
+/**
+ * Checks before the claim, so that an outdated copy does not displace the original. A cluster whose operator has accepted the
+ * loss of its newest data is no such copy: it leaves its timeline as it is, and begins another one.
+ */
+async function timelineToContinue(ports: ClaimPorts): Promise<Timeline> {
+  const { storage, thread } = ports;
+  const isRecovered = (await storage.records.get(RECOVERED_RECORD)) !== undefined;
+  let timeline = await ownTimeline(ports);
+  try {
+    await checkClaim(ports, timeline);
+    for (const [track, { end }] of (await thread.call("survey", [timeline])).tracks) {
+      if (track !== RECORDS_TRACK) await checkLogHas(storage, track, end);
+    }
+  } catch (error) {
+    if (!isRecovered || !hasCode(error, "ARCHIVE_FOREIGN")) throw error;
+    timeline = await ownTimeline(ports, timeline.id);
+  }
+  if (isRecovered) await storage.records.delete(RECOVERED_RECORD, null);
+  return timeline;
+}
+
+/** Returns the timeline in the records. Begins one for a new or a restored server, and in place of `abandoned`. */
+async function ownTimeline(ports: ClaimPorts, abandoned?: string): Promise<Timeline> {
   const { storage } = ports;
   const { incarnation, partitions, restoredAtS = 0 } = ports.identity;
   for (;;) {
     const { value: parent } = await TIMELINE_PARENT.read(storage);
     const { value: own, revision } = await OWN_TIMELINE.read(storage);
-    if (own?.restoredAtS === restoredAtS) {
+    if (own?.restoredAtS === restoredAtS && own.timeline.id !== abandoned) {
       if (parent !== undefined) await storage.records.delete(TIMELINE_PARENT_KEY, null);
       return own.timeline;
     }

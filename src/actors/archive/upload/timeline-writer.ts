@@ -66,10 +66,12 @@ export class TimelineWriter {
     if (this.#marks.push(name) > MARKS_KEPT) await this.#delete(this.#marks.shift()!);
   }
 
-  /** Uploads the blobs that are not among `present`. Returns those that the storage no longer has. */
-  async beginBase(base: Base, blobs: readonly string[], present: readonly string[] = []) {
+  /** Uploads the blobs that are not among `uploaded`, or that the archive has lost. Returns those that the storage no longer has. */
+  async beginBase(base: Base, blobs: readonly string[], uploaded: readonly string[] = []) {
     const { thread, storage } = this.#ports;
     await this.#write(baseName(base, false), { blobs });
+    const reused = [...new Set(blobs).intersection(new Set(uploaded))];
+    const present = await thread.call("presentBlobs", [this.timeline, reused]);
     const missing: string[] = [];
     for (const sha256 of new Set(blobs).difference(new Set(present))) {
       const content = await storage.blobs.get(sha256);

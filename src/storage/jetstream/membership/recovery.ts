@@ -8,7 +8,7 @@ import { CaxtonError, hasCode, invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { subjectsOf } from "../../../base/nats/subjects.ts";
 import { lockDirectory } from "../../embedded/directory-lock.ts";
-import { LOSS_ACCEPTED_RECORD } from "../../port.ts";
+import { LOSS_ACCEPTED_RECORD, RECOVERED_RECORD } from "../../port.ts";
 import { WriteGate } from "../../write-gate.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
 import { PARTITIONS_KEY } from "../layout.ts";
@@ -76,7 +76,9 @@ export async function prepareRecovery(
 export async function acceptLoss(api: JetStreamApi, cluster: string): Promise<void> {
   const [subjects, gate] = [subjectsOf(cluster), new WriteGate(() => undefined)];
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: Infinity });
-  await records.put(LOSS_ACCEPTED_RECORD, Buffer.from("caxton cluster recover"), null);
+  for (const key of [RECOVERED_RECORD, LOSS_ACCEPTED_RECORD]) {
+    await records.put(key, Buffer.from("caxton cluster recover"), null);
+  }
 }
 
 function lockStopped(directory: string): () => void {
