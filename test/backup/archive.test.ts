@@ -247,6 +247,44 @@ test("encrypts, tells a wrong key from damage, and changes the key", async () =>
   await expect(damaged).rejects.toMatchObject({ code: "ARCHIVE_DAMAGED" });
 });
 
+test("begins a timeline in an encrypted archive only with its key, or with the line none", async () => {
+  const [folder, file] = [testFolder(), join(testFolder(), "keys")];
+  const [key, otherKey] = ["ab".repeat(32), "cd".repeat(32)];
+  const disk = `storage.directory=${testFolder()}`;
+  const withKeys = (...lines: string[]) => {
+    fs.writeFileSync(file, lines.join("\n"));
+    return start(folder, [disk, `backup.keyFile=${file}`]);
+  };
+  const archives = async (node: AgentKernel, restoredAtS: number) => {
+    await until(async () => {
+      const { timeline, timelines } = await node.kernel.archive!.status();
+      return timelines.some(({ id, toMs }) => id === timeline && toMs > 0);
+    });
+    const { records } = node.storage;
+    const identity = decodeJson<object>((await records.get(NODE_RECORD))!.value);
+    await records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS }), null);
+    await node.stop();
+  };
+  const isRefused = async (starting: () => Promise<AgentKernel>, why: string) => {
+    const before = objectsIn(folder);
+    const node = await starting();
+    const message = expect.stringContaining(why) as string;
+    expect(await failure(node)).toMatchObject({ code: "ARCHIVE_KEY_WRONG", message });
+    expect(await node.ask("counter/a")).toBe("AGENT_NOT_FOUND");
+    await node.stop();
+    expect(objectsIn(folder)).toEqual(before);
+  };
+  await archives(await withKeys(key), 1);
+  await isRefused(() => start(folder, [disk]), "backup.keyFile is not set");
+  await isRefused(() => withKeys(otherKey, "none"), "a key that backup.keyFile does not have");
+  await archives(await withKeys("none"), 1);
+  // The timeline has begun without encryption, and still needs the line.
+  await isRefused(() => start(folder, [disk]), "backup.keyFile is not set");
+  await archives(await withKeys("none"), 2);
+  await archives(await withKeys(otherKey, key), 2);
+  expect(await (await archiveAt(folder)).timelines()).toHaveLength(3);
+});
+
 describe("while the archive is down", () => {
   test("keeps the log until it is archived", async () => {
     const folder = linkedFolder();

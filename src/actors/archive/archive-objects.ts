@@ -92,6 +92,13 @@ export class ArchiveObjects {
     return { name, head, keyId: key.id, blockCount: lengths.length, blocks };
   }
 
+  /** Returns the id of an object's key, without needing that key. Undefined if the object is missing or its header damaged. */
+  async keyIdOf(name: string): Promise<string | undefined> {
+    const header = await this.bucket.get(name, 0, HEADER_BYTES);
+    if (header?.length !== HEADER_BYTES || !isIntact(header)) return undefined;
+    return header.toString("hex", KEY_ID_AT, SALT_AT);
+  }
+
   #encode(name: string, head: unknown, blocks: readonly Uint8Array[]): Buffer[] {
     const key = this.keys[0]!;
     const header = Buffer.alloc(HEADER_BYTES);
@@ -110,10 +117,7 @@ export class ArchiveObjects {
 
   #keyOf(name: string, header: Buffer): ArchiveKey {
     if (header.length < HEADER_BYTES) throw damaged(name, "is cut off");
-    const isIntact =
-      header.readUInt32LE(0) === MAGIC &&
-      header.readUInt32LE(HEADER_CRC_AT) === crc32(header.subarray(0, HEADER_CRC_AT));
-    if (!isIntact) throw damaged(name, "has a damaged header");
+    if (!isIntact(header)) throw damaged(name, "has a damaged header");
     const format = header.readUInt32LE(4);
     if (format > FORMAT) {
       const text = `The archive's object ${name} has format ${format}, this version reads ${FORMAT}.`;
@@ -178,6 +182,11 @@ class Seal {
     checksum.writeUInt32LE(crc32(packed, crc32(nonceOf(number), this.#crc)));
     return checksum;
   }
+}
+
+function isIntact(header: Buffer): boolean {
+  const crc = crc32(header.subarray(0, HEADER_CRC_AT));
+  return header.readUInt32LE(0) === MAGIC && header.readUInt32LE(HEADER_CRC_AT) === crc;
 }
 
 function nonceOf(number: number): Buffer {

@@ -20,6 +20,7 @@ import {
 } from "../layout.ts";
 import { mapAhead } from "../read-ahead.ts";
 import { TimelineIndex } from "../timeline-index.ts";
+import { checkKeyFits } from "./key-check.ts";
 
 export interface NewestBase extends Pick<ListedBase, "atMs" | "upTo"> {
   /** The blobs that need no upload for the next base. Undefined if the base is damaged, or has an earlier key. */
@@ -47,6 +48,10 @@ export class ArchiveWriter {
     this.#archive?.close();
     this.#archive = undefined;
     return (await this.#open()).objects.unencrypted.writeOnce(SERVER_OBJECT, server);
+  }
+
+  async checkKey(timeline: Timeline): Promise<void> {
+    await checkKeyFits(await this.#open(), timeline, this.#location.keyFile);
   }
 
   async newestClaim(timeline: Timeline): Promise<ClaimHead | undefined> {

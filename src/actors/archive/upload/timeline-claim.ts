@@ -33,7 +33,7 @@ export interface ClaimedTimeline {
   readonly firstNumber: number;
 }
 
-/** Returns the server's timeline, which this node may write from now on. Rejects with ARCHIVE_FOREIGN. */
+/** Returns the server's timeline, which this node may write from now on. Rejects with ARCHIVE_FOREIGN or ARCHIVE_KEY_WRONG. */
 export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline> {
   const { storage, identity, thread, config } = ports;
   const { incarnation, partitions } = identity;
@@ -94,6 +94,7 @@ async function timelineToContinue(ports: ClaimPorts): Promise<Timeline> {
   let timeline = await ownTimeline(ports);
   try {
     await checkClaim(ports, timeline);
+    await thread.call("checkKey", [timeline]);
     for (const [track, { end }] of (await thread.call("survey", [timeline])).tracks) {
       if (track !== RECORDS_TRACK) await checkLogHas(storage, track, end);
     }

@@ -1,0 +1,51 @@
+/**
+ * Keeps a server from writing a timeline without the archive's key. A restored server has no objects of its own yet that
+ * would show that its key is missing or wrong, so the other timelines must tell.
+ */
+import { CaxtonError, hasCode } from "../../../base/errors.ts";
+import { NO_KEY } from "../archive-keys.ts";
+import type { Archive } from "../archive.ts";
+import type { Timeline } from "../layout.ts";
+import { mapAhead } from "../read-ahead.ts";
+import { TimelineIndex } from "../timeline-index.ts";
+
+/** Rejects with ARCHIVE_KEY_WRONG. */
+export async function checkKeyFits(
+  archive: Archive,
+  own: Timeline,
+  keyFile: string | undefined,
+): Promise<void> {
+  const { objects } = archive;
+  if (keyFile !== undefined) {
+    if (objects.keys[0]!.id === NO_KEY.id) return;
+    // A timeline that has begun may outlive the keys of the others. Its own objects refuse a wrong key.
+    if ((await newestKeyId(new TimelineIndex(objects, own))) !== undefined) return;
+  }
+  const timelines = await archive.timelines().catch((error: unknown) => {
+    if (!hasCode(error, "ARCHIVE_NOT_FOUND")) throw error;
+    return [];
+  });
+  const found = await mapAhead(timelines, async (timeline) => ({
+    id: timeline.id,
+    keyId: (await newestKeyId(new TimelineIndex(objects, timeline))) ?? NO_KEY.id,
+  }));
+  const encrypted = found.filter(({ keyId }) => keyId !== NO_KEY.id);
+  const model = encrypted.find(({ id }) => id === own.parent?.timeline) ?? encrypted.at(-1);
+  if (model === undefined || objects.keys.some(({ id }) => id === model.keyId)) return;
+  const why =
+    keyFile === undefined
+      ? ", and backup.keyFile is not set. To upload without encryption, set it to a file whose first line is 'none'"
+      : ` with a key that backup.keyFile does not have (id ${model.keyId})`;
+  const text = `Nothing is uploaded to ${archive.url}: its timeline ${model.id} is encrypted${why}.`;
+  throw new CaxtonError("ARCHIVE_KEY_WRONG", text);
+}
+
+/** Returns the key's id from the newest base of the first track that has an intact one. */
+async function newestKeyId(index: TimelineIndex): Promise<string | undefined> {
+  for (const track of index.tracks) {
+    const base = (await index.bases(track)).at(-1);
+    const keyId = base && (await index.objects.keyIdOf(index.path(base.name)));
+    if (keyId !== undefined) return keyId;
+  }
+  return undefined;
+}
