@@ -1,0 +1,52 @@
+/** The backup of a cluster, on the storage of one kernel that does not obey its hold. */
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { ClusterBackup } from "../../src/actors/admin/cluster-backup.ts";
+import { Inspector, storedSource } from "../../src/actors/index.ts";
+import { systemScheduler } from "../../src/base/scheduler.ts";
+import {
+  ClusterHold,
+  decodeJson,
+  NODE_RECORD,
+  type NodeIdentity,
+  StorageHold,
+} from "../../src/storage/index.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+import { fixtureModule } from "../support/wire.ts";
+
+test("fails if data is removed while the backup reads it, and lets the next backup begin", async () => {
+  const node = await AgentKernel.start(["storage.sizeBytesMax=67108864", "partitions.count=1"]);
+  onTestFinished(() => node.stop());
+  await node.deploy("adder", fixtureModule("adder"));
+  await node.ask("adder/a", "1");
+  const { storage, config } = node;
+  const { partitions, incarnation, eventKey } = decodeJson<NodeIdentity>(
+    (await storage.records.get(NODE_RECORD))!.value,
+  );
+  const source = storedSource(storage);
+  const inspector = new Inspector({
+    start: { partitions, incarnation, eventKey, limits: config.limits },
+    source,
+    bounds: () => Promise.resolve({ position: 0, timeMs: 0 }),
+    scheduler: systemScheduler,
+  });
+  onTestFinished(() => inspector.stop());
+  const backup = new ClusterBackup({
+    storage,
+    inspector,
+    hold: new ClusterHold(new StorageHold(storage), systemScheduler),
+    begin: () => ({ kind: "begin", nodeId: "a", version: "0.0.0", atMs: 0, partitions }),
+  });
+
+  const { moduleSha256 } = (await source.revision(1))!;
+  const module = (await storage.blobs.get(moduleSha256))!;
+  const reading = backup.read();
+  await reading.next();
+  await storage.blobs.delete(moduleSha256);
+  await expect(Readable.from(reading).toArray()).rejects.toMatchObject({
+    code: "BACKUP_UNAVAILABLE",
+    message: expect.stringContaining(moduleSha256) as string,
+  });
+  await storage.blobs.put(module);
+  expect((await Readable.from(backup.read()).toArray()).length).toBeGreaterThan(3);
+});
