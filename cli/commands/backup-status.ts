@@ -100,9 +100,11 @@ function summaryOf(status: GetBackupStatusResponse): string {
   return `${status.url} can restore any time ${span}${gaps.length > 0 ? ", except its gaps" : ""}.`;
 }
 
-function remarksOn({ id, gaps, problem }: BackupTimeline): string[] {
-  if (problem !== undefined) return [`${id} can't be read: ${problem.code}`];
-  return gaps.map(
+function remarksOn({ id, toMs: endMs, gaps, problem }: BackupTimeline): string[] {
+  const remarks = gaps.map(
     ({ fromMs, toMs }) => `${id} has a gap from ${exactTimeText(fromMs)} to ${exactTimeText(toMs)}`,
   );
+  if (problem === undefined) return remarks;
+  const part = endMs === 0 ? "" : ` after ${exactTimeText(endMs)}`;
+  return [...remarks, `${id} can't be read${part}: ${problem.code}`];
 }

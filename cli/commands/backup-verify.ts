@@ -84,6 +84,10 @@ async function readAll(args: VerifyArguments): Promise<number> {
       checking = line;
       continue;
     }
+    if (line.kind === "end-fault") {
+      faults.push({ at: `${checking.name}, at its end`, code: line.code, message: line.reason });
+      continue;
+    }
     const at = `${checking.name}, partition ${line.partition}`;
     if (line.kind === "fault") faults.push({ at, code: line.code, message: line.reason });
     else progress(`${at} of ${checking.partitions}: ${(turns += line.turns)} turns so far`);

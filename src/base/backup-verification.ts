@@ -27,6 +27,8 @@ export type VerifyLine =
   | VerifyItem
   /** Begins a timeline or a file. */
   | { readonly kind: "begin"; readonly name: string; readonly partitions: number }
+  /** An object after the end of the timeline is damaged. Its partitions are unknown. */
+  | { readonly kind: "end-fault"; readonly code: ErrorCode; readonly reason: string }
   /** The check can't go on. */
   | {
       readonly kind: "error";

@@ -42,12 +42,15 @@ async function checkArchive(config: Config): Promise<void> {
   }
   for (const timeline of timelines) {
     const reader = archive.reader(timeline);
-    const span = await reader.span();
+    const [span, damage] = [await reader.span(), await archive.endDamage(timeline)];
+    if (span === undefined && damage !== undefined) throw damage;
     if (span === undefined) continue;
     // Reads every change of the records.
     for (const atMs of await reader.recordBases()) await reader.records(atMs - 1);
     await reader.records(span.toMs);
     await check(`timeline ${timeline.id}`, reader, await reader.identity(), config);
+    if (damage !== undefined)
+      print({ kind: "end-fault", code: damage.code, reason: damage.message });
   }
 }
 

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Archive } from "../../src/actors/archive/archive.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -93,12 +94,20 @@ test("says why an archive can't be read", async () => {
 
 test("lets only the first of two writers create an object, lists folders, and deletes", async () => {
   const { bucket } = archive.objects;
-  for (const text of ["first", "second"]) await bucket.putIfAbsent("x/y/z", [Buffer.from(text)]);
-  expect(String(await bucket.get("x/y/z", 1, 100))).toBe("irst");
-  expect(await bucket.get("x/y/z", 100, 100)).toHaveLength(0);
-  expect([await bucket.list("x"), await bucket.list("x/y", "z")]).toEqual([["y"], ["z"]]);
-  await bucket.delete("x/y/z");
-  expect(await bucket.get("x/y/z", 0, 1)).toBeUndefined();
+  const log = "20260101T000000-000000/log";
+  const [hour, file] = ["2026-01-01T00", `${"0".repeat(14)}-${"0".repeat(16)}`];
+  const name = `${log}/${hour}/${file}`;
+  for (const text of ["first", "second"]) await bucket.putIfAbsent(name, [Buffer.from(text)]);
+  expect(String(await bucket.get(name, 1, 100))).toBe("irst");
+  expect(await bucket.get(name, 100, 100)).toHaveLength(0);
+  for (const stray of [`${log}/`, `${log}/.DS_Store`, `${name}.bak`]) await bucket.put(stray, []);
+  expect([await bucket.list(log), await bucket.list(`${log}/${hour}`, "0")]).toEqual([
+    [hour],
+    [file],
+  ]);
+  expect(await Readable.from(bucket.walk(log)).toArray()).toEqual([{ name, bytes: 5 }]);
+  await bucket.delete(name);
+  expect(await bucket.get(name, 0, 1)).toBeUndefined();
 });
 
 test.each([

@@ -13,6 +13,8 @@ export class AgentKernel {
   readonly config;
   storage!: Storage;
   kernel!: RunningKernel;
+  /** The lines that the kernel has logged as errors. */
+  readonly errors: unknown[] = [];
 
   private constructor(sets: readonly string[]) {
     const own = [`storage.directory=${this.directory}`, "workers.count=1", "partitions.count=4"];
@@ -31,12 +33,13 @@ export class AgentKernel {
     this.kernel = await startKernel({
       storage: this.storage,
       config,
-      log: pino({ level: "silent" }),
+      log: pino({ level: "error" }, { write: (line) => this.errors.push(JSON.parse(line)) }),
     });
   }
 
-  async restart(): Promise<void> {
+  async restart(whileDown?: () => void): Promise<void> {
     await this.down();
+    whileDown?.();
     await this.up();
   }
 

@@ -37,6 +37,11 @@ export class Archive {
     return new ArchiveReader(new TimelineIndex(this.objects, timeline));
   }
 
+  /** Returns the error of a damaged object after the end of a timeline's span. */
+  endDamage(timeline: Timeline): Promise<CaxtonError | undefined> {
+    return new TimelineIndex(this.objects, timeline).endDamage();
+  }
+
   close(): void {
     this.objects.bucket.close();
   }

@@ -5,7 +5,10 @@ import { FolderBucket } from "./folder-bucket.ts";
 
 export type ArchiveLocation = Pick<BackupConfig, "keyFile" | "s3"> & { readonly url: string };
 
-/** Names have `/` between their parts. All methods reject with ARCHIVE_UNAVAILABLE. */
+/**
+ * Names have `/` between their parts. All methods reject with ARCHIVE_UNAVAILABLE. Listings have only the names that
+ * `isArchiveName` accepts, so nothing reads or deletes the files of other programs.
+ */
 export interface Bucket {
   /** Stores an object durably. Readers see all of it or nothing. */
   put(name: string, content: readonly Uint8Array[]): Promise<void>;

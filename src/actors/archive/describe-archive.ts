@@ -1,6 +1,6 @@
 /** Says what can be restored from an archive, and how large it is. */
 import { CaxtonError } from "../../base/errors.ts";
-import type { TimelineStatus } from "../contract/archive.ts";
+import type { ArchiveFailure, TimelineStatus } from "../contract/archive.ts";
 import type { Archive } from "./archive.ts";
 import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
@@ -24,13 +24,17 @@ export async function describeArchive(archive: Archive): Promise<TimelineStatus[
       ...(await sizeOf(index)),
     };
     try {
-      return { ...status, ...(await index.span()) };
+      const [span, damage] = [await index.span(), await index.endDamage()];
+      return { ...status, ...span, problem: damage && problemOf(damage) };
     } catch (error) {
       if (!(error instanceof CaxtonError) || error.code === "ARCHIVE_UNAVAILABLE") throw error;
-      const { code, message } = error;
-      return { ...status, problem: { code, message, atMs: 0, resolved: false } };
+      return { ...status, problem: problemOf(error) };
     }
   });
+}
+
+function problemOf({ code, message }: CaxtonError): ArchiveFailure {
+  return { code, message, atMs: 0, resolved: false };
 }
 
 async function sizeOf(index: TimelineIndex): Promise<{ bytes: number; bytesEstimated: boolean }> {

@@ -5,7 +5,7 @@ import { dirname, join, resolve } from "node:path";
 import { systemClock } from "../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Bucket } from "./bucket.ts";
-import { PARTIAL_FOLDER, stamp } from "./layout.ts";
+import { isArchiveName, PARTIAL_FOLDER, stamp } from "./layout.ts";
 
 export class FolderBucket implements Bucket {
   readonly #root: string;
@@ -36,8 +36,10 @@ export class FolderBucket implements Bucket {
   }
 
   async list(folder: string, start = ""): Promise<string[]> {
-    const entries = await this.#entries(folder);
-    return entries.flatMap(({ name }) => (name.startsWith(start) ? [name] : [])).toSorted();
+    const files = (await this.#entries(folder)).map(({ name }) => name);
+    return files
+      .filter((file) => file.startsWith(start) && isArchiveName(`${folder}/${file}`))
+      .toSorted();
   }
 
   async *walk(folder: string): AsyncGenerator<{ name: string; bytes: number }> {
@@ -47,6 +49,7 @@ export class FolderBucket implements Bucket {
         yield* this.walk(name);
         continue;
       }
+      if (!isArchiveName(name)) continue;
       const found = await fs
         .stat(join(this.#root, name))
         .catch(ignoring("ENOENT"))

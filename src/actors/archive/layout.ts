@@ -110,8 +110,26 @@ export interface ListedBatch {
 }
 
 const BASE_FIELDS = ["timeMs", "stateNo", "floor", "upTo", "gapFrameNo", "gapMs"] as const;
-const BASE_NAME = /^\d{14}(-\d+){6}-([0-9a-f]{64}|none)(\.begun)?$/;
-const BATCH_NAME = /^(\d{14})-([0-9a-f]{16})$/;
+const BASE_FILE = String.raw`\d{14}(-\d+){6}-([0-9a-f]{64}|none)(\.begun)?`;
+const BATCH_FILE = String.raw`(\d{14})-([0-9a-f]{16})`;
+const BASE_NAME = new RegExp(`^${BASE_FILE}$`);
+const BATCH_NAME = new RegExp(`^${BATCH_FILE}$`);
+const TIMELINE_ID = String.raw`\d{8}T\d{6}-[0-9a-f]{6}`;
+const LISTED_NAMES = [
+  `${TIMELINES_FOLDER}/${TIMELINE_ID}`,
+  String.raw`${PARTIAL_FOLDER}/\d{14}-[0-9a-f-]{36}`,
+  String.raw`${TIMELINE_ID}/claims/\d{14}`,
+  String.raw`${TIMELINE_ID}/log/\d{4}-\d\d-\d\dT\d\d(/${BATCH_FILE})?`,
+  String.raw`${TIMELINE_ID}/bases/(records|\d+)/${BASE_FILE}`,
+  String.raw`${TIMELINE_ID}/base-frames/(records|\d+)/\d{14}-\d+`,
+  `${TIMELINE_ID}/blobs/[0-9a-f]{64}-[0-9a-f]{16}`,
+];
+const LISTED_NAME = new RegExp(`^(${LISTED_NAMES.join("|")})$`);
+
+/** Whether a whole name is that of an object or of an hour's folder. Other programs leave files and markers of folders. */
+export function isArchiveName(name: string): boolean {
+  return LISTED_NAME.test(name);
+}
 
 /** Returns a number as text that sorts like the number. */
 export function stamp(number: number): string {

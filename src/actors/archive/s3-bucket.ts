@@ -14,6 +14,7 @@ import { systemClock } from "../../base/clock.ts";
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Bucket } from "./bucket.ts";
+import { isArchiveName } from "./layout.ts";
 
 /** The client asks for credentials again five minutes before they expire. */
 const CREDENTIALS_VALID_MS = 6 * 60_000;
@@ -82,13 +83,14 @@ export class S3Bucket implements Bucket {
       names.push(...Contents.map(({ Key }) => Key!.slice(path.length)));
       names.push(...CommonPrefixes.map(({ Prefix }) => Prefix!.slice(path.length, -1)));
     }
-    return names.toSorted();
+    return names.filter((name) => isArchiveName(`${folder}/${name}`)).toSorted();
   }
 
   async *walk(folder: string): AsyncGenerator<{ name: string; bytes: number }> {
     for await (const { Contents = [] } of this.#pages(`${this.#prefix}${folder}/`)) {
       for (const { Key, Size } of Contents) {
-        yield { name: Key!.slice(this.#prefix.length), bytes: Size! };
+        const name = Key!.slice(this.#prefix.length);
+        if (isArchiveName(name)) yield { name, bytes: Size! };
       }
     }
   }

@@ -2,7 +2,7 @@
  * Finds the objects of a timeline, and says how far they reach. Keeps each listing, so an instance shows the timeline as it
  * was when it was first asked. The number of requests does not depend on the number of batches.
  */
-import { hasCode } from "../../base/errors.ts";
+import { type CaxtonError, hasCode } from "../../base/errors.ts";
 import type { ArchiveGap } from "../contract/archive.ts";
 import type { ArchiveObjects, OpenObject } from "./archive-objects.ts";
 import {
@@ -40,6 +40,8 @@ export class TimelineIndex {
   readonly #heads = new RecentlyUsed<OpenObject<unknown>>(HEADS_MAX);
   readonly #listings = new RecentlyUsed<string[]>(LISTED_NAMES_MAX, ({ length }) => length + 1);
   readonly #ends = new RecentlyUsed<Map<number, TrackEnd>>(1);
+  /** The batches whose ends could not be read, by their names. */
+  readonly #damaged = new Map<string, { readonly atMs: number; readonly error: CaxtonError }>();
 
   constructor(objects: ArchiveObjects, timeline: Timeline) {
     [this.objects, this.timeline] = [objects, timeline];
@@ -125,6 +127,16 @@ export class TimelineIndex {
     return fromMs <= toMs ? { fromMs, toMs, gaps } : undefined;
   }
 
+  /**
+   * Returns the error of the oldest damaged batch that is newer than the end of a track. It may have had acknowledged frames, so
+   * the span ends too early. Later uploads make up for it, because a writer continues where the readable batches end.
+   */
+  async endDamage(): Promise<CaxtonError | undefined> {
+    const endMs = Math.min(...[...(await this.ends()).values()].map(({ untilMs }) => untilMs));
+    const hiding = [...this.#damaged.values()].filter(({ atMs }) => atMs > endMs);
+    return hiding.toSorted((a, b) => a.atMs - b.atMs)[0]?.error;
+  }
+
   async #findEnds(): Promise<Map<number, TrackEnd>> {
     // Reads the batches first, so that the bases which they continue are in the listings.
     const hours = (await this.list("log")).toReversed();
@@ -155,15 +167,17 @@ export class TimelineIndex {
   }
 
   /** Returns false if the batch is damaged, or was replaced meanwhile. The batches before it still tell the truth. */
-  async #addEnds(ends: Map<number, TrackEnd>, { name }: ListedBatch): Promise<boolean> {
+  async #addEnds(ends: Map<number, TrackEnd>, { name, atMs }: ListedBatch): Promise<boolean> {
     try {
       for (const [track, end] of (await this.open<BatchHead>(name)).head.ends) {
         raise(ends, track, end);
       }
       return true;
     } catch (error) {
-      if (hasCode(error, "ARCHIVE_DAMAGED")) return false;
-      throw error;
+      if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+      const exists = (await this.objects.bucket.get(this.path(name), 0, 1)) !== undefined;
+      if (exists) this.#damaged.set(name, { atMs, error });
+      return false;
     }
   }
 }

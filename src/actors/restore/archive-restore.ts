@@ -38,10 +38,12 @@ export class ArchiveRestore {
   readonly #span: ArchiveSpan;
   readonly #toMs: number;
   readonly #wish: RestoreWish;
+  readonly #endDamage: CaxtonError | undefined;
   #cut: Cut;
 
   private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
-    const { timeline, span, toMs } = chooseTimeline(timelines, wish);
+    const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
+    this.#endDamage = endDamage;
     [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
@@ -52,16 +54,16 @@ export class ArchiveRestore {
   static async open(archive: Archive, wish: RestoreWish): Promise<ArchiveRestore> {
     const timelines: SpannedTimeline[] = [];
     for (const timeline of await archive.timelines()) {
-      const span = await archive
-        .reader(timeline)
-        .span()
-        .catch((error: unknown) => {
-          // Another timeline may be damaged, or have another key.
-          const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
-          if (isMeant || !(error instanceof CaxtonError)) throw error;
-          return undefined;
-        });
-      timelines.push({ ...timeline, span });
+      const index = new TimelineIndex(archive.objects, timeline);
+      try {
+        const [span, endDamage] = [await index.span(), await index.endDamage()];
+        timelines.push({ ...timeline, span, endDamage });
+      } catch (error) {
+        // Another timeline may be damaged, or have another key.
+        const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
+        if (isMeant || !(error instanceof CaxtonError)) throw error;
+        timelines.push({ ...timeline, span: undefined });
+      }
     }
     return new ArchiveRestore(archive, timelines, wish);
   }
@@ -74,6 +76,7 @@ export class ArchiveRestore {
   /** Rejects with ARCHIVE_DAMAGED, and the latest time that still works, if an object is missing or damaged. */
   async *entries(): AsyncGenerator<BackupEntry> {
     try {
+      if (this.#endDamage !== undefined) throw this.#endDamage;
       yield* this.#entriesAt(this.#toMs, (cut) => (this.#cut = cut));
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -153,18 +156,24 @@ export class ArchiveRestore {
   /** Returns a time only after it has read everything that a restore to this time needs. */
   async #latestWorkingMs(): Promise<number | undefined> {
     let toMs = this.#toMs;
+    if (this.#endDamage !== undefined && (await this.#works(toMs))) return toMs;
     for (let tries = 0; tries < SUGGESTIONS_MAX; tries++) {
       toMs = await this.#beforeDamage(toMs);
       toMs = this.#span.gaps.find((gap) => gap.fromMs < toMs && toMs < gap.toMs)?.fromMs ?? toMs;
       if (toMs < this.#span.fromMs) return undefined;
-      try {
-        for await (const _ of this.#entriesAt(toMs, () => undefined));
-        return toMs;
-      } catch (error) {
-        undefinedIfDamaged(error);
-      }
+      if (await this.#works(toMs)) return toMs;
     }
     return undefined;
+  }
+
+  async #works(toMs: number): Promise<boolean> {
+    try {
+      for await (const _ of this.#entriesAt(toMs, () => undefined));
+      return true;
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      return false;
+    }
   }
 
   /** Returns the latest time before `failedMs` that the frames and the records reach, or else one before the newest revision. */

@@ -11,6 +11,16 @@ import type { ArchiveSpan } from "../archive/timeline-index.ts";
 export interface SpannedTimeline extends Timeline {
   /** Undefined if no time can be restored. */
   readonly span: ArchiveSpan | undefined;
+  /** The error of a damaged object after the span's end. */
+  readonly endDamage?: CaxtonError | undefined;
+}
+
+export interface ChosenMoment {
+  readonly timeline: Timeline;
+  readonly span: ArchiveSpan;
+  readonly toMs: number;
+  /** Set if damage hides the wanted time. `toMs` is the span's end then. */
+  readonly endDamage?: CaxtonError;
 }
 
 export function isoTime(ms: number): string {
@@ -21,7 +31,7 @@ export function isoTime(ms: number): string {
 export function chooseTimeline(
   timelines: readonly SpannedTimeline[],
   wanted: { readonly timeline: string | undefined; readonly toMs: number | undefined },
-): { readonly timeline: Timeline; readonly span: ArchiveSpan; readonly toMs: number } {
+): ChosenMoment {
   const { toMs } = wanted;
   let timeline =
     wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
@@ -31,9 +41,13 @@ export function chooseTimeline(
     if (parent === undefined) break;
     timeline = parent;
   }
-  const { id, span } = timeline;
+  const { id, span, endDamage } = timeline;
   if (span === undefined) {
-    throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", `Timeline ${id} has no complete base yet.`);
+    const text = `Timeline ${id} has no complete base yet.`;
+    throw endDamage ?? new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);
+  }
+  if (endDamage !== undefined && (toMs ?? Infinity) > span.toMs) {
+    return { timeline, span, toMs: span.toMs, endDamage };
   }
   const why = toMs === undefined ? undefined : refusalOf(span, toMs);
   if (why === undefined) return { timeline, span, toMs: toMs ?? span.toMs };

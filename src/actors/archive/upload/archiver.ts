@@ -20,6 +20,7 @@ import type {
 import type { PostedFrame } from "../../worker/worker-protocol.ts";
 import { ArchiveThread } from "./archive-thread.ts";
 import { FrameBlocks } from "./frame-blocks.ts";
+import { watchLastUpload } from "./last-upload.ts";
 import { RecordWatch } from "./record-watch.ts";
 import { claimTimeline } from "./timeline-claim.ts";
 import { type SessionPorts, UploadSession } from "./upload-session.ts";
@@ -84,12 +85,15 @@ export class Archiver implements ArchiveOperations {
   /** Uploads the last frames, if the archive answers soon. Called when the partitions write no more. */
   async stop(): Promise<void> {
     this.#cancelTick();
+    const partitions = [...this.#ports.open(), ...this.#recent.keys()];
+    const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
     const finish = async (): Promise<void> => {
       await Promise.all(this.#running.values());
       this.#due.mark = 0;
       if (this.#session !== undefined) await this.#run("log", () => this.#round());
     };
     await withTimeout(STOP_MS_MAX, finish());
+    report();
     this.#isStopped = true;
     this.#endSession();
     this.#watch?.close();

@@ -1,0 +1,150 @@
+/** An archive with a damaged end or with files of other programs, and a stop during which it does not answer. */
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import type { Archive } from "../../src/actors/archive/archive.ts";
+import { describeArchive } from "../../src/actors/archive/describe-archive.ts";
+import { expireArchive } from "../../src/actors/archive/expiry.ts";
+import { TimelineIndex } from "../../src/actors/archive/timeline-index.ts";
+import { ArchiveRestore } from "../../src/actors/index.ts";
+import { loadConfig } from "../../src/base/config/config.ts";
+import { EXIT } from "../../src/base/exit-codes.ts";
+import { decodeJson, encodeJson, NODE_RECORD } from "../../src/storage/index.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+import { until } from "../support/until.ts";
+import { fixtureModule } from "../support/wire.ts";
+import { archiveAt, caughtUp, newestReader, objectsIn, testFolder } from "./archive-folder.ts";
+import { startOffline } from "./restore-support.ts";
+
+async function start() {
+  const folder = testFolder();
+  const sets = ["backup.intervalMs=50", "storage.sizeBytesMax=67108864", "partitions.count=1"];
+  const node = await AgentKernel.start([`backup.url=${folder}`, ...sets]);
+  let stopped: Promise<void> | undefined;
+  const stop = (): Promise<void> => (stopped ??= node.stop());
+  onTestFinished(stop);
+  await node.deploy("adder", fixtureModule("adder"));
+  const archive = await archiveAt(folder);
+  await caughtUp(archive);
+  const { timeline } = await caughtUp(archive);
+  return { folder, node, stop, archive, timeline };
+}
+
+/** Reads all that a restore needs, and returns the time that it reaches. */
+async function restoredMs(archive: Archive, toMs?: number): Promise<number> {
+  const wish = {
+    timeline: undefined,
+    toMs,
+    limits: loadConfig({}).limits,
+    progress: () => undefined,
+  };
+  const restore = await ArchiveRestore.open(archive, wish);
+  await Readable.from(restore.entries()).toArray();
+  return restore.cut.reachedMs;
+}
+
+function newestBatch(folder: string): string {
+  return join(
+    folder,
+    objectsIn(folder).findLast((name) => name.includes("/log/"))!,
+  );
+}
+
+test("reports a damaged newest batch, until a later upload makes up for it", async () => {
+  const { folder, node, archive, timeline } = await start();
+  await node.ask("adder/a", "1");
+  const copy = testFolder();
+  await node.restart(() => {
+    fs.truncateSync(newestBatch(folder));
+    fs.cpSync(folder, copy, { recursive: true });
+  });
+  await caughtUp(archive);
+  expect(await describeArchive(archive)).toMatchObject([{ problem: undefined, gaps: [] }]);
+  expect(await restoredMs(archive)).toBeGreaterThan(0);
+  expect(node.errors).toEqual([]);
+
+  const spoilt = await archiveAt(copy);
+  const { toMs } = (await (await newestReader(spoilt)).span())!;
+  const message = expect.stringContaining(`restored is ${new Date(toMs).toISOString()}`) as string;
+  for (const wanted of [undefined, toMs + 1]) {
+    await expect(restoredMs(spoilt, wanted)).rejects.toMatchObject({
+      code: "ARCHIVE_DAMAGED",
+      message,
+    });
+  }
+  expect(await restoredMs(spoilt, toMs)).toBe(toMs);
+  const run = (command: string) => startOffline(["backup", command, "--from", copy]).finished;
+  for (const { code, output } of await Promise.all(["verify", "status"].map(run))) {
+    expect(output).toMatch(/log\/\S+ is cut off/);
+    expect(output).toContain("ARCHIVE_DAMAGED");
+    expect(code).not.toBe(EXIT.ok);
+  }
+
+  // A mark that is replaced between the listing and the reading is no damage.
+  const index = new TimelineIndex(spoilt.objects, timeline);
+  await index.newestMs();
+  fs.rmSync(newestBatch(copy));
+  expect(await index.endDamage()).toBeUndefined();
+});
+
+test("ignores the files of other programs, and never deletes them", async () => {
+  const { folder, node, stop, archive, timeline } = await start();
+  const own = objectsIn(folder);
+  const folders = new Set([...own.map(dirname), "partial", timeline.id, `${timeline.id}/log`]);
+  const strays = [
+    ...[...folders].flatMap((each) => [".DS_Store", "Thumbs.db"].map((file) => join(each, file))),
+    ...own.map((name) => `${name} (copy)`),
+    `${timeline.id}/log/old/notes`,
+  ];
+  for (const name of strays) {
+    fs.mkdirSync(dirname(join(folder, name)), { recursive: true });
+    fs.writeFileSync(join(folder, name), "not ours");
+  }
+  await node.restart();
+  await node.ask("adder/a", "1");
+  const askedMs = Date.now();
+  await caughtUp(archive);
+  expect(await restoredMs(archive)).toBeGreaterThanOrEqual(askedMs);
+
+  // A second timeline lets the first one expire as a whole.
+  const { records } = node.storage;
+  const identity = decodeJson<object>((await records.get(NODE_RECORD))!.value);
+  await records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS: 1 }), null);
+  await node.restart();
+  await until(async () => (await archive.timelines()).length === 2);
+  const { id } = (await caughtUp(archive)).timeline;
+  await stop();
+  const nowMs = Date.now() + 30 * 86_400_000;
+  await expireArchive(archive, {
+    timeline: id,
+    keepMs: 1000,
+    sinceMs: nowMs,
+    nowMs,
+    faultPoint: () => undefined,
+  });
+  expect(
+    objectsIn(folder).filter((name) => name.includes(timeline.id) && !strays.includes(name)),
+  ).toEqual([]);
+  expect(strays.filter((name) => !fs.existsSync(join(folder, name)))).toEqual([]);
+  expect(node.errors).toEqual([]);
+});
+
+test("says how far the archive reaches if the last upload does not end", async () => {
+  const { folder, node, stop, archive, timeline } = await start();
+  // Each upload reads the newest claim, and opening a pipe waits for its writer.
+  const pipe = join(folder, timeline.id, "claims", "9".repeat(14));
+  execFileSync("mkfifo", [pipe]);
+  onTestFinished(() => fs.closeSync(fs.openSync(pipe, "r+")));
+  await node.ask("adder/a", "1");
+  await stop();
+  const endMs = (await (await newestReader(archive)).end(0))!.untilMs;
+  expect(node.errors).toMatchObject([
+    {
+      msg: "stopped before the archive was complete",
+      archivedUntil: new Date(endMs).toISOString(),
+      hint: expect.stringContaining("disks have what came later") as string,
+    },
+  ]);
+});
