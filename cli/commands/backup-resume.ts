@@ -1,5 +1,6 @@
 /** `caxton backup resume`: shows what waits on a restored server, and ends its pause. */
 import { Command } from "commander";
+import { checkStoppedAt } from "../../src/base/stopped-at.ts";
 import type { PauseReport, WaitingAgent } from "../../src/gen/caxton/v1/backup.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import { type Column, exactTimeText, type Printer, tableLines } from "../output.ts";
@@ -32,13 +33,14 @@ export function backupResumeCommand(): Command {
     .action((options: ResumeOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         const waiting = (await client.backups.getPause({})).report!;
+        const { stoppedAt: stoppedAtMs = 0, repeatCalls } = options;
+        if (stoppedAtMs !== 0) checkStoppedAt(stoppedAtMs, waiting.restoredToMs, Date.now());
         if (printer.isTable && waiting.paused) printWaiting(printer, waiting);
         if (options.dryRun) {
           const text = waiting.paused ? "Nothing was changed." : stateText(waiting);
           printer.sentence(text, waiting);
           return;
         }
-        const { stoppedAt: stoppedAtMs = 0, repeatCalls } = options;
         const question = repeatCalls ? "Resume, and repeat calls?" : "Resume?";
         if (waiting.paused || repeatCalls) await confirm(question, options);
         const report = (await client.backups.resumeServer({ stoppedAtMs, repeatCalls })).report!;

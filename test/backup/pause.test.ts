@@ -157,6 +157,16 @@ test("a restored server waits for the operator, and repeats no call that the ser
   expect(waiting).toMatch(/default\/pay +0 +2 +0 +3 +2\n/);
   expect(waiting).toContain(`default/pay/open: POST ${url}/mail/open`);
   expect((await post(server, "backup/pause:resume", { stoppedAtMs: 1 })).status).toBe(400);
+  for (const [why, ...args] of [
+    ["can't be in the future", "2999-01-01", "--dry-run"],
+    ["can't be before 20", "1d", "--dry-run"],
+    ["can't be before 20", "1d", "--yes"],
+  ]) {
+    const resume = ["--endpoint", server.endpoint, "backup", "resume", "--stopped-at", ...args];
+    const { code, stdout, stderr } = await runCommand(resume);
+    expect(stderr).toContain(why);
+    expect([code === 0, stdout]).toEqual([false, ""]);
+  }
   expect(seen).toHaveLength(8);
 
   expect(await caxton(server, "backup", "resume")).toContain("Resumed. Until");

@@ -5,10 +5,11 @@
  * record. Nodes read both in the opposite order, once a second, for as long as any work counts as old.
  */
 import type { Clock } from "../../base/clock.ts";
-import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import { ensureError, hasCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
+import { checkStoppedAt } from "../../base/stopped-at.ts";
 import { JsonRecord, type NodeIdentity, type Storage } from "../../storage/index.ts";
 import type { Pause, ResumeRequest } from "../contract/pause.ts";
 import { sendNoMinOf } from "../log/node-identity.ts";
@@ -77,10 +78,7 @@ export class ServerPause extends PeriodicCheck {
     if (this.restore === undefined) return;
     const { cutMs, resumed: before } = this.restore;
     const nowMs = clock.wallMs();
-    if (stoppedAtMs !== undefined && (stoppedAtMs < cutMs || stoppedAtMs > nowMs)) {
-      const text = `The old server must have stopped between ${new Date(cutMs).toISOString()}, to which the data was restored, and now.`;
-      throw new CaxtonError("INVALID_ARGUMENT", text);
-    }
+    if (stoppedAtMs !== undefined) checkStoppedAt(stoppedAtMs, cutMs, nowMs);
     const resumed: Resumption = {
       atMs: before?.atMs ?? nowMs,
       stoppedAtMs: stoppedAtMs ?? before?.stoppedAtMs ?? nowMs,
