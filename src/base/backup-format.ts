@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { crc32 } from "node:zlib";
-import { CaxtonError } from "./errors.ts";
+import { CaxtonError, ensureError } from "./errors.ts";
 
 const MAGIC = "caxton-backup ";
 const FORMAT_VERSION = 1;
@@ -98,7 +98,21 @@ export async function verifyBackup(
 }
 
 export function readBackupFile(file: string): AsyncGenerator<BackupEntry> {
-  return readBackup(createReadStream(file, { highWaterMark: READ_BYTES }));
+  return readBackup(chunksOf(file));
+}
+
+async function* chunksOf(file: string): AsyncGenerator<Buffer> {
+  try {
+    yield* createReadStream(file, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    let why = `can't be read: ${ensureError(cause).message}`;
+    if (code === "ENOENT") why = "does not exist";
+    if (code === "EISDIR" || file.startsWith("s3://")) {
+      why = `is a ${code === "EISDIR" ? "folder" : "bucket"}, not a backup file. For an archive, write --from ${file}`;
+    }
+    throw new CaxtonError("BACKUP_UNREADABLE", `${file} ${why}`, { cause });
+  }
 }
 
 /** Reads a backup. Yields each entry after verifying it. Throws BACKUP_INVALID if something is damaged or missing. */

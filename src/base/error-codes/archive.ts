@@ -28,7 +28,7 @@ export const ARCHIVE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The key of the archive is missing or wrong.",
-    hint: "Set backup.keyFile to a file with all keys with which the archive was written, one in each line. Add the line 'none' if a part of it is not encrypted.",
+    hint: "Set backup.keyFile to a file with all keys with which the archive was written, one in each line. Add the line 'none' if a part of it is not encrypted. On the command line, write --set backup.keyFile=FILE; --key-file is for TLS.",
   },
   ARCHIVE_DAMAGED: {
     grpc: "DATA_LOSS",

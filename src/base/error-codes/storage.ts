@@ -55,6 +55,13 @@ export const STORAGE_ERRORS = define({
     text: "The backup is damaged or incomplete.",
     hint: "Use another backup; 'caxton backup verify' checks one.",
   },
+  BACKUP_UNREADABLE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The backup file does not exist or can't be read.",
+    hint: "Name a file that 'caxton backup create' has written and that you may read, or an archive with --from.",
+  },
   BACKUP_UNAVAILABLE: {
     grpc: "FAILED_PRECONDITION",
     http: 409,
