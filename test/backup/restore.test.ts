@@ -20,7 +20,7 @@ import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { bytes, fixtureModule, manifest, refusal, Wire } from "../support/wire.ts";
-import { restore, toTime } from "./restore-support.ts";
+import { restore, startOffline, toTime } from "./restore-support.ts";
 
 const ADDER = "default/adder/a";
 const folder = temporaryFolder();
@@ -136,6 +136,23 @@ test("refuses wrong times, keys, archives and targets, and touches nothing", asy
   await Promise.all(cases.map(refused));
   expect(existsSync(join(folder, "none"))).toBe(false);
   expect(readdirSync(join(folder, "used"))).toEqual(["notes"]);
+});
+
+test("says how to name a file, an archive and its key", async () => {
+  const cases: [expected: RegExp, ...args: string[]][] = [
+    [/is a folder.*--from .*archive\n.*BACKUP_UNREADABLE/s, "restore", url, "--dry-run"],
+    [/is a folder.*--from .*archive\n.*BACKUP_UNREADABLE/s, "verify", url],
+    [/is a bucket.*--from s3:/, "verify", "s3://bucket/x"],
+    [/absent does not exist/, "restore", join(folder, "absent"), "--dry-run"],
+    [/a backup file without --from/, "restore", "--from", keyFile, "--dry-run"],
+    [/--set backup.keyFile=FILE/, "restore", "--from", url, "--dry-run", "--key-file", keyFile],
+  ];
+  const refused = async ([expected, ...args]: (typeof cases)[number]): Promise<void> => {
+    const { code, output } = await startOffline(["backup", ...args]).finished;
+    expect(output).toMatch(expected);
+    expect(code).not.toBe(EXIT.ok);
+  };
+  await Promise.all(cases.map(refused));
 });
 
 test.each([

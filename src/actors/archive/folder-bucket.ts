@@ -102,7 +102,11 @@ export class FolderBucket implements Bucket {
   }
 
   readonly #failed = (cause: unknown): never => {
-    const text = `The archive's folder ${this.#root} can't be used: ${ensureError(cause).message}`;
+    const why =
+      codeOf(cause) === "ENOTDIR"
+        ? "a file is in its place. Commands take a backup file without --from."
+        : ensureError(cause).message;
+    const text = `The archive's folder ${this.#root} can't be used: ${why}`;
     throw new CaxtonError("ARCHIVE_UNAVAILABLE", text, { cause });
   };
 }
