@@ -1,6 +1,7 @@
 /** Formats the steps of an actor's history for people: a heading, and a labelled entry for each thing that happened. */
 import { parseExactly } from "../src/base/exact-json.ts";
 import { printable, printableCell } from "../src/base/printable.ts";
+import { versionsText } from "../src/base/versions-text.ts";
 import type { HistoryEffect, HistoryStep, ScriptValue } from "../src/gen/caxton/v1/history.ts";
 import type { HttpMessage } from "../src/gen/caxton/v1/http_message.ts";
 import type { Message } from "../src/gen/caxton/v1/message.ts";
@@ -12,6 +13,10 @@ const LABEL_WIDTH = 10;
 /** Longer JSON is indented. */
 const JSON_LINE_MAX = 100;
 const CONTENT_MARGIN = `${" ".repeat(LABEL_WIDTH + 2)}| `;
+const NOTICES: Readonly<Partial<Record<string, string>>> = {
+  "import-timers": "none: the code sets its timers again (importTimers)",
+  "end-handlers": "none: the code learns that the node has ended open handlers",
+};
 
 /** Returns lines for `Printer.drawn`. `firstTurn` is set if the step stands for several turns. */
 export function stepLines(step: HistoryStep, isWide: boolean, firstTurn = step.turn): string[] {
@@ -54,11 +59,16 @@ function heading(step: HistoryStep, firstTurn: number): string {
   return `${bold(step.code === "" ? name : styled("red", name))}  ${facts.join("  ")}`;
 }
 
-function inputLines(input: Message, { response, timer }: HistoryStep, isWide: boolean): string[] {
+function inputLines(
+  input: Message,
+  { response, timer, notice }: HistoryStep,
+  isWide: boolean,
+): string[] {
+  if (notice !== "") return entry("input", NOTICES[notice] ?? notice);
   if (response !== undefined) return httpLines(response, isWide);
   if (timer !== "") return entry("input", `timer ${timer}`, bodyLines(input.content));
   const { performative, sender, id, conversationId } = input;
-  // Failures and cancellations of the node have the actor itself as their sender.
+  // Failures of the node have the actor itself as their sender.
   const isOwn = id === "" && sender === input.receiver;
   const from = isOwn ? performative : `${performative} from ${sender}`;
   const code = input.headers["caxton-error-code"] ?? "";
@@ -150,8 +160,23 @@ export function readableJson(text: string): string {
 
 /** Returns the value of an expression, or its failure, in one line. */
 export function valueText({ json, code, reason, cut }: ScriptValue): string {
-  if (code !== "") return `(${code}: ${reason.split("\n", 1)[0]!})`;
+  if (code !== "") return `(${code}: ${exceptionLine(reason)})`;
   return cut ? `${json} (shortened)` : json;
+}
+
+/** Returns the line that names the exception. Python has it after the frames of the last traceback, and a group's behind a margin. */
+function exceptionLine(reason: string): string {
+  const lines = reason.split("\n");
+  const header = lines.findLastIndex((line) =>
+    /^( {2}\+ Exception Group )?Traceback \(/.test(line),
+  );
+  const rest = lines.slice(header + 1).map((line) => line.replace(/^ {2}\| /, ""));
+  return rest.find((line) => /^\S/.test(line)) ?? lines[0]!;
+}
+
+/** Says in which versions an expression has failed, because each version has its own names. */
+export function failedVersionsText(versions: readonly string[]): string {
+  return `It failed in ${versionsText(versions)}. Expressions use the names of the version that ran, and follow no renames.`;
 }
 
 /** Returns the value of an expression for `-o json`: as a value, and not as a text that contains JSON. */

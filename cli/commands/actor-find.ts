@@ -7,7 +7,7 @@ import { agentName, positiveInteger } from "../arguments.ts";
 import { many, note } from "../output.ts";
 import { progressNotes } from "../progress.ts";
 import { inSession, type Session } from "../session.ts";
-import { plainValue, valueText } from "../step-text.ts";
+import { failedVersionsText, plainValue, valueText } from "../step-text.ts";
 
 interface FindOptions {
   readonly where: string;
@@ -53,9 +53,14 @@ async function find(
   }
 }
 
-function printSummary({ searched, found, failed, firstFailure, limited }: FindEnd): void {
-  note(`Found ${found} of ${many(searched, "actor")}${limited ? ", and stopped at --limit" : ""}.`);
+function printSummary(end: FindEnd): void {
+  const { searched, found, failed, firstFailure, limited } = end;
+  const actors = `${many(searched - failed, "actor")}${failed > 0 ? " for which --where has a value" : ""}`;
+  note(`Found ${found} of ${actors}${limited ? ", and stopped at --limit" : ""}.`);
   if (firstFailure === undefined) return;
   const { address, value } = firstFailure;
-  note(`--where failed for ${many(failed, "actor")}, first for ${address} ${valueText(value!)}`);
+  note(
+    `--where failed for ${many(failed, "other actor")}, first for ${address} ${valueText(value!)}`,
+  );
+  note(failedVersionsText(end.failedVersions));
 }

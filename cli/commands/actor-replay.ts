@@ -10,7 +10,7 @@ import { pastPoint, POINT_FORMS, reachText } from "../past-point.ts";
 import { progressNotes } from "../progress.ts";
 import { rehearsalLines, rehearse } from "../rehearsal.ts";
 import { inSession, type Session } from "../session.ts";
-import { plainValue, stepLines, stepName, valueText } from "../step-text.ts";
+import { failedVersionsText, plainValue, stepLines, stepName, valueText } from "../step-text.ts";
 import { UsageError } from "../usage-error.ts";
 
 interface ReplayOptions {
@@ -85,17 +85,25 @@ function printValue(printer: Printer, { step, value }: ReplayValue): void {
 }
 
 function printEnd(printer: Printer, end: ReplayEnd, until: string): void {
-  const { found, startTurn, lastTurn, failed, firstFailure } = end;
+  const { found, startTurn, lastTurn, evaluated, failed, firstFailure } = end;
   if (found !== undefined) {
     printer.lines([`${until} is true after:`]);
     printer.drawn(stepLines(found, printer.isWide));
   } else if (end.trueAtStart) {
     note(`${until} was true already before turn ${startTurn + 1}, where the replay begins.`);
   } else if (lastTurn === startTurn) note("There are no turns.");
-  else if (until !== "")
-    note(`${until} is not true after any of turns ${startTurn + 1} to ${lastTurn}.`);
+  else if (until !== "") {
+    const turns = `turns ${startTurn + 1} to ${lastTurn}`;
+    note(
+      failed === 0
+        ? `${until} is not true after any of ${turns}.`
+        : `${until} is false after ${evaluated - failed} of the ${evaluated} steps of ${turns}, and unknown after the rest.`,
+    );
+  }
   if (firstFailure !== undefined) {
-    note(`--until failed after ${many(failed, "step")}, first with ${valueText(firstFailure)}`);
+    const steps = many(failed, found === undefined ? "step" : "earlier step");
+    note(`--until failed after ${steps}, first with ${valueText(firstFailure)}`);
+    note(failedVersionsText(end.failedVersions));
   }
   note(reachText(end.reach!));
 }

@@ -40,7 +40,7 @@ test.each(["a", "b"])("node %s searches and shows the actors of all nodes", asyn
   const found = [10, 20, 30].map((i) => `default/users/u ${i}  {"plan":"pro"}`);
   expect(stdout.trimEnd().split("\n").sort()).toEqual(found);
   expect(stderr).toMatch(
-    /Found 3 of 40 actors.\n--where failed for 1 actor, first for default\/users\/u 7 /,
+    /Found 3 of 39 actors for which --where has a value.\n--where failed for 1 other actor, first for default\/users\/u 7 /,
   );
   expect(code).toBe(EXIT.ok);
   const limited = (await find("--where", "true", "--limit", "2", "-o", "json")).stdout

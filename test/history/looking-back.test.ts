@@ -327,7 +327,7 @@ describe("actor replay", () => {
     expect(await replay("--until", "cart.items[0].length > 3")).toMatchObject({
       code: EXIT.notFound,
       stderr: expect.stringMatching(
-        /not true after any of turns 1 to 3.\n--until failed after 1 step/,
+        /false after 2 of the 3 steps of turns 1 to 3, and unknown after the rest.\n--until failed after 1 step/,
       ),
     });
     expect(await replay("--until", "cart.total > 0", "--since", "2")).toMatchObject({
@@ -338,6 +338,29 @@ describe("actor replay", () => {
     expect((await replay("--eval", "1 +")).stderr).toContain("SCRIPT_INVALID");
     expect((await replay()).code).toBe(EXIT.usage);
   });
+});
+
+test("names the versions in which an expression fails, and claims nothing about them", async () => {
+  const old = (await deploy("renamed", 'export let plan = "free";')).agent!.version.slice(0, 12);
+  for (const key of ["a", "b"]) await client.ask(`default/renamed/${key}`, "keep tea");
+  await client.ask("default/renamed/c", "add 1");
+  await deploy("renamed", 'export let tier = "free";', "upgrade: {rename: {plan: tier}}");
+  await client.ask("default/renamed/c", "add 1");
+  const replay = (until: string) =>
+    caxton("actor", "replay", "default/renamed/c", "--until", until);
+  expect((await replay('tier === "pro"')).stderr).toMatch(
+    new RegExp(
+      `false after 2 of the 3 steps[^]*tier is not defined[^]*failed in version ${old}\\.`,
+    ),
+  );
+  // Their timers keep a and b on the old version.
+  const find = (where: string) => caxton("actor", "find", "renamed", "--where", where);
+  expect((await find('tier === "free"')).stderr).toMatch(
+    new RegExp(`Found 1 of 1 actor for which[^]*2 other actors[^]*failed in version ${old}\\.`),
+  );
+  const either = '(typeof tier === "undefined" ? plan : tier) === "free"';
+  expect((await find(either)).stderr).toContain("Found 3 of 3 actors.");
+  expect((await replay(either)).stdout).toContain("is true after:\nturn 1 ");
 });
 
 test("message trace names the version, and shows the whole request", async () => {
@@ -363,6 +386,7 @@ test("refuses points and actors that it can't show, and says why", async () => {
     [["eval", address, "1", "--at", "2999-01-01"], /in the future[^]*POINT_NOT_FOUND/],
     [["inspect", address, "--at", "2"], /newest one is turn 1[^]*POINT_NOT_FOUND/],
     [["history", address, "--since", "message:1"], /no message with the id 1[^]*POINT_NOT_FOUND/],
+    [["eval", address, "1", "--at", "21:04"], /with the id 21:04[^]*Write a time like \d{4}-/],
     [["history", "default/shop/a b", "--since", "4", "--to", "1"], /later than the end/],
     [["history", "default/shop/nobody"], /ACTOR_NOT_FOUND/],
     [["history", "default/nobody"], /AGENT_NOT_FOUND/],

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { readRecording } from "../../src/actors/past/rehearsal/recording-file.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -353,6 +354,52 @@ test("gives the ticks of an interval of the top level to the new code", async ()
   await agents.ok("agent", "suspend", "default/clock");
   const folder = agents.write("clock", `export let more = [];\n${code}`);
   expect(await agents.replay("clock/a", folder, "--since", "2")).toMatchObject(NO_DIFFERENCE);
+});
+
+test.each([
+  ["again", "export const importTimers = arm;"],
+  [
+    "rest",
+    "export const importTimers = ([one]) => { timer = setTimeout(idle, one.dueMs - Date.now()); };",
+  ],
+  ["top", "arm();"],
+])("timers that are set after an upgrade or a revert are no difference: %s", async (name, line) => {
+  const code = (version: number) => `
+export let v${version} = [];
+let timer;
+const idle = () => {};
+function arm() { clearTimeout(timer); timer = setTimeout(idle, 3600000); }
+export function onMessage({ text }) { if (text === "arm") arm(); else clearTimeout(timer); return text; }
+${line}`;
+  const address = `${name}/a`;
+  await agents.deploy(name, code(1));
+  await ask(address, name === "top" ? "clear" : "arm");
+  await agents.deploy(name, code(2));
+  await ask(address, "arm");
+  await agents.ok("actor", "revert", `default/${address}`, "--to", "1", "--yes");
+  await ask(address, "arm");
+  const history = await agents.ok("actor", "history", `default/${address}`);
+  expect(history.split("none: the code sets its timers again")).toHaveLength(
+    name === "top" ? 1 : 3,
+  );
+  const folder = agents.write(name, code(3));
+  expect(await agents.replay(address, folder)).toMatchObject({
+    ...NO_DIFFERENCE,
+    turnsCompared: 3,
+  });
+  await agents.ok("actor", "export", `default/${address}`, join(folder, "a.test.yaml"));
+  const { hasPassed, output } = await agents.test(agents.write(name, code(2)));
+  expect(hasPassed, output).toBe(true);
+});
+
+test.each([
+  [" \n", "is empty"],
+  ["# A test\rrecording: 1\r", "end with CR alone"],
+  ["# A test\r\n", "has only comments"],
+  ["- a list", 'has no key "recording"'],
+])("says what is wrong with the recording %j", (text, words) => {
+  const findings = [{ at: "file", message: expect.stringContaining(words) }];
+  expect(() => readRecording(text)).toThrow(expect.objectContaining({ findings }));
 });
 
 test("refuses to export more turns than a file may have", async () => {

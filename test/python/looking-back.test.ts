@@ -49,4 +49,9 @@ test("shows the history and the variables of actors in Python, and finds turns a
   expect(await caxton("actor", "find", "cart", "--where", 'cart["total"] > 0')).toBe(
     "default/cart/b\n",
   );
+  expect(await caxton("actor", "replay", address, "--eval", "basket")).toContain(
+    "(SCRIPT_FAILED: NameError: name 'basket' is not defined",
+  );
+  const either = '(basket if "basket" in globals() else cart)["total"] > 0';
+  expect(await caxton("actor", "find", "cart", "--where", either)).toBe("default/cart/b\n");
 });

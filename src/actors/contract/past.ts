@@ -32,6 +32,9 @@ export interface EffectView {
   readonly delayMs?: number;
 }
 
+/** Why the node itself has started a turn: so that the code sets the timers of `importTimers`, or learns that handlers have ended. */
+export type StepNotice = "import-timers" | "end-handlers";
+
 export interface StepView {
   readonly kind: "turn" | "failed" | "dead-letter" | "upgrade" | "control";
   /** Number of the turn, or of the last turn before another step. */
@@ -45,6 +48,7 @@ export interface StepView {
   readonly handler?: string | undefined;
   /** Id of the timer, if the input is one. */
   readonly timer?: string | undefined;
+  readonly notice?: StepNotice | undefined;
   readonly effects: readonly EffectView[];
   readonly logs: readonly { readonly level: LogLevel; readonly text: string }[];
   readonly fuel: number;
@@ -129,6 +133,8 @@ export interface WatchEnd {
   evaluated: number;
   failed: number;
   firstFailure?: ScriptResult;
+  /** Versions in which the condition has failed. */
+  readonly failedVersions: string[];
 }
 
 export type WatchItem =
@@ -155,6 +161,8 @@ export interface SearchEnd {
   found: number;
   failed: number;
   firstFailure?: SearchHit;
+  /** Versions in which the condition has failed. */
+  readonly failedVersions: string[];
   limited: boolean;
 }
 

@@ -1,5 +1,8 @@
 /** The entries of the log that concern one actor, and the recovery that picks them out. */
 import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
+import type { StepNotice } from "../contract/past.ts";
+import { FLAG_CANCEL } from "../message/envelope-codes.ts";
+import { envelopeFlags } from "../message/envelope.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { type Control, decodeControl } from "../partition/control.ts";
 import type { Replacement, ReplacementOrigin } from "../partition/replacement/replacement.ts";
@@ -11,6 +14,8 @@ interface Handling {
   readonly message: Buffer;
   /** Envelope of the message that began the handler. It is `message` unless an open handler continues. */
   readonly root: Buffer;
+  /** Set if the message is a cancel message of the node, which has two purposes. */
+  readonly notice: StepNotice | undefined;
 }
 
 export type LoggedStep =
@@ -41,6 +46,8 @@ export class StepRecovery extends PartitionRecovery {
   watched: string | undefined;
   /** Set when an entry has concerned the watched actor. The caller clears it. */
   step: LoggedStep | undefined;
+  /** The number of turns that an actor had when it last imported a state. */
+  readonly #importedAt = new WeakMap<Actor, number>();
 
   /** Returns undefined if the message is not for the watched actor. */
   #handling(seq: number): Handling | undefined {
@@ -48,7 +55,16 @@ export class StepRecovery extends PartitionRecovery {
     const { actor, message: pending } = this.take(seq);
     if (actor?.address !== this.watched) return undefined;
     const message = pending.bytes.subarray(pending.offset, pending.offset + pending.length);
-    return { message, root: actor.handlers.get(pending.rootSeq)?.root.envelope ?? message };
+    const root = actor.handlers.get(pending.rootSeq)?.root.envelope ?? message;
+    if ((envelopeFlags(message, 0) & FLAG_CANCEL) === 0)
+      return { message, root, notice: undefined };
+    const followsImport = this.#importedAt.get(actor) === actor.turnsTotal;
+    return { message, root, notice: followsImport ? "import-timers" : "end-handlers" };
+  }
+
+  #imported(address: string): void {
+    const actor = this.state.actorByAddress(address);
+    if (actor !== undefined) this.#importedAt.set(actor, actor.turnsTotal);
   }
 
   #actor(): Actor | undefined {
@@ -59,8 +75,7 @@ export class StepRecovery extends PartitionRecovery {
     const handling = this.#handling(fields.consumedSeq);
     super.turn(fields, frame, from, to);
     if (handling === undefined) return;
-    const { message, root } = handling;
-    this.step = { kind: "turn", message, root, fields, effects: frame.subarray(from, to) };
+    this.step = { kind: "turn", ...handling, fields, effects: frame.subarray(from, to) };
   }
 
   override turnFailed(failure: FailureFields): void {
@@ -79,12 +94,14 @@ export class StepRecovery extends PartitionRecovery {
   override upgrade(...entry: Parameters<PartitionRecovery["upgrade"]>): void {
     super.upgrade(...entry);
     const [fields, address] = entry;
+    this.#imported(address);
     if (address === this.watched && fields.bytesLeft === 0)
       this.step ??= { kind: "upgrade", fields };
   }
 
   override replace(address: string, fields: UpgradeFields, replacement: Replacement): void {
     super.replace(address, fields, replacement);
+    this.#imported(address);
     if (address === this.watched)
       this.step = { kind: "upgrade", fields, origin: replacement.origin };
   }

@@ -45,6 +45,7 @@ export function encodeStep(step: StepView): HistoryStep {
     control,
     timer,
     handler: step.handler ?? "",
+    notice: step.notice ?? "",
     replayFailure,
   };
 }

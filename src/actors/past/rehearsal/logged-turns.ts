@@ -96,7 +96,8 @@ async function* eventsOf(
     if (step.kind === "failed") attempt = failedTurn(cursor, step);
     else if (step.kind === "turn") {
       attempt = undefined;
-      yield doneTurn(cursor, step);
+      // The turn that starts imported timers is the end of an upgrade. A scene makes its own when it starts.
+      yield step.notice === "import-timers" ? { kind: "replaced" } : doneTurn(cursor, step);
     } else if (step.kind === "dead-letter") {
       if (attempt?.input.seq === step.failure.seq) yield attempt;
       attempt = undefined;

@@ -132,11 +132,11 @@ const fileSchema = z.strictObject({
               log: packed(logSchema),
             }),
           )
-          .min(1),
+          .min(1, "is empty. Remove the whole scene"),
         start: packed(startSchema),
       }),
     )
-    .min(1),
+    .min(1, "is empty. Export the actor again"),
 });
 
 export function writeRecording({ actor, scenes }: Recording): string {
@@ -194,6 +194,12 @@ function parseFile(text: string): z.output<typeof fileSchema> {
   const document = parseDocument(text);
   const invalid = (findings: { at: string; message: string }[]): CaxtonError =>
     new CaxtonError("RECORDING_INVALID", undefined, { findings: findings.slice(0, FINDINGS_MAX) });
+  if (text.trim() === "")
+    throw invalid([{ at: "file", message: "is empty. Export the actor again" }]);
+  if (/\r(?!\n)/.test(text)) {
+    const message = "has lines that end with CR alone. Save it with the line ends LF or CRLF";
+    throw invalid([{ at: "file", message }]);
+  }
   const [problem] = document.errors;
   if (problem !== undefined) {
     const at = `line ${problem.linePos?.[0].line ?? 1}`;
@@ -204,6 +210,11 @@ function parseFile(text: string): z.output<typeof fileSchema> {
     value = document.toJS();
   } catch (error) {
     throw invalid([{ at: "file", message: (error as Error).message }]);
+  }
+  if (typeof value !== "object" || value === null || !("recording" in value)) {
+    const what = value === null ? "has only comments" : 'has no key "recording"';
+    const message = `${what}. Each *.test.yaml must come from 'caxton actor export'`;
+    throw invalid([{ at: "file", message }]);
   }
   const parsed = fileSchema.safeParse(value);
   if (parsed.success) return parsed.data;

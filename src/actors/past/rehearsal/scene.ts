@@ -14,6 +14,7 @@ import { CarryFailure, type ExportingCode, type Stage, type UpgradeWay } from ".
 import { type OpenWait, StandIn, type TurnInput } from "./stand-in.ts";
 import {
   emptyOutcome,
+  type StartedWait,
   TIMER_CANCELLED,
   timerKey,
   type TurnOutcome,
@@ -59,6 +60,9 @@ export class Scene {
   readonly #unlogged = new Set<string>();
   /** Keys of the timers that the log has cancelled. Such a timer may have fired just before. */
   readonly #cancelled = new Set<string>();
+  /** Timers that the new code has set at the start, and that the actor did not have then. By their keys. */
+  readonly #extra = new Map<string, StartedWait>();
+  #hasCommitted = false;
 
   /** Throws CarryFailure if the code can't take the state. `first` is the input of the first turn. */
   constructor(stage: Stage, code: TrialCode, start: SceneStart, first: TurnInput) {
@@ -99,10 +103,11 @@ export class Scene {
       digest: String(everyMs),
     });
     const logged = timers.filter(({ rootSeq }) => rootSeq === 0);
-    this.#match(
+    const unmatched = this.#match(
       logged.map(({ id, everyMs }) => byInterval(id, everyMs)),
       waits.map(({ id, timer }) => byInterval(id, timer?.everyMs)),
     );
+    for (const wait of waits) if (unmatched.has(wait.key)) this.#extra.set(wait.key, wait);
     // The log may still fire the others. The scene ends there, because the new code has lost them.
     for (const [key, match] of this.#matches) if (match === null) this.#matches.delete(key);
   }
@@ -117,6 +122,7 @@ export class Scene {
     const isRun = match !== null && isAwaited;
     const outcome = isRun ? standIn.run(turn.input, match?.wait) : emptyOutcome();
     if (key?.startsWith("ask") === true && !turn.isUndone) this.#matches.delete(key);
+    this.#alignExtraTimers(turn, outcome);
     const unmatched = this.#match(turn.waits, outcome.waits);
     for (const cancelled of turn.cancels) this.#cancel(cancelled, outcome);
     const call = outcome.waits.find((wait) => wait.timer === undefined && unmatched.has(wait.key));
@@ -128,6 +134,22 @@ export class Scene {
 
   end(): void {
     this.#standIn.end();
+  }
+
+  /** Keeps the timers that only the start of the scene has set from showing as differences of the code. */
+  #alignExtraTimers(turn: SceneTurn, outcome: TurnOutcome): void {
+    if (!this.#hasCommitted && !outcome.isUndone) {
+      // An actor that has just been upgraded sets the timers of its top level in its next turn, before all other effects.
+      const missing = Map.groupBy(turn.waits, ({ digest }) => digest);
+      for (const { digest } of outcome.waits) missing.get(digest)?.pop();
+      const late = [...this.#extra.values()].filter(({ digest }) => missing.get(digest)?.pop());
+      for (const { key } of late) this.#extra.delete(key);
+      outcome.waits.unshift(...late);
+      outcome.effects.unshift(...late.map(({ effect }) => effect));
+    }
+    this.#hasCommitted ||= !turn.isUndone;
+    // Cancellations are the last effects.
+    for (const key of outcome.cancels) if (this.#extra.delete(key)) outcome.effects.pop();
   }
 
   #obstacle({ envelope, nowMs }: TurnInput, key: string | undefined): string | undefined {

@@ -1,5 +1,6 @@
 /** The jobs that run scripts beside copies of actors: at one moment, after each turn, or for each actor of an agent. */
 import { CaxtonError } from "../../../base/errors.ts";
+import { versionsText } from "../../../base/versions-text.ts";
 import type {
   MomentContents,
   MomentRequest,
@@ -71,7 +72,7 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
   const [evaluate, views, pace] = [evaluator(past), new StepViews(past, copy), new Pace(past)];
   const end: WatchEnd = {
     ...{ kind: "end", reach: range.reach, startTurn: copy.turn, lastTurn: copy.turn },
-    ...{ trueAtStart: false, evaluated: 0, failed: 0 },
+    ...{ trueAtStart: false, evaluated: 0, failed: 0, failedVersions: [] },
   };
   if (condition !== undefined && copy.turn > 0)
     end.trueAtStart = isTrue(await evaluate(copy, condition));
@@ -82,7 +83,10 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
     end.lastTurn = copy.turn;
     const result = condition === undefined ? undefined : await evaluate(copy, condition);
     if (result !== undefined) end.evaluated++;
-    if (result?.kind === "failed" && end.failed++ === 0) end.firstFailure = result;
+    if (result?.kind === "failed") {
+      countFailure(end, copy);
+      end.firstFailure ??= result;
+    }
     if (isTrue(result)) end.found = await views.replayed();
     const view = end.found ?? views.logged();
     if (watched !== undefined) {
@@ -92,7 +96,8 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
     if (await pace.isDue()) yield { kind: "progress", done: copy.turn, total: range.turn };
   }
   const { firstFailure } = end;
-  if (firstFailure?.kind === "failed" && end.failed === end.evaluated) throw errorOf(firstFailure);
+  if (firstFailure?.kind === "failed" && end.failed === end.evaluated)
+    throw errorOf(firstFailure, ` after each turn, in ${versionsText(end.failedVersions)}`);
   yield end;
 }
 
@@ -101,15 +106,24 @@ export async function* search(
   { namespace, name, where, select, limit, total }: SearchRequest & { readonly total: number },
 ): AsyncGenerator<SearchItem> {
   const [evaluate, pace] = [evaluator(past), new Pace(past)];
-  const end: SearchEnd = { kind: "end", searched: 0, found: 0, failed: 0, limited: false };
+  const end: SearchEnd = {
+    kind: "end",
+    searched: 0,
+    found: 0,
+    failed: 0,
+    failedVersions: [],
+    limited: false,
+  };
   for await (const copy of past.present(`${namespace}/${name}`)) {
     end.limited = end.found === limit;
     if (end.limited) break;
     const { address } = copy;
     const result = await evaluate(copy, where, unreadable);
     end.searched++;
-    if (result.kind === "failed" && end.failed++ === 0)
-      end.firstFailure = { address, value: result };
+    if (result.kind === "failed") {
+      countFailure(end, copy);
+      end.firstFailure ??= { address, value: result };
+    }
     if (isTrue(result)) {
       end.found++;
       yield {
@@ -123,6 +137,12 @@ export async function* search(
     }
   }
   yield end;
+}
+
+function countFailure(end: WatchEnd | SearchEnd, copy: ActorPast): void {
+  const { version } = copy.existing().revision;
+  end.failed++;
+  if (!end.failedVersions.includes(version)) end.failedVersions.push(version);
 }
 
 /** Counts an actor whose memory can't be rebuilt as a failure, so that it does not end the search. */
@@ -154,6 +174,6 @@ function isTrue(result: ScriptResult | undefined): boolean {
   return result?.kind === "value" && result.isTruthy;
 }
 
-function errorOf({ code, reason }: FailedScript): CaxtonError {
-  return new CaxtonError(code, `The expression has failed: ${reason}`);
+function errorOf({ code, reason }: FailedScript, where = ""): CaxtonError {
+  return new CaxtonError(code, `The expression has failed${where}: ${reason}`);
 }

@@ -141,12 +141,13 @@ export class StepViews {
   #input({
     message,
     root,
-  }: {
-    readonly message: Buffer;
-    readonly root: Buffer;
-  }): Pick<StepView, "input" | "response" | "timer" | "handler"> {
+    notice,
+  }: Extract<LoggedStep, { message: Buffer }>): Pick<
+    StepView,
+    "input" | "response" | "timer" | "handler" | "notice"
+  > {
     const { id, sender } = envelopeParts(root, 0);
-    return { ...this.#message(message), handler: root.toString("utf8", id, sender) };
+    return { ...this.#message(message), notice, handler: root.toString("utf8", id, sender) };
   }
 
   #message(envelope: Buffer): Pick<StepView, "input" | "response" | "timer"> {

@@ -132,6 +132,11 @@ export interface HistoryStep {
   timer: string;
   /** Id of the message that began the handler. */
   handler: string;
+  /**
+   * Set if the node itself has started the turn. "import-timers": the code sets its timers after an upgrade, a revert or a
+   * fork. "end-handlers": the code learns that the node has ended open handlers.
+   */
+  notice: string;
 }
 
 export interface HistoryEffect {
@@ -304,7 +309,11 @@ export interface ReplayEnd {
   /** Number of steps after which `until` was evaluated, and of those after which it failed. */
   evaluated: number;
   failed: number;
-  firstFailure: ScriptValue | undefined;
+  firstFailure:
+    | ScriptValue
+    | undefined;
+  /** Versions of the agent in which `until` failed. */
+  failedVersions: string[];
 }
 
 export interface FindActorsRequest {
@@ -339,6 +348,8 @@ export interface FindEnd {
     | undefined;
   /** The search has stopped at the limit. */
   limited: boolean;
+  /** Versions of the agent in which `where` failed. */
+  failedVersions: string[];
 }
 
 export interface RehearseAgentRequest {
@@ -467,6 +478,7 @@ function createBaseHistoryStep(): HistoryStep {
     replayFailure: "",
     timer: "",
     handler: "",
+    notice: "",
   };
 }
 
@@ -522,6 +534,9 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     }
     if (message.handler !== "") {
       writer.uint32(138).string(message.handler);
+    }
+    if (message.notice !== "") {
+      writer.uint32(146).string(message.notice);
     }
     return writer;
   },
@@ -675,6 +690,14 @@ export const HistoryStep: MessageFns<HistoryStep> = {
             message.handler = reader.string();
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.notice = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -713,6 +736,7 @@ export const HistoryStep: MessageFns<HistoryStep> = {
     message.replayFailure = object.replayFailure ?? "";
     message.timer = object.timer ?? "";
     message.handler = object.handler ?? "";
+    message.notice = object.notice ?? "";
     return message;
   },
 };
@@ -2250,6 +2274,7 @@ function createBaseReplayEnd(): ReplayEnd {
     evaluated: 0,
     failed: 0,
     firstFailure: undefined,
+    failedVersions: [],
   };
 }
 
@@ -2278,6 +2303,9 @@ export const ReplayEnd: MessageFns<ReplayEnd> = {
     }
     if (message.firstFailure !== undefined) {
       ScriptValue.encode(message.firstFailure, writer.uint32(66).fork()).join();
+    }
+    for (const v of message.failedVersions) {
+      writer.uint32(74).string(v!);
     }
     return writer;
   },
@@ -2359,6 +2387,14 @@ export const ReplayEnd: MessageFns<ReplayEnd> = {
             message.firstFailure = ScriptValue.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.failedVersions.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2390,6 +2426,7 @@ export const ReplayEnd: MessageFns<ReplayEnd> = {
     message.firstFailure = (object.firstFailure !== undefined && object.firstFailure !== null)
       ? ScriptValue.fromPartial(object.firstFailure)
       : undefined;
+    message.failedVersions = object.failedVersions?.map((e) => e) || [];
     return message;
   },
 };
@@ -2650,7 +2687,7 @@ export const FoundActor: MessageFns<FoundActor> = {
 };
 
 function createBaseFindEnd(): FindEnd {
-  return { searched: 0, found: 0, failed: 0, firstFailure: undefined, limited: false };
+  return { searched: 0, found: 0, failed: 0, firstFailure: undefined, limited: false, failedVersions: [] };
 }
 
 export const FindEnd: MessageFns<FindEnd> = {
@@ -2669,6 +2706,9 @@ export const FindEnd: MessageFns<FindEnd> = {
     }
     if (message.limited !== false) {
       writer.uint32(40).bool(message.limited);
+    }
+    for (const v of message.failedVersions) {
+      writer.uint32(50).string(v!);
     }
     return writer;
   },
@@ -2726,6 +2766,14 @@ export const FindEnd: MessageFns<FindEnd> = {
             message.limited = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.failedVersions.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2750,6 +2798,7 @@ export const FindEnd: MessageFns<FindEnd> = {
       ? FoundActor.fromPartial(object.firstFailure)
       : undefined;
     message.limited = object.limited ?? false;
+    message.failedVersions = object.failedVersions?.map((e) => e) || [];
     return message;
   },
 };
