@@ -1,17 +1,18 @@
-/** A server that archives to a real S3 server, and `caxton backup status`. */
+/** A server that archives to a real S3 server, and the commands that read that archive. */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Archive } from "../../src/actors/archive/archive.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { archiveAt, archivedTotal, caughtUp, testFolder } from "./archive-folder.ts";
 import { askCounter, deployCounter } from "./counter-client.ts";
+import { restore, startOffline, toTime } from "./restore-support.ts";
 import { BUCKET, type SeaweedFs, startSeaweedFs } from "./seaweedfs.ts";
 
 const URL = `s3://${BUCKET}/some/prefix`;
@@ -73,6 +74,24 @@ test("shows the span that can be restored, with and without a server", async () 
   const answer = await fetch(`http://127.0.0.1:${server.restPort}/api/v1/backup/status`);
   expect(await answer.json()).toMatchObject({ url: URL, timeline: reader.timeline.id });
   expect(await metric("uploaded_bytes_total")).toBeGreaterThan(100_000);
+});
+
+test("restores a time from the bucket, and replays its turns", async () => {
+  for (let i = 0; i < 2; i++) await askCounter(server, "restored");
+  const { toMs } = (await (await caughtUp(archive)).span())!;
+  await caughtUp(archive);
+  expect(await askCounter(server, "restored")).toBe(3);
+  await caughtUp(archive);
+  const directory = join(testFolder(), "data");
+  const [restored, verified] = await Promise.all([
+    restore(["--from", URL, "--to-directory", directory, ...toTime(toMs)], s3.sets()),
+    startOffline(["backup", "verify", "--from", URL, "--replay"], s3.sets()).finished,
+  ]);
+  expect([restored, verified]).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect(verified.output).toMatch(/is complete: [34] turns ran again with the same effects/);
+  const second = await startServerProcess({ directory, sets: ["partitions.count=2"] });
+  onTestFinished(() => second.dispose());
+  expect(await askCounter(second, "restored")).toBe(3);
 });
 
 test("says why an archive can't be read", async () => {
