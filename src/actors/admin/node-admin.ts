@@ -50,6 +50,7 @@ export interface NodeAdminOptions {
   readonly limits?: () => NodeLimits;
   readonly rates?: NodeRates;
   readonly pause: Pick<ServerPause, "pause">;
+  readonly erasure?: { readonly warning: string | undefined };
 }
 
 export class NodeAdmin implements NodeOperations {
@@ -63,13 +64,14 @@ export class NodeAdmin implements NodeOperations {
   private readonly cluster: Pick<Cluster, "unreachable">;
   private readonly nodeRates: NodeRates | undefined;
   private readonly pause: NodeAdminOptions["pause"];
+  private readonly erasure: NodeAdminOptions["erasure"];
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    { config, storage, limits, rates, pause }: NodeAdminOptions,
+    { config, storage, limits, rates, pause, erasure }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
@@ -77,6 +79,7 @@ export class NodeAdmin implements NodeOperations {
   ) {
     this.config = config;
     this.pause = pause;
+    this.erasure = erasure;
     this.storage = storage;
     this.limits = limits ?? (() => config.limits);
     this.nodeRates = rates;
@@ -142,7 +145,9 @@ export class NodeAdmin implements NodeOperations {
       startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
-      warnings: [this.nodeRates?.alert, paused].filter((text) => text !== undefined),
+      warnings: [this.nodeRates?.alert, paused, this.erasure?.warning].filter(
+        (text) => text !== undefined,
+      ),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
       partitions,
       counts: nodeCounts(this.counts.sums),

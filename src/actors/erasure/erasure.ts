@@ -31,6 +31,7 @@ import {
 } from "./erasure-rounds.ts";
 import { beginMark, completeMark, type MarkPorts } from "./marked-deletion.ts";
 import { archiveDelayMs } from "./archive-reach.ts";
+import { ErasureDelays } from "./erasure-delays.ts";
 import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
 const CHECK_MS = 3000;
@@ -59,6 +60,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   readonly #ports: ErasurePorts;
   readonly #markPorts: MarkPorts;
   readonly #rounds: ErasureRounds;
+  readonly #delays: ErasureDelays;
   readonly #warnings = new RateLimiter(WARN_EVERY_MS);
   #eraseStreams: ((isDeleted: IsDeleted) => Promise<void>) | undefined;
   #isChecking = false;
@@ -70,6 +72,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     super(Math.min(CHECK_MS, ports.checkpointMs));
     this.#ports = ports;
     this.#markPorts = { ...ports, log: ports.storage.log };
+    this.#delays = new ErasureDelays(ports);
     this.#rounds = new ErasureRounds({
       ...ports,
       spacingMs: WORK_CHECKPOINTS * ports.checkpointMs,
@@ -79,6 +82,19 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
         await this.#eraseStreams?.((address, timeMs) => deletions.covers(address, timeMs));
       },
     });
+  }
+
+  /** Set on the node that drives the rounds, while one is delayed. */
+  get warning(): string | undefined {
+    return this.#delays.warning;
+  }
+
+  async readDeletions(): Promise<IsDeleted> {
+    const { marks, storage } = this.#ports;
+    const deletions = await marks.read();
+    // Read second, because a mark is added to `dropped` before it is removed.
+    const { dropped } = await readProgress(storage);
+    return (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs);
   }
 
   eraseWith(erase: (isDeleted: IsDeleted) => Promise<void>): void {
@@ -176,6 +192,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
       this.#erasedRound = progress.round;
       if (deletions.marks.size > 0 && this.#ports.isDriver())
         await this.#drive(deletions, progress);
+      else this.#delays.warning = undefined;
     } catch (error) {
       const isPassing = hasCode(error, "NOT_READY") || hasCode(error, "PARTITION_UNAVAILABLE");
       const level = !isPassing && this.#warnings.isDue(nowMs()) ? "warn" : "debug";
@@ -186,7 +203,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   }
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
-    const { nowMs, checkpointMs, log } = this.#ports;
+    const { nowMs, checkpointMs } = this.#ports;
     for (const [id, { pending }] of deletions.marks) {
       if (
         pending === undefined ||
@@ -196,18 +213,13 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
       await completeMark(this.#markPorts, id, pending);
     }
     await this.#dropKeptMarks(deletions);
-    const { round, beganMs, stage } = before;
-    if (
-      stage.kind !== "done" &&
-      nowMs() > beganMs + this.#roundMs &&
-      this.#warnings.isDue(nowMs())
-    ) {
-      log.warn({ round, stage: stage.kind }, "missed the time for erasing deleted actors");
-    }
+    const { round, beganMs } = before;
     if (nowMs() < this.#nextStepMs && this.#nextStepMs - nowMs() <= checkpointMs) return;
     // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
     this.#nextStepMs =
       nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
+    const times = { imagesMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
+    await this.#delays.review(before, times);
     await this.#rounds.step(deletions);
   }
 

@@ -221,7 +221,10 @@ function changeActor(
       tellAskers(state, actor, follow);
       return;
     case "release":
-      if (actor.phase.kind === "quarantined") actor.phase = IDLE;
+      if (actor.phase.kind === "quarantined") {
+        actor.phase = IDLE;
+        follow.dropped.push(actor);
+      }
       actor.restartTimesMs = [];
       actor.failedUpgrade = undefined;
       follow.wake.push(actor);

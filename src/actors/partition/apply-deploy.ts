@@ -63,6 +63,7 @@ function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp
   const { phase, revision, pin } = actor;
   if (phase.kind === "quarantined" && MENDED_BY_CODE.has(phase.code)) {
     actor.phase = IDLE;
+    follow.dropped.push(actor);
     follow.wake.push(actor);
   }
   actor.failedUpgrade = undefined;

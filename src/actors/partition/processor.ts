@@ -38,6 +38,7 @@ import type { SuspectLock } from "./crash-suspects.ts";
 import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { Replacements } from "./replacement/replacements.ts";
+import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
@@ -262,13 +263,14 @@ export class PartitionProcessor {
   // --- Replay -------------------------------------------------------------------------------------------
 
   /**
-   * Reserves an idle actor without live memory for a replay in the background. Returns false if the actor can't be
-   * replayed now.
+   * Reserves an idle or quarantined actor without live memory for a replay in the background. Returns false if the actor
+   * can't be replayed now.
    */
   warm(actor: Actor): boolean {
     const isCold = actor.live === undefined && actor.hasMemory;
     const isDurable = actor.turns.lastSequence <= this.frames.committedFrameNo;
-    if (!isCold || !isDurable || actor.phase.kind !== "idle") return false;
+    if (!isCold || !isDurable) return false;
+    if (actor.phase.kind !== "idle") return beginQuarantinedReplay(actor);
     actor.phase = RECOVERING;
     return true;
   }

@@ -60,6 +60,7 @@ export interface RenewalQuery {
 
 type Question =
   | RenewalQuery
+  | { readonly kind: "renewal-obstacles"; readonly partition: number }
   | QuotaQuery
   | ReplacementQuery
   | { readonly kind: "actor"; readonly partition: number; readonly address: string }
@@ -181,7 +182,14 @@ function keyOf(storedKey: string): string {
 
 type StateQuery = Exclude<
   Query,
-  { kind: "blobs" | "renew" | "rehearse" | (QuotaQuery | ReplacementQuery)["kind"] }
+  {
+    kind:
+      | "blobs"
+      | "renew"
+      | "renewal-obstacles"
+      | "rehearse"
+      | (QuotaQuery | ReplacementQuery)["kind"];
+  }
 >;
 
 export function answerQuery(processor: PartitionProcessor, query: StateQuery): unknown {

@@ -7,6 +7,7 @@ import type { FrameRange } from "../../storage/index.ts";
 import { Queue } from "../../base/collections/queue.ts";
 import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
+import { endQuarantinedReplay } from "../partition/checkpoint/quarantined-images.ts";
 import { logPosition, sequenceOf } from "../partition/state/turn-index.ts";
 import { EntryReplay, rangesOfTurn } from "./entry-replay.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
@@ -176,12 +177,12 @@ export class Replayer {
     const image = actor.newestImage;
     // After a revert that is not durable yet, the partition requests another replay.
     const isDurable = actor.turns.lastSequence <= job.processor.frames.committedFrameNo;
-    if (actor.phase.kind !== "recovering" || !isDurable) this.finish(job, OK);
+    if (!actor.isReplaying || !isDurable) this.finish(job, OK);
     else if (image === undefined) this.replay(job, undefined, actor.turns.numbers());
     else {
       images.read(image.ref, (bytes) => {
         // Starts again if the image was moved to another blob, or if the actor was reset, restored or removed meanwhile.
-        if (actor.newestImage !== image || actor.phase.kind !== "recovering") {
+        if (actor.newestImage !== image || !actor.isReplaying) {
           this.start(job);
           return;
         }
@@ -274,7 +275,7 @@ export class Replayer {
     // A reset does not restart the turn numbers. If the actor was reset, the number of its newest turn is therefore
     // different.
     const isLast = actor.hasMemory && actor.turns.newest === numbers.at(-1);
-    if (actor.phase.kind === "recovering" && actor.live === live && isLast) return true;
+    if (actor.isReplaying && actor.live === live && isLast) return true;
     if (actor.live === live) this.ports.executor.drop(actor);
     this.start(job);
     return false;
@@ -286,6 +287,7 @@ export class Replayer {
     this.actorBytes += ESTIMATE_WEIGHT * (memoryBytes - this.actorBytes);
     this.queue.done(job);
     this.ports.executor.finishReplay(job.actor);
+    endQuarantinedReplay(job, result, this.ports.executor);
     job.processor.replayed(job.actor, result);
     const atMs = this.ports.monotonicMs();
     if (job.actor.phase.kind === "ready") this.restored.push({ actor: job.actor, atMs });

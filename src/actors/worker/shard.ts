@@ -322,8 +322,9 @@ export class Shard {
       });
       return;
     }
-    if (query.kind === "renew") {
-      this.answer(requestId, checkpointer.renew(query));
+    if (query.kind === "renew" || query.kind === "renewal-obstacles") {
+      const isRenew = query.kind === "renew";
+      this.answer(requestId, isRenew ? checkpointer.renew(query) : checkpointer.renewalObstacles);
       return;
     }
     const value = query.kind === "blobs" ? checkpointer.blobs : answerQuery(processor, query);

@@ -65,7 +65,7 @@ export class ActorImages {
    * actor's memory.
    */
   take(actor: Actor): number {
-    if (!actor.isDirty || actor.unwritten > 0 || actor.phase.kind === "recovering") return 0;
+    if (!actor.isDirty || actor.unwritten > 0 || actor.isReplaying) return 0;
     const memory = this.executor.image(actor);
     if (memory === undefined) return 0;
     this.add(actor, actor.turns.newest, (writer) => {

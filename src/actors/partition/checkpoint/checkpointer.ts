@@ -59,7 +59,7 @@ export interface CheckpointPorts extends BlobPorts {
   nowMs(): number;
   /** Called when a checkpoint is durable. The log frames below its floor and the given blobs may then be deleted. */
   trim(checkpoint: CheckpointReport, blobs: readonly string[]): void;
-  /** Restores the memory of an idle actor, so that a later checkpoint can take an image of the actor. */
+  /** Restores the memory of an idle or quarantined actor, so that a later checkpoint can take an image of the actor. */
   warm(actor: Actor): void;
 }
 
@@ -130,6 +130,10 @@ export class Checkpointer {
     const renewedAt = this.renewal.ask(query, this.frames.stateFrameNo, this.state.images.newest);
     if (renewedAt === undefined && this.phase.kind === "idle") this.request();
     return renewedAt;
+  }
+
+  get renewalObstacles(): string[] {
+    return this.renewal.obstacles(this.state.actors.withSaved());
   }
 
   /**

@@ -6,10 +6,15 @@
  * Nothing here is durable: the next owner of the partition begins again.
  */
 import type { RenewalQuery } from "../queries.ts";
+import type { Actor } from "../state/actor.ts";
 import type { Pack } from "../state/image-packs.ts";
+import { sequenceOf } from "../state/turn-index.ts";
 
 /** Maximum size of the packs that one checkpoint replaces. */
 const REPLACED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Maximum number of actors that a partition names as obstacles. */
+const OBSTACLES_MAX = 20;
 
 interface RenewalFacts {
   readonly stateFrameNo: number;
@@ -50,6 +55,20 @@ export class Renewal {
   done({ stateFrameNo, logFloor, packs }: RenewalFacts): void {
     if (!this.#hasBegun || logFloor <= this.#moment.frameNo) return;
     if (![...packs].some((pack) => this.#isOld(pack))) this.#renewedAt ??= stateFrameNo;
+  }
+
+  /** Returns the addresses of some actors that still need an older frame or pack. */
+  obstacles(actors: Iterable<Actor>): string[] {
+    const found = new Set<string>();
+    for (const { address, agent, image, turns } of actors) {
+      if (found.size === OBSTACLES_MAX) break;
+      if (agent.isEphemeral) continue;
+      const [first] = turns.numbers();
+      const hasOldTurn =
+        first !== undefined && sequenceOf(turns.turn(first).message) <= this.#moment.frameNo;
+      if (hasOldTurn || (image !== undefined && this.#isOld(image.ref.pack))) found.add(address);
+    }
+    return [...found];
   }
 
   #isOld({ number }: Pack): boolean {

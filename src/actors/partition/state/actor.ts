@@ -19,7 +19,8 @@ import type { ActorFlags } from "./flags/actor-flags.ts";
  * - `running`: the actor's turn runs on another thread (see ../turns/long-turns.ts).
  * - `backoff`: the actor waits until `retryAtMs`, because a turn failed or because a receiver's mailbox is overfull.
  * - `recovering`: the actor's memory is being rebuilt by replay.
- * - `quarantined`: the actor handles no messages until it is released or reset.
+ * - `quarantined`: the actor handles no messages until it is released or reset. It has live memory only while `replay` is
+ *   `running`, which serves to take its image. Whatever ends the quarantine must drop that memory.
  */
 export type ActorPhase =
   | { readonly kind: "idle" }
@@ -27,7 +28,13 @@ export type ActorPhase =
   | { readonly kind: "running" }
   | { readonly kind: "backoff"; readonly retryAtMs: number }
   | { readonly kind: "recovering" }
-  | { readonly kind: "quarantined"; readonly code: string; readonly reason: string };
+  | {
+      readonly kind: "quarantined";
+      readonly code: string;
+      readonly reason: string;
+      /** Not durable, so the next owner of the partition tries a failed replay again. */
+      readonly replay?: "running" | "failed" | undefined;
+    };
 
 export const IDLE: ActorPhase = { kind: "idle" };
 export const READY: ActorPhase = { kind: "ready" };
@@ -294,6 +301,14 @@ export class Actor {
   /** Whether the actor's memory differs from its agent's initial memory. */
   get hasMemory(): boolean {
     return this.turns.length > 0 || this.image !== undefined;
+  }
+
+  /** Whether the live memory is being rebuilt, and therefore incomplete. */
+  get isReplaying(): boolean {
+    const { phase } = this;
+    return (
+      phase.kind === "recovering" || (phase.kind === "quarantined" && phase.replay === "running")
+    );
   }
 
   get newestImage(): ActorImage | undefined {

@@ -1,0 +1,29 @@
+/**
+ * Takes images of quarantined actors, whose turns would otherwise keep the log from being trimmed. Such an actor is replayed
+ * without leaving its phase, and gives its memory back at once.
+ */
+import type { Actor } from "../state/actor.ts";
+import type { ReplayResult, TurnExecutor } from "../turns/turn-batch.ts";
+import type { ActorImages } from "./actor-images.ts";
+
+/** Returns false if the actor is not quarantined, needs no image, or can't get one. */
+export function beginQuarantinedReplay(actor: Actor): boolean {
+  const { phase } = actor;
+  if (phase.kind !== "quarantined" || phase.replay !== undefined) return false;
+  if (!actor.isDirty || actor.revision.replayOnly) return false;
+  actor.phase = { ...phase, replay: "running" };
+  return true;
+}
+
+/** Called after each replay. Does nothing unless `beginQuarantinedReplay` has begun it. */
+export function endQuarantinedReplay(
+  { actor, images }: { readonly actor: Actor; readonly images: ActorImages },
+  result: ReplayResult,
+  executor: TurnExecutor,
+): void {
+  const { phase } = actor;
+  if (phase.kind !== "quarantined" || phase.replay !== "running") return;
+  actor.phase = { ...phase, replay: result.kind === "ok" ? undefined : "failed" };
+  if (result.kind === "ok") images.take(actor);
+  executor.drop(actor);
+}
