@@ -1,9 +1,9 @@
-/** Asks the user to confirm an irreversible change, but only on a terminal. */
+/** Asks the user to confirm an irreversible change. */
 import { once } from "node:events";
 import { createInterface } from "node:readline/promises";
 import type { Command } from "commander";
 import { printableCell } from "../src/base/printable.ts";
-import { Declined } from "./usage-error.ts";
+import { Declined, UsageError } from "./usage-error.ts";
 
 interface Terminal {
   readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };
@@ -18,7 +18,18 @@ export function withYes(command: Command): Command {
   return command.option("-y, --yes", "don't ask for confirmation", false);
 }
 
-/** Asks the question. Throws Declined unless the answer is yes. */
+/** Like `confirm`, but refuses if nobody can be asked. Commands that scripts of earlier releases may use can't do that. */
+export async function requireConfirmation(question: string, options: YesOptions): Promise<void> {
+  if (!options.yes && !(process.stdin.isTTY && process.stderr.isTTY)) {
+    throw new UsageError(
+      "Nothing was changed, because there is no terminal to ask for confirmation.",
+      "Add --yes.",
+    );
+  }
+  await confirm(question, options);
+}
+
+/** Asks the question on a terminal. Throws Declined unless the answer is yes. */
 export async function confirm(
   question: string,
   { yes }: YesOptions,

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { confirm, withYes, type YesOptions } from "../confirm.ts";
+import { requireConfirmation, withYes, type YesOptions } from "../confirm.ts";
 import { erasureText } from "../erasure-text.ts";
 import { inSession } from "../session.ts";
 
@@ -9,7 +9,10 @@ export function addActorDelete(actor: Command): void {
     .argument("<address>", "namespace/agent/key; without a key: default")
     .action((address: string, options: YesOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        await confirm(`Delete ${address} and its history? This can't be undone.`, options);
+        await requireConfirmation(
+          `Delete ${address} and its history? This can't be undone.`,
+          options,
+        );
         const deleted = await client.actors.deleteActor({ address });
         const what = deleted.existed ? "is deleted" : "was deleted before";
         printer.sentence(`${address} ${what}. ${erasureText(deleted)}`, deleted);

@@ -7,7 +7,7 @@ import type {
 } from "../../src/gen/caxton/v1/actor.ts";
 import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { wholeNumber } from "../arguments.ts";
-import { confirm, withYes, type YesOptions } from "../confirm.ts";
+import { requireConfirmation, withYes, type YesOptions } from "../confirm.ts";
 import { type Column, many, type Printer, tableLines, timeText } from "../output.ts";
 import { pastPoint, POINT_FORMS } from "../past-point.ts";
 import { inSession } from "../session.ts";
@@ -46,7 +46,7 @@ export function addRevertCommand(parent: Command): void {
           return;
         }
         if (!shown.duplicate) {
-          await confirm(`Revert ${address}?`, options);
+          await requireConfirmation(`Revert ${address}?`, options);
           const seen = ifTurn ?? (yes ? undefined : shown.newestTurn);
           result = await client.actors.revertActor({ address, to, ifTurn: seen });
         }

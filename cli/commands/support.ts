@@ -37,7 +37,7 @@ export function supportCommand(): Command {
   command
     .command("bundle")
     .description(
-      "write versions, configuration, status, metrics and the newest log lines of a server to a file; without messages and state",
+      "write versions, configuration, status, metrics and the newest log lines of a server to a file; has what agents log, except for deleted actors, but no messages or state",
     )
     .option("--file <path>", "path of the .tar.gz file (default: a name with node and time)")
     .action(({ file }: { file?: string }, own: Command) =>

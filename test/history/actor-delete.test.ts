@@ -106,9 +106,11 @@ test("clients and actors that wait for a deleted actor get a failure", async () 
 });
 
 test("refuses an address that it has no trace of", async () => {
-  expect(await caxton("actor", "delete", "default/notes/typo")).toContain("ACTOR_NOT_FOUND");
-  expect(await caxton("actor", "delete", "default/typo/ben")).toContain("AGENT_NOT_FOUND");
-  expect(await caxton("actor", "delete", "no address")).toContain("INVALID_ADDRESS");
+  expect(await caxton("actor", "delete", "default/notes/typo", "--yes")).toContain(
+    "ACTOR_NOT_FOUND",
+  );
+  expect(await caxton("actor", "delete", "default/typo/ben", "--yes")).toContain("AGENT_NOT_FOUND");
+  expect(await caxton("actor", "delete", "no address", "--yes")).toContain("INVALID_ADDRESS");
 });
 
 test("a deleted actor frees its quota, and an agent with the name of a deleted one has no past", async () => {

@@ -27,10 +27,9 @@ test("a quarantined fork delays no erasure, and an actor without images is named
       kind: "Agent",
       metadata: { name: "stuck" },
     }),
-    module: Buffer.from(builder.build()),
-    resetMemory: false,
+    source: { $case: "module", value: builder.build() },
   });
-  await client.ask(STUCK, "x");
+  await client.send(STUCK, "x");
   await plant(client, ANNA, "SECRET");
   await plant(client, "default/notes/ben", "KEPT");
   await client.actors.forkActor({ address: "default/notes/ben", key: "fork", release: false });

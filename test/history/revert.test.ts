@@ -75,7 +75,7 @@ describe("a revert", () => {
   test("changes memory, key-value state and timers together, and the printed command undoes it", async () => {
     const address = "default/shop/it's";
     await shop(address, "add a", `in ${HOUR_MS}`, "add b", "drop a", `in ${2 * HOUR_MS}`);
-    const output = await ok("actor", "revert", address, "--to", "2");
+    const output = await ok("actor", "revert", address, "--to", "2", "--yes");
     expect(output).toContain("takes back 3 turns");
     expect(output).toContain(
       String.raw`To undo it: caxton actor revert 'default/shop/it'\''s' --to 5`,
@@ -86,7 +86,7 @@ describe("a revert", () => {
       keys: ["item-a", "item-c"],
     });
 
-    await ok("actor", "revert", address, "--to", "5");
+    await ok("actor", "revert", address, "--to", "5", "--yes");
     expect(await shop(address, "show")).toMatchObject({ items: ["a", "b"], keys: ["item-b"] });
     expect((await actorAt(address)).timers).toBe(2);
 
@@ -109,10 +109,10 @@ describe("a revert", () => {
     const address = "default/shop/points";
     await client.ask(address, "add a", { id: "first" });
     await shop(address, "add b");
-    await ok("actor", "revert", address, "--to", "first");
-    await ok("actor", "revert", address, "--to", "0");
+    await ok("actor", "revert", address, "--to", "first", "--yes");
+    await ok("actor", "revert", address, "--to", "0", "--yes");
     expect(await shop(address, "show")).toMatchObject({ items: [], keys: [] });
-    await ok("actor", "revert", address, "--to", "3");
+    await ok("actor", "revert", address, "--to", "3", "--yes");
     expect(await shop(address, "show")).toMatchObject({ items: ["a"] });
     // The message is not handled again.
     expect((await client.ask(address, "add a", { id: "first" })).duplicate).toBe(true);
@@ -160,7 +160,7 @@ describe("a revert", () => {
     const stuck = client.ask(address, `sleep ${HOUR_MS}`).catch((error: unknown) => error);
     await until(async () => (await actorAt(address)).status === "ACTOR_STATUS_OPEN");
     await client.send(address, "add c");
-    const output = await ok("actor", "revert", address, "--to", "1");
+    const output = await ok("actor", "revert", address, "--to", "1", "--yes");
     expect(output).toContain("Open handlers that fail and leave dead letters: 1.");
     expect(output).toMatch(/The actor was busy.* --to 2\n/);
     expect(await stuck).toMatchObject(failure("AGENT_FAILED", "reverted"));
@@ -172,7 +172,7 @@ describe("a revert", () => {
     const address = "default/shop/overdue";
     await shop(address, "in 30");
     await until(async () => (await actorAt(address)).turns === 2);
-    expect(await ok("actor", "revert", address, "--to", "1")).toContain(
+    expect(await ok("actor", "revert", address, "--to", "1", "--yes")).toContain(
       "overdue and fire at once: 1.",
     );
     await until(async () => (await actorAt(address)).turns === 4);
@@ -312,7 +312,7 @@ export function onMessage({ text }) {
     await deployCode(client, "versions", code(2));
     await shop(address, "c");
     expect((await actorAt(address)).restorableUntilMs).not.toBe(0);
-    expect(await ok("actor", "revert", address, "--to", "2")).toContain(
+    expect(await ok("actor", "revert", address, "--to", "2", "--yes")).toContain(
       "The state is upgraded from version",
     );
     expect(await shop(address, "show")).toEqual({ items: ["a"], version: 2 });

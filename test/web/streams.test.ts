@@ -160,7 +160,7 @@ describe("on one node", () => {
     const env = { CAXTON_ENDPOINT: node.endpoint };
     const listed = await runCommand(["actor", "list"], env);
     const [address] = /\S+\/deleted/.exec(listed.stdout)!;
-    expect((await runCommand(["actor", "delete", address], env)).code).toBe(0);
+    expect((await runCommand(["actor", "delete", address, "--yes"], env)).code).toBe(0);
     expect(await first.until()).toContain("ACTOR_DELETED");
     const second = await open(node, "deleted/open", { "last-event-id": seen });
     expect(await second.until()).not.toContain("private");

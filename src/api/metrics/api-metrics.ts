@@ -350,6 +350,11 @@ const KERNEL_METRICS: readonly KernelMetric[] = [
     read: ({ history }) => (history?.sinceMs === undefined ? undefined : history.sinceMs / 1000),
   },
   {
+    name: "caxton_warnings",
+    help: "Warnings that `caxton node status` shows for this node, such as that of a delayed erasure.",
+    read: (s) => s.warnings?.length ?? 0,
+  },
+  {
     name: "caxton_paused",
     help: "1 while a restored server waits for `caxton backup resume`.",
     read: (s) => Number(s.pause !== undefined),

@@ -8,6 +8,7 @@ import {
 import type { GetTreeRequest, SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
 import { ensureError } from "../../base/errors.ts";
 import { ABI_VERSION, API_VERSION, VERSION } from "../../base/version.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { ApiContext } from "../request.ts";
 import { getAdvice } from "./advice.ts";
 import { encodeNodeStatus, encodeSupervisorNode } from "./encode.ts";
@@ -17,6 +18,8 @@ import { pageRequest } from "./validate.ts";
 
 /** Maximum size of one piece of a backup. It is below the 4 MiB that clients accept in a message by default. */
 const PIECE_BYTES_MAX = 1024 * 1024;
+/** Diagnostics are needed most while the storage does not answer. */
+const DELETIONS_WAIT_MS = 2000;
 
 export function nodeService(api: ApiContext): Methods<NodeServiceService> {
   return {
@@ -33,7 +36,7 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
         await api.kernel.node.agentCounts(),
         await api.kernel.quotas.useOnNode(),
       ),
-      logLines: api.recentLog.lines,
+      logLines: await recentLines(api),
       runtime: Object.fromEntries(
         Object.entries(process.versions).map(([name, version = ""]) => [name, version]),
       ),
@@ -55,6 +58,16 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
       clusterVersion: clusterVersionOf(api),
     }),
   };
+}
+
+/** Returns the node's newest log lines, without those of deleted actors. If deletions can't be read, without those of any actor. */
+async function recentLines({ kernel, recentLog }: ApiContext): Promise<string[]> {
+  const reading = kernel.erasure.readDeletions().catch(() => undefined);
+  const isDeleted = await withTimeout(DELETIONS_WAIT_MS, reading);
+  return recentLog.lines.filter((line) => {
+    const { actor, time } = JSON.parse(line) as { actor?: unknown; time: string };
+    return typeof actor !== "string" || isDeleted?.(actor, Date.parse(time)) === false;
+  });
 }
 
 /** Sends a backup in pieces. Reads each piece only after the previous piece was sent. */

@@ -17,8 +17,10 @@ function driverWithQuarantine(): ShardDriver {
 
 test("a quarantined actor gets an image, lets the log be trimmed, and stays quarantined", () => {
   const driver = driverWithQuarantine();
+  // The first checkpoint has the actor replayed, and the second stores its image.
   driver.checkpoint();
-  driver.checkpoint();
+  driver.handle({ kind: "request-checkpoint", partition: 0 });
+  driver.settle();
   const { logFloor, stateFrameNo } = driver.trims.at(-1)!.checkpoint;
   expect(logFloor).toBe(stateFrameNo + 1);
   const inspect = () => driver.query({ kind: "actor", partition: 0, address: ANNA });
