@@ -37,7 +37,7 @@ test("a quarantined fork delays no erasure, and an actor without images is named
 
   for (const args of [
     ["delete", ANNA],
-    ["revert", "default/notes/ben", "--to", "0"],
+    ["revert", "default/notes/ben", "--to", "1"],
   ]) {
     const { code, stderr } = await caxton("actor", ...args);
     expect([code, stderr]).toEqual([2, expect.stringContaining("Add --yes")]);
