@@ -13,11 +13,17 @@ export interface DeletedActor extends ErasureTimes {
 /** Whether what an actor did at a time was deleted. The address is escaped. */
 export type IsDeleted = (address: string, timeMs: number) => boolean;
 
+export interface PastDeletions {
+  /** Time of the newest deletion, or 0. */
+  readonly newestMs: number;
+  /** Holds for every actor up to the time of the newest deletion whose mark is dropped. */
+  readonly covers: IsDeleted;
+}
+
 export interface ErasureOperations {
   /** Deletes an actor and hides its past. Rejects with ACTOR_NOT_FOUND if the server has no trace of it. */
   deleteActor(address: string): Promise<DeletedActor>;
-  /** Returns a test for all deletions so far. It holds for every actor up to the time of the newest one whose mark is dropped. */
-  readDeletions(): Promise<IsDeleted>;
+  readDeletions(): Promise<PastDeletions>;
   /**
    * Sets the function that removes the data of deleted actors from the streams of the expected event consumer. One node calls it
    * at the end of each round of erasure, when all older events are published. It is called again if it rejects.

@@ -12,6 +12,7 @@ import type {
   ErasureOperations,
   ErasureTimes,
   IsDeleted,
+  PastDeletions,
 } from "../contract/erasure.ts";
 import type { ActorOperations, DeadLetter } from "../contract/kernel.ts";
 import { escapeAddress } from "../message/address.ts";
@@ -89,12 +90,17 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     return this.#delays.warning;
   }
 
-  async readDeletions(): Promise<IsDeleted> {
+  async readDeletions(): Promise<PastDeletions> {
     const { marks, storage } = this.#ports;
     const deletions = await marks.read();
     // Read second, because a mark is added to `dropped` before it is removed.
     const { dropped } = await readProgress(storage);
-    return (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs);
+    let newestMs = dropped.atMs;
+    for (const { atMs } of deletions.marks.values()) newestMs = Math.max(newestMs, atMs);
+    return {
+      newestMs,
+      covers: (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs),
+    };
   }
 
   eraseWith(erase: (isDeleted: IsDeleted) => Promise<void>): void {

@@ -63,10 +63,15 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
 /** Returns the node's newest log lines, without those of deleted actors. If deletions can't be read, without those of any actor. */
 async function recentLines({ kernel, recentLog }: ApiContext): Promise<string[]> {
   const reading = kernel.erasure.readDeletions().catch(() => undefined);
-  const isDeleted = await withTimeout(DELETIONS_WAIT_MS, reading);
-  return recentLog.lines.filter((line) => {
-    const { actor, time } = JSON.parse(line) as { actor?: unknown; time: string };
-    return typeof actor !== "string" || isDeleted?.(actor, Date.parse(time)) === false;
+  const { newestMs = Infinity, covers = () => true } =
+    (await withTimeout(DELETIONS_WAIT_MS, reading)) ?? {};
+  return recentLog.lines.flatMap((line) => {
+    const { reason, ...rest } = JSON.parse(line) as Record<string, unknown>;
+    const [actor, timeMs] = [rest["actor"] ?? rest["address"], Date.parse(rest["time"] as string)];
+    if (typeof actor === "string" && covers(actor, timeMs)) return [];
+    // The reason of a failed request may quote an actor's exception, and its line names no actor.
+    const mayQuote = reason !== undefined && "code" in rest && timeMs <= newestMs;
+    return mayQuote ? JSON.stringify(rest) : line;
   });
 }
 
