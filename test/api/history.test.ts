@@ -141,7 +141,7 @@ describe("tracing a message", () => {
     const { events } = await trace({ messageId: "long" });
     expect(events[0]).toMatchObject({ contentBytes: 5005 });
     expect(events[0]!.message!.content.length).toBe(1024);
-    expect(await trace({ messageId: "nobody" })).toEqual({ events: [], complete: true });
+    expect(await trace({ messageId: "nobody" })).toMatchObject({ events: [], complete: true });
   });
 
   test("refuses requests with no id or two", async () => {

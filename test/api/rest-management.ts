@@ -28,7 +28,7 @@ export function testManagementPaths(call: Call): void {
 
   test("a node without an archive and without a pause", async () => {
     const notPaused = { report: { paused: false, agents: [] } };
-    expect((await call("GET", "/api/v1/backup/status")).json).toMatchObject({ url: "" });
+    expect((await call("GET", "/api/v1/backup/status")).json).toEqual({ timelines: [] });
     expect((await call("GET", "/api/v1/backup/pause")).json).toMatchObject(notPaused);
     expect((await call("POST", "/api/v1/backup/pause:resume")).json).toMatchObject(notPaused);
   });

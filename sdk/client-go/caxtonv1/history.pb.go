@@ -155,7 +155,10 @@ type HistoryStep struct {
 	// Id of the timer, if the input is one.
 	Timer string `protobuf:"bytes,16,opt,name=timer,proto3" json:"timer,omitempty"`
 	// Id of the message that began the handler.
-	Handler       string `protobuf:"bytes,17,opt,name=handler,proto3" json:"handler,omitempty"`
+	Handler string `protobuf:"bytes,17,opt,name=handler,proto3" json:"handler,omitempty"`
+	// Set if the node itself has started the turn. "import-timers": the code sets its timers after an upgrade, a revert or a
+	// fork. "end-handlers": the code learns that the node has ended open handlers.
+	Notice        string `protobuf:"bytes,18,opt,name=notice,proto3" json:"notice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +308,13 @@ func (x *HistoryStep) GetTimer() string {
 func (x *HistoryStep) GetHandler() string {
 	if x != nil {
 		return x.Handler
+	}
+	return ""
+}
+
+func (x *HistoryStep) GetNotice() string {
+	if x != nil {
+		return x.Notice
 	}
 	return ""
 }
@@ -1467,11 +1477,13 @@ type ReplayEnd struct {
 	// `until` was true before the first turn of the replay.
 	TrueAtStart bool `protobuf:"varint,5,opt,name=true_at_start,json=trueAtStart,proto3" json:"true_at_start,omitempty"`
 	// Number of steps after which `until` was evaluated, and of those after which it failed.
-	Evaluated     int64        `protobuf:"varint,6,opt,name=evaluated,proto3" json:"evaluated,omitempty"`
-	Failed        int64        `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
-	FirstFailure  *ScriptValue `protobuf:"bytes,8,opt,name=first_failure,json=firstFailure,proto3" json:"first_failure,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Evaluated    int64        `protobuf:"varint,6,opt,name=evaluated,proto3" json:"evaluated,omitempty"`
+	Failed       int64        `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	FirstFailure *ScriptValue `protobuf:"bytes,8,opt,name=first_failure,json=firstFailure,proto3" json:"first_failure,omitempty"`
+	// Versions of the agent in which `until` failed.
+	FailedVersions []string `protobuf:"bytes,9,rep,name=failed_versions,json=failedVersions,proto3" json:"failed_versions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReplayEnd) Reset() {
@@ -1556,6 +1568,13 @@ func (x *ReplayEnd) GetFailed() int64 {
 func (x *ReplayEnd) GetFirstFailure() *ScriptValue {
 	if x != nil {
 		return x.FirstFailure
+	}
+	return nil
+}
+
+func (x *ReplayEnd) GetFailedVersions() []string {
+	if x != nil {
+		return x.FailedVersions
 	}
 	return nil
 }
@@ -1759,9 +1778,11 @@ type FindEnd struct {
 	Failed       int64       `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
 	FirstFailure *FoundActor `protobuf:"bytes,4,opt,name=first_failure,json=firstFailure,proto3" json:"first_failure,omitempty"`
 	// The search has stopped at the limit.
-	Limited       bool `protobuf:"varint,5,opt,name=limited,proto3" json:"limited,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limited bool `protobuf:"varint,5,opt,name=limited,proto3" json:"limited,omitempty"`
+	// Versions of the agent in which `where` failed.
+	FailedVersions []string `protobuf:"bytes,6,rep,name=failed_versions,json=failedVersions,proto3" json:"failed_versions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FindEnd) Reset() {
@@ -1827,6 +1848,13 @@ func (x *FindEnd) GetLimited() bool {
 		return x.Limited
 	}
 	return false
+}
+
+func (x *FindEnd) GetFailedVersions() []string {
+	if x != nil {
+		return x.FailedVersions
+	}
+	return nil
 }
 
 type RehearseAgentRequest struct {
@@ -2183,7 +2211,7 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\n" +
 	"\x17caxton/v1/history.proto\x12\tcaxton.v1\x1a\x15caxton/v1/agent.proto\x1a\x1ccaxton/v1/http_message.proto\x1a\x17caxton/v1/message.proto\x1a\x19caxton/v1/rehearsal.proto\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"'\n" +
 	"\fHistoryReach\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xa2\x04\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xba\x04\n" +
 	"\vHistoryStep\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.caxton.v1.HistoryStepKindR\x04kind\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x03R\x04turn\x12\x13\n" +
@@ -2202,7 +2230,8 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\acontrol\x18\x0e \x01(\tR\acontrol\x12%\n" +
 	"\x0ereplay_failure\x18\x0f \x01(\tR\rreplayFailure\x12\x14\n" +
 	"\x05timer\x18\x10 \x01(\tR\x05timer\x12\x18\n" +
-	"\ahandler\x18\x11 \x01(\tR\ahandler\"\xe4\x01\n" +
+	"\ahandler\x18\x11 \x01(\tR\ahandler\x12\x16\n" +
+	"\x06notice\x18\x12 \x01(\tR\x06notice\"\xe4\x01\n" +
 	"\rHistoryEffect\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.caxton.v1.TraceEffectKindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12,\n" +
@@ -2282,7 +2311,7 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\x03end\x18\x03 \x01(\v2\x14.caxton.v1.ReplayEndR\x03end\"g\n" +
 	"\vReplayValue\x12*\n" +
 	"\x04step\x18\x01 \x01(\v2\x16.caxton.v1.HistoryStepR\x04step\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.caxton.v1.ScriptValueR\x05value\"\xbb\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.caxton.v1.ScriptValueR\x05value\"\xe4\x02\n" +
 	"\tReplayEnd\x12-\n" +
 	"\x05reach\x18\x01 \x01(\v2\x17.caxton.v1.HistoryReachR\x05reach\x12\x1d\n" +
 	"\n" +
@@ -2292,7 +2321,8 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\rtrue_at_start\x18\x05 \x01(\bR\vtrueAtStart\x12\x1c\n" +
 	"\tevaluated\x18\x06 \x01(\x03R\tevaluated\x12\x16\n" +
 	"\x06failed\x18\a \x01(\x03R\x06failed\x12;\n" +
-	"\rfirst_failure\x18\b \x01(\v2\x16.caxton.v1.ScriptValueR\ffirstFailure\"\x8b\x01\n" +
+	"\rfirst_failure\x18\b \x01(\v2\x16.caxton.v1.ScriptValueR\ffirstFailure\x12'\n" +
+	"\x0ffailed_versions\x18\t \x03(\tR\x0efailedVersions\"\x8b\x01\n" +
 	"\x11FindActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x14\n" +
@@ -2306,13 +2336,14 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\n" +
 	"FoundActor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.caxton.v1.ScriptValueR\x05value\"\xa9\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.caxton.v1.ScriptValueR\x05value\"\xd2\x01\n" +
 	"\aFindEnd\x12\x1a\n" +
 	"\bsearched\x18\x01 \x01(\x03R\bsearched\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\x03R\x05found\x12\x16\n" +
 	"\x06failed\x18\x03 \x01(\x03R\x06failed\x12:\n" +
 	"\rfirst_failure\x18\x04 \x01(\v2\x15.caxton.v1.FoundActorR\ffirstFailure\x12\x18\n" +
-	"\alimited\x18\x05 \x01(\bR\alimited\"\xd4\x02\n" +
+	"\alimited\x18\x05 \x01(\bR\alimited\x12'\n" +
+	"\x0ffailed_versions\x18\x06 \x03(\tR\x0efailedVersions\"\xd4\x02\n" +
 	"\x14RehearseAgentRequest\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x18\n" +
 	"\x06module\x18\x02 \x01(\fH\x00R\x06module\x121\n" +

@@ -38,7 +38,7 @@ export const RELEASE_ERRORS = define({
     hint: "Correct the code, and try it with 'caxton actor replay ADDRESS --with FOLDER'. If the change is intended, relax or remove spec.upgrade.rehearse for this version.",
   },
   RECORDING_TOO_LARGE: {
-    grpc: "RESOURCE_EXHAUSTED",
+    grpc: "FAILED_PRECONDITION",
     http: 413,
     retryable: false,
     text: "The part of the history is too large for one file.",

@@ -33,7 +33,7 @@ class HistoryReach(_message.Message):
     def __init__(self, time_ms: _Optional[int] = ...) -> None: ...
 
 class HistoryStep(_message.Message):
-    __slots__ = ("kind", "turn", "at_ms", "version", "input", "response", "effects", "logs", "fuel", "open", "code", "reason", "attempts", "control", "replay_failure", "timer", "handler")
+    __slots__ = ("kind", "turn", "at_ms", "version", "input", "response", "effects", "logs", "fuel", "open", "code", "reason", "attempts", "control", "replay_failure", "timer", "handler", "notice")
     KIND_FIELD_NUMBER: _ClassVar[int]
     TURN_FIELD_NUMBER: _ClassVar[int]
     AT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +51,7 @@ class HistoryStep(_message.Message):
     REPLAY_FAILURE_FIELD_NUMBER: _ClassVar[int]
     TIMER_FIELD_NUMBER: _ClassVar[int]
     HANDLER_FIELD_NUMBER: _ClassVar[int]
+    NOTICE_FIELD_NUMBER: _ClassVar[int]
     kind: HistoryStepKind
     turn: int
     at_ms: int
@@ -68,7 +69,8 @@ class HistoryStep(_message.Message):
     replay_failure: str
     timer: str
     handler: str
-    def __init__(self, kind: _Optional[_Union[HistoryStepKind, str]] = ..., turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., version: _Optional[str] = ..., input: _Optional[_Union[_message_pb2.Message, _Mapping]] = ..., response: _Optional[_Union[_http_message_pb2.HttpMessage, _Mapping]] = ..., effects: _Optional[_Iterable[_Union[HistoryEffect, _Mapping]]] = ..., logs: _Optional[_Iterable[_Union[HistoryLogLine, _Mapping]]] = ..., fuel: _Optional[int] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., control: _Optional[str] = ..., replay_failure: _Optional[str] = ..., timer: _Optional[str] = ..., handler: _Optional[str] = ...) -> None: ...
+    notice: str
+    def __init__(self, kind: _Optional[_Union[HistoryStepKind, str]] = ..., turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., version: _Optional[str] = ..., input: _Optional[_Union[_message_pb2.Message, _Mapping]] = ..., response: _Optional[_Union[_http_message_pb2.HttpMessage, _Mapping]] = ..., effects: _Optional[_Iterable[_Union[HistoryEffect, _Mapping]]] = ..., logs: _Optional[_Iterable[_Union[HistoryLogLine, _Mapping]]] = ..., fuel: _Optional[int] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., control: _Optional[str] = ..., replay_failure: _Optional[str] = ..., timer: _Optional[str] = ..., handler: _Optional[str] = ..., notice: _Optional[str] = ...) -> None: ...
 
 class HistoryEffect(_message.Message):
     __slots__ = ("kind", "name", "message", "request", "value", "delay_ms")
@@ -261,7 +263,7 @@ class ReplayValue(_message.Message):
     def __init__(self, step: _Optional[_Union[HistoryStep, _Mapping]] = ..., value: _Optional[_Union[ScriptValue, _Mapping]] = ...) -> None: ...
 
 class ReplayEnd(_message.Message):
-    __slots__ = ("reach", "start_turn", "last_turn", "found", "true_at_start", "evaluated", "failed", "first_failure")
+    __slots__ = ("reach", "start_turn", "last_turn", "found", "true_at_start", "evaluated", "failed", "first_failure", "failed_versions")
     REACH_FIELD_NUMBER: _ClassVar[int]
     START_TURN_FIELD_NUMBER: _ClassVar[int]
     LAST_TURN_FIELD_NUMBER: _ClassVar[int]
@@ -270,6 +272,7 @@ class ReplayEnd(_message.Message):
     EVALUATED_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     FIRST_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_VERSIONS_FIELD_NUMBER: _ClassVar[int]
     reach: HistoryReach
     start_turn: int
     last_turn: int
@@ -278,7 +281,8 @@ class ReplayEnd(_message.Message):
     evaluated: int
     failed: int
     first_failure: ScriptValue
-    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., start_turn: _Optional[int] = ..., last_turn: _Optional[int] = ..., found: _Optional[_Union[HistoryStep, _Mapping]] = ..., true_at_start: bool = ..., evaluated: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[ScriptValue, _Mapping]] = ...) -> None: ...
+    failed_versions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., start_turn: _Optional[int] = ..., last_turn: _Optional[int] = ..., found: _Optional[_Union[HistoryStep, _Mapping]] = ..., true_at_start: bool = ..., evaluated: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[ScriptValue, _Mapping]] = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FindActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "where", "select", "limit")
@@ -313,18 +317,20 @@ class FoundActor(_message.Message):
     def __init__(self, address: _Optional[str] = ..., value: _Optional[_Union[ScriptValue, _Mapping]] = ...) -> None: ...
 
 class FindEnd(_message.Message):
-    __slots__ = ("searched", "found", "failed", "first_failure", "limited")
+    __slots__ = ("searched", "found", "failed", "first_failure", "limited", "failed_versions")
     SEARCHED_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     FIRST_FAILURE_FIELD_NUMBER: _ClassVar[int]
     LIMITED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_VERSIONS_FIELD_NUMBER: _ClassVar[int]
     searched: int
     found: int
     failed: int
     first_failure: FoundActor
     limited: bool
-    def __init__(self, searched: _Optional[int] = ..., found: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[FoundActor, _Mapping]] = ..., limited: bool = ...) -> None: ...
+    failed_versions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, searched: _Optional[int] = ..., found: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[FoundActor, _Mapping]] = ..., limited: bool = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RehearseAgentRequest(_message.Message):
     __slots__ = ("manifest", "module", "bundle", "reset_memory", "address", "since", "to", "actors_max", "turns_max")
