@@ -25,6 +25,7 @@ const TAIL_SETTINGS = [
   ...SETTINGS,
   "snapshots.intervalMs=3600000",
   "snapshots.turnsMax=1000000000",
+  "snapshots.actorTurnsMax=1000000000",
 ];
 /**
  * Maximum number of actors for the replay measurement. All of them fit into memory, so the server replays them in the

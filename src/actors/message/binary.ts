@@ -162,6 +162,10 @@ export class BinaryReader {
     return this.raw(this.u32());
   }
 
+  skip(length: number): void {
+    this.advance(length);
+  }
+
   latin1(): string {
     return this.block().toString("latin1");
   }

@@ -82,6 +82,7 @@ export class PartitionCursor {
     if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
     this.#recovery = await code.withRevisions(() => {
       const state = new PartitionState({ id: this.partition, partitions, incarnation }, limits);
+      state.keepsClientIds = false;
       const recovery = new StepRecovery(state, code.revision);
       if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
       return recovery;

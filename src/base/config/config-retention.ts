@@ -16,6 +16,12 @@ export const snapshotsSchema = z
       100_000,
       "Turns of a partition before its next checkpoint.",
     ),
+    actorTurnsMax: count(
+      100,
+      1_000_000_000,
+      4000,
+      "Turns of one actor before the next checkpoint of its partition, which keeps the way to each past turn short. Such a checkpoint also waits for a second, and for a log of a quarter of its own size.",
+    ),
     logBytesMax: z
       .int()
       .min(64 * KIB)

@@ -411,6 +411,7 @@ export type NodeLimits = {
 /** Settings for taking checkpoints and for unloading idle actors. */
 export interface SnapshotConfig {
   readonly turnsMax: number;
+  readonly actorTurnsMax: number;
   readonly logBytesMax: number;
   readonly intervalMs: number;
   readonly idleMs: number;

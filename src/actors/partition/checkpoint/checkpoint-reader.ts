@@ -36,6 +36,9 @@ import { readFlags } from "./flag-checkpoint.ts";
  */
 export const VERSION_MIN = 4;
 
+/** Bytes of a client id between its key and its outcome. */
+const CLIENT_FIXED_BYTES = 21;
+
 class CheckpointReader {
   private readonly state: PartitionState;
   private readonly reader: BinaryReader;
@@ -255,7 +258,8 @@ class CheckpointReader {
   private rest(): void {
     const { reader, state } = this;
     reader.list(() => {
-      this.client();
+      if (state.keepsClientIds) this.client();
+      else this.skipClient();
     });
     reader.list(() => {
       this.deadLetter();
@@ -291,6 +295,14 @@ class CheckpointReader {
       }
       default:
     }
+  }
+
+  private skipClient(): void {
+    const { reader } = this;
+    reader.skip(reader.u32() + CLIENT_FIXED_BYTES);
+    const outcome = reader.u8();
+    if (outcome === OUTCOME_REPLY || outcome === OUTCOME_FAILURE) reader.skip(reader.u32());
+    if (outcome === OUTCOME_FAILURE) reader.skip(reader.u32());
   }
 
   private deadLetter(): void {

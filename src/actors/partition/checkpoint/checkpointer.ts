@@ -39,6 +39,10 @@ const STATE_BYTES_PER_STEP = 1024 * 1024;
 /** Maximum size of the images that one checkpoint copies out of packs that are mostly unused. */
 const COPIED_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Bounds for the cost of checkpoints that one busy actor causes: their distance, and the log between two as a share of one's size. */
+const EARLY_SPACING_MS = 1000;
+const EARLY_LOG_SHARE = 0.25;
+
 type Phase =
   | { readonly kind: "idle" }
   | { readonly kind: "imaging"; readonly actors: readonly Actor[]; next: number; copying: number }
@@ -84,6 +88,8 @@ export class Checkpointer {
   private bytesBefore = 0;
   /** Size of the frames that were sealed when the last checkpoint was captured. */
   private bytesCaptured = 0;
+  /** Size of the last checkpoint and of its new packs. */
+  private storedBytes = 0;
   private sinceMs: number;
   /**
    * Number of the newest frame whose changes the last checkpoint includes. If there are later frames, the state has
@@ -142,7 +148,9 @@ export class Checkpointer {
   get nextStepMs(): number {
     if (this.phase.kind !== "idle") return Infinity;
     if (this.isPressing) return 0;
-    return this.hasChanged ? this.sinceMs + this.config.intervalMs : Infinity;
+    const { intervalMs } = this.config;
+    const afterMs = this.hasLongReplay ? Math.min(intervalMs, EARLY_SPACING_MS) : intervalMs;
+    return this.hasChanged ? this.sinceMs + afterMs : Infinity;
   }
 
   /** Whether the next call of `step` can continue without waiting for anything. */
@@ -154,6 +162,11 @@ export class Checkpointer {
 
   private get hasChanged(): boolean {
     return this.frames.stateFrameNo > this.frameBefore;
+  }
+
+  private get hasLongReplay(): boolean {
+    if (this.state.longestReplay < this.config.actorTurnsMax) return false;
+    return this.frames.sealedBytes - this.bytesBefore >= this.storedBytes * EARLY_LOG_SHARE;
   }
 
   private get isPressing(): boolean {
@@ -302,6 +315,9 @@ export class Checkpointer {
     if (this.references.sha256 !== undefined) blobs.push(this.references.sha256);
     for (const pack of unused) this.state.images.drop(pack);
     this.state.revisions.checkpointed();
+    const added = [...packs.keys()].filter((pack) => !this.references.packs.has(pack));
+    this.storedBytes = added.reduce((sum, { length }) => sum + length, report.blobs[0]![1]);
+    this.state.longestReplay = 0;
     this.references = { sha256: report.sha256, packs };
     this.renewal.done({ ...report, packs: packs.keys() });
     this.checkpoints++;

@@ -182,7 +182,7 @@ export class PartitionRecovery implements EntryVisitor {
     }
     if (kind === SOURCE_STREAM) this.state.stream.done(n, source);
     if ((flags & ACCEPTED_DISCARDED) !== 0) return;
-    if ((flags & ACCEPTED_REMEMBERED) !== 0) {
+    if ((flags & ACCEPTED_REMEMBERED) !== 0 && this.state.keepsClientIds) {
       const message = clientMessageOf(frame, offset, this.state);
       this.state.rememberClient(message, this.state.servedMs, this.lastFrameNo);
     }

@@ -152,6 +152,10 @@ export class PartitionState {
   private lastUnloggedSeq = UNLOGGED_SEQ_FIRST;
   turns = 0;
   turnsFailed = 0;
+  /** Most turns that a replay of one actor would run, of the actors that had a turn since the last checkpoint. */
+  longestReplay = 0;
+  /** False in copies that only show the past. Ids of clients change nothing else, and take long to rebuild. */
+  keepsClientIds = true;
   /**
    * Called when the outcome of a client's ask is known. Live processing then answers the client when the frame with
    * this outcome is durable.
@@ -540,7 +544,7 @@ export class PartitionState {
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
   completeClient(root: RootMessage, outcome: ClientOutcome): void {
-    if (!isClientAsk(root.flags)) return;
+    if (!isClientAsk(root.flags) || !this.keepsClientIds) return;
     const key = clientKeyOf(root.envelope, 0, this);
     this.clients.complete(key, outcome, this.servedMs);
     this.completed?.(key, outcome);
@@ -559,6 +563,8 @@ export class PartitionState {
     this.turns++;
     actor.turnsTotal++;
     actor.agent.messagesHandled++;
+    const { length } = actor.turns;
+    if (length > this.longestReplay && !actor.revision.replayOnly) this.longestReplay = length;
     countFlagTurn(actor, message);
   }
 

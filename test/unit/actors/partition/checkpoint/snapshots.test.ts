@@ -55,6 +55,22 @@ describe("a checkpoint", () => {
     expect(driver.trims).toHaveLength(2);
   });
 
+  test("is taken early when one actor has had many turns, but not more than once a second", () => {
+    const driver = new ShardDriver([adder], 1, {}, { actorTurnsMax: 100 });
+    const checkpointsAfter = (turns: number, actors: number, ms: number): number => {
+      for (let i = 0; i < turns; i++) driver.submit(address(i % actors), "1");
+      driver.settle();
+      driver.nowMs += ms;
+      driver.tick();
+      return driver.trims.length;
+    };
+    expect(checkpointsAfter(198, 2, 1000)).toBe(0);
+    expect(checkpointsAfter(1, 1, 0)).toBe(1);
+    expect(checkpointsAfter(100, 1, 999)).toBe(1);
+    expect(checkpointsAfter(0, 1, 1)).toBe(2);
+    expect(checkpointsAfter(1, 1, 1000)).toBe(2);
+  });
+
   test("has the turns after an image replayed on top of it", () => {
     const driver = new ShardDriver([adder]);
     for (let i = 0; i < 5; i++) driver.ask(address(1), "1");
