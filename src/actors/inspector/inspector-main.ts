@@ -16,7 +16,7 @@ const MODULES_MAX = 8;
 
 invariant(parentPort !== null, "this file runs in a worker thread");
 // Requests, turns and writes to the disk run first. On Linux, this sets the priority of this thread alone.
-if (platform === "linux") setPriority(15);
+if (platform === "linux") setPriority(19);
 const start = workerData as InspectorStart;
 const main = new ThreadCalls(parentPort, { run });
 const source = remoteSource(main);
