@@ -12,7 +12,7 @@ import { type RatesConfig, ratesSchema } from "./config-rates.ts";
 import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
 import { scriptLimits } from "./config-scripts.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
-import { count, filePath } from "./setting-types.ts";
+import { count, filePath, RELOADABLE } from "./setting-types.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -26,11 +26,6 @@ function memoryShare(min: number, max: number, byDefault: number, description: s
   const defaultText = `${String(byDefault)}, less where limits.memoryBytesMax is below 6 GiB`;
   return z.int().min(min).max(max).optional().meta({ description, defaultText });
 }
-
-/**
- * Metadata of settings that a reload can change. Code that uses such a setting must read the current value each time.
- */
-const RELOADABLE = { reloadable: true } as const;
 
 /** Returns true for HTTP URLs without user and password. `fetch` refuses URLs with them. */
 function isCollectorUrl(text: string): boolean {

@@ -43,3 +43,8 @@ export function itemsOf(text: string): string[] {
     .map((item) => item.trim())
     .filter((item) => item !== "");
 }
+
+/**
+ * Metadata of settings that a reload can change. Code that uses such a setting must read the current value each time.
+ */
+export const RELOADABLE = { reloadable: true } as const;
