@@ -134,7 +134,7 @@ export class LocalKernel implements RunningKernel {
     this.rehearsals = new Rehearser(this.#inspector, deployer, limits.rehearsalMsMax);
     this.history = new LogHistory(storage.log, partitions, this.actors, data.marks, systemClock);
     const copying = { actors: this.actors, inspector: this.#inspector, clusterVersion };
-    this.replacements = new ReplacementAdmin({ ...shared, ...copying });
+    this.replacements = new ReplacementAdmin({ ...shared, ...copying, erasure, marks: data.marks });
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);

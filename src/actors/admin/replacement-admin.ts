@@ -2,10 +2,14 @@
  * Reverts and forks actors. The inspector copies the past state, and the actor's partition writes the copy to its log. The
  * partition refuses a copy if the actor has changed too much meanwhile, or if it has got this copy before. The history tells
  * these two cases apart.
+ *
+ * No copy outlives a deletion of its source that began before the copy was durable. The marks show such a deletion, and for a
+ * revert the partition does too. A fork is in another partition than its source, so it is checked again after its write.
  */
 import { randomInt } from "node:crypto";
 import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { ErasureOperations } from "../contract/erasure.ts";
 import type { ActorOperations } from "../contract/kernel.ts";
 import type { PastMoment } from "../contract/past.ts";
 import type {
@@ -17,12 +21,14 @@ import type {
   RevertResult,
 } from "../contract/replacements.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
+import type { DeletionMarks } from "../history/deletion-marks.ts";
 import { agentOf, escapeAddress, plainAddress } from "../message/address.ts";
 import type {
   ReplacedActor,
   ReplaceOutcome,
   ReplaceRequest,
 } from "../partition/replacement/replacements.ts";
+import type { ReplacementOrigin } from "../partition/replacement/replacement.ts";
 import type { Inspector } from "../inspector/inspector.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
@@ -31,11 +37,15 @@ export interface ReplacementPorts {
   readonly partitions: PartitionAccess;
   readonly actors: ActorOperations;
   readonly inspector: Inspector;
+  readonly marks: Pick<DeletionMarks, "read">;
+  readonly erasure: Pick<ErasureOperations, "deleteActor">;
   clusterVersion(): number;
   nowMs(): number;
 }
 
 interface Prepared {
+  /** Whether a deletion of the source is in flight, or has taken place since before the copy was made. */
+  readonly isSourceDeleted: () => Promise<boolean>;
   readonly seen: ReplacedActor;
   readonly copied: CopiedState;
   readonly request: ReplaceRequest;
@@ -51,7 +61,8 @@ export class ReplacementAdmin implements ReplacementOperations {
   async revert({ address: plain, to, dryRun, ifTurn }: RevertInput): Promise<RevertResult> {
     const { actors, inspector } = this.#ports;
     const address = await this.#source(plain, "A revert");
-    const { seen, copied, request } = await this.#prepare("revert", address, to, address);
+    const prepared = await this.#prepare("revert", address, to, address);
+    const { seen, copied, request } = prepared;
     const isAsExpected = ifTurn === undefined || ifTurn === seen.turns;
     // Reads the turns first, so that no revert takes place whose effects can't be listed.
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
@@ -61,6 +72,7 @@ export class ReplacementAdmin implements ReplacementOperations {
     else if (!dryRun)
       turn = await this.#write({ ...request, allowsNewTurns: ifTurn === undefined });
     if (turn === undefined || (ifTurn !== undefined && turn !== ifTurn + 1)) {
+      if (await prepared.isSourceDeleted()) throw deletedMeanwhile(request.origin);
       const { turns } = await actors.get(plain);
       const text = `${plainAddress(address)} has changed since turn ${range.newestTurn}. It is at turn ${turns} now.`;
       throw new CaxtonError("ACTOR_CHANGED", text);
@@ -76,7 +88,7 @@ export class ReplacementAdmin implements ReplacementOperations {
   async fork({ address: plain, key, at, release }: ForkInput): Promise<ReplacementResult> {
     const source = await this.#source(plain, "A fork");
     const forked = `${agentOf(source)}/${key}`;
-    const { seen, copied, request } = await this.#prepare(
+    const { seen, copied, request, isSourceDeleted } = await this.#prepare(
       "fork",
       source,
       at,
@@ -86,6 +98,10 @@ export class ReplacementAdmin implements ReplacementOperations {
     let turn: number | undefined;
     if (!seen.exists) turn = await this.#write({ ...request, isQuarantined });
     else if (seen.turns === 1) turn = await this.#earlierArrival(request, 0);
+    if (!seen.exists && turn !== undefined && (await isSourceDeleted())) {
+      await this.#ports.erasure.deleteActor(forked);
+      throw deletedMeanwhile(request.origin);
+    }
     const actor = await this.#ports.actors.get(forked).catch((error: unknown) => {
       if (!hasCode(error, "ACTOR_NOT_FOUND")) throw error;
       throw new CaxtonError("ACTOR_CHANGED", `${agentOf(source)} was deployed during the fork.`);
@@ -113,6 +129,7 @@ export class ReplacementAdmin implements ReplacementOperations {
   ): Promise<Prepared> {
     const ports = this.#ports;
     const partition = ports.partitions.of(address);
+    const isSourceDeleted = await this.#watchDeletions(source);
     const seen = await ports.partitions.query<ReplacedActor | undefined>({
       kind: "replaceable",
       partition,
@@ -125,11 +142,24 @@ export class ReplacementAdmin implements ReplacementOperations {
       revisions: [seen.target, seen.revision],
     });
     const origin = { kind, address: source, turn: copied.turn };
+    if (await isSourceDeleted()) throw deletedMeanwhile(origin);
     const flags = { allowsNewTurns: false, isQuarantined: false };
     return {
+      isSourceDeleted,
       seen,
       copied,
       request: { kind: "replace", partition, address, seen, origin, copy, ...flags },
+    };
+  }
+
+  /** A deletion in flight counts, because the history shows the deleted turns until the mark is complete. */
+  async #watchDeletions(address: string): Promise<Prepared["isSourceDeleted"]> {
+    const { marks, partitions } = this.#ports;
+    const partition = partitions.of(address);
+    const before = (await marks.read()).beginningOf(address, partition);
+    return async () => {
+      const now = await marks.read();
+      return now.isPending(address) || now.beginningOf(address, partition) > before;
     };
   }
 
@@ -159,4 +189,9 @@ export class ReplacementAdmin implements ReplacementOperations {
     }
     return undefined;
   }
+}
+
+function deletedMeanwhile({ kind, address }: ReplacementOrigin): CaxtonError {
+  const text = `A deletion of ${plainAddress(address)} has overlapped with the ${kind}, and deleted state is not copied.`;
+  return new CaxtonError("ACTOR_CHANGED", text);
 }

@@ -70,6 +70,12 @@ export class Deletions {
     return Math.max(kept, this.positionOf(address, partition));
   }
 
+  /** Whether a deletion of the actor or of its agent is being logged. `beginningOf` may not include it yet. */
+  isPending(address: string): boolean {
+    const kept = this.marks.get(keptIdOf(agentOf(address)));
+    return [...this.of(address), kept].some((mark) => mark?.pending !== undefined);
+  }
+
   /** Whether something that the actor did at this time is deleted. For data that has no position in the actor's log. */
   covers(address: string, timeMs: number): boolean {
     return this.of(address).some(({ atMs }) => timeMs <= atMs);

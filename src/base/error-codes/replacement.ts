@@ -13,7 +13,7 @@ export const REPLACEMENT_ERRORS = define({
     grpc: "ABORTED",
     http: 409,
     retryable: false,
-    text: "The actor had another turn, got another version or moved to another node, so nothing was changed.",
+    text: "The actor had another turn, got another version, was deleted or moved to another node, so nothing was changed.",
     hint: "Repeat the command. To revert an actor that has turns all the time, add --yes and leave out --if-turn.",
   },
   ACTOR_EXISTS: {

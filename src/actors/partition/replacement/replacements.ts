@@ -2,7 +2,8 @@
  * Writes reverts and forks to the log of a partition.
  *
  * 1. Only the last part of a replacement changes the actor, so a crash before it changes nothing.
- * 2. A request names what its sender has seen of the actor. So a request that arrives twice takes effect once.
+ * 2. A request names what its sender has seen of the actor. So a request that arrives twice takes effect once, and a revert
+ *    never reaches a later actor with the same address.
  */
 import { HISTORY_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -38,6 +39,8 @@ export interface ReplacedActor {
   readonly exists: boolean;
   readonly turns: number;
   readonly epoch: number;
+  /** Differs between the actors that have had this address in the epoch. 0 if there is no actor. */
+  readonly serial: number;
   /** Ids of the revision that the actor runs, and of the one that it should run. */
   readonly revision: number;
   readonly target: number;
@@ -70,7 +73,7 @@ export interface ReplaceRequest {
   readonly kind: "replace";
   readonly partition: number;
   readonly address: string;
-  readonly seen: Pick<ReplacedActor, "turns" | "epoch">;
+  readonly seen: Pick<ReplacedActor, "turns" | "epoch" | "serial">;
   /** Whether a revert also takes back turns that its sender has not seen. */
   readonly allowsNewTurns: boolean;
   readonly origin: ReplacementOrigin;
@@ -89,6 +92,8 @@ export class Replacements {
   readonly #host: PartitionProcessor;
   /** Turn of each actor's newest replacement in this epoch. */
   readonly #newest = new WeakMap<Actor, number>();
+  readonly #serials = new WeakMap<Actor, number>();
+  #lastSerial = 0;
 
   constructor(host: PartitionProcessor) {
     this.#host = host;
@@ -117,6 +122,7 @@ export class Replacements {
         exists: actor !== undefined,
         turns: actor?.turnsTotal ?? 0,
         epoch: frames.epoch,
+        serial: actor === undefined ? 0 : this.#serialOf(actor),
         revision: (actor?.revision ?? target).id,
         target: target.id,
         openHandlers: actor?.handlers.size ?? 0,
@@ -126,14 +132,21 @@ export class Replacements {
     );
   }
 
+  #serialOf(actor: Actor): number {
+    if (!this.#serials.has(actor)) this.#serials.set(actor, ++this.#lastSerial);
+    return this.#serials.get(actor)!;
+  }
+
   #isAsSeen({ address, seen, allowsNewTurns, origin, copy }: ReplaceRequest): boolean {
     const now = this.#describe(address);
     if (now === undefined || now.exists !== (origin.kind === "revert")) return false;
+    // A new epoch does not know whether the actor was deleted and created again.
+    if (now.exists && (now.epoch !== seen.epoch || now.serial !== seen.serial)) return false;
     if (copy.revision !== now.revision && copy.revision !== now.target) return false;
     const { state } = this.#host;
     if (state.agents.get(agentOf(address))!.isEphemeral) return false;
     if (now.turns === seen.turns) return true;
-    if (!allowsNewTurns || now.epoch !== seen.epoch || now.turns < seen.turns) return false;
+    if (!allowsNewTurns || now.turns < seen.turns) return false;
     return (this.#newest.get(state.actorByAddress(address)!) ?? 0) <= seen.turns;
   }
 
