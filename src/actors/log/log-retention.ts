@@ -19,7 +19,7 @@ import type {
   DurableCheckpoint,
 } from "../partition/checkpoint/durable-checkpoint.ts";
 import type { PartitionRecovered } from "../worker/worker-protocol.ts";
-import { historyRecord, type KeptStarts } from "./kept-starts.ts";
+import { historyRecord, type HistoryRecord, type KeptStarts } from "./kept-starts.ts";
 import { loadStarts } from "./load-starts.ts";
 
 /** Limits for one partition. They keep its record below 256 KiB. */
@@ -62,8 +62,8 @@ interface History {
   readonly position: number | undefined;
   kept: KeptStarts;
   newest: DurableCheckpoint | undefined;
-  /** Revision of the record, and the value of `kept.changes` that it has. */
-  saved: { readonly revision: number; readonly changes: number };
+  /** Revision of the record, the value of `kept.changes` that it has, and the agent revisions that it lists. */
+  saved: { readonly revision: number; readonly changes: number; readonly listed: Set<number> };
   trimmedBelow: number;
 }
 
@@ -113,6 +113,16 @@ export class LogRetention {
     history.kept.add(report, this.#ports.policy().keepsStates);
     history.kept.offer(unused);
     await this.#apply();
+  }
+
+  /**
+   * Returns the agent revisions that the partition's history needs and its record does not list yet, also those of all reports
+   * before this call. Undefined if the partition is closed.
+   */
+  async unlistedRevisions(partition: number): Promise<number[] | undefined> {
+    await this.#loads.get(partition)?.done;
+    const history = this.#histories.get(partition);
+    return history && [...revisionsOfStarts(history.kept).difference(history.saved.listed)];
   }
 
   /** Deletes all history of this node's partitions. Called when a write has found no space, even if the log is not full. */
@@ -166,7 +176,11 @@ export class LogRetention {
     const now = { nowMs: clock.wallMs(), revisionIds: this.#ports.revisionIds() };
     const kept = await loadStarts(storage, partition, value, newest, now);
     const listedFrameNo = value?.starts.at(-1)?.stateFrameNo ?? 0;
-    return { kept, saved: { revision, changes: 0 }, listedFrameNo };
+    return {
+      kept,
+      saved: { revision, changes: 0, listed: revisionsOfStarts(value) },
+      listedFrameNo,
+    };
   }
 
   readonly #apply = sharingRuns(async () => {
@@ -247,6 +261,7 @@ export class LogRetention {
     const { partition, saved, kept } = history;
     const { changes } = kept;
     if (changes === saved.changes) return "saved";
+    const listed = revisionsOfStarts(kept);
     const { keepMs, keepsStates } = this.#ports.policy();
     const isNeeded = saved.revision > 0 || (keepMs > 0 && keepsStates);
     try {
@@ -254,7 +269,7 @@ export class LogRetention {
         ? await historyRecord(partition).write(storage, kept.record, saved.revision)
         : 0;
       if (revision === undefined) return "conflict";
-      history.saved = { revision, changes };
+      history.saved = { revision, changes, listed };
       return "saved";
     } catch (error) {
       // NATS servers with a small max_payload refuse a long record as an invalid argument.
@@ -295,4 +310,8 @@ export class LogRetention {
       this.#apply().catch(() => this.#applyLater());
     });
   }
+}
+
+function revisionsOfStarts(history: Pick<HistoryRecord, "starts"> | undefined): Set<number> {
+  return new Set(history?.starts.flatMap(({ revisions }) => revisions));
 }

@@ -169,7 +169,13 @@ export class LocalPartitions implements PartitionCalls {
     }
     // The check comes first. After the answer, it could pass because this node has opened the partition again meanwhile.
     if (query.allowsStale !== true) await ownership?.confirm(partition);
-    return pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));
+    const answer = pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));
+    if (query.kind !== "revisions") return answer;
+    // A partition drops revisions at a checkpoint, and its record of history lists them only later. The sweep must see them between.
+    const needed = (await answer) as number[];
+    const unlisted = await pool.retention.unlistedRevisions(partition);
+    if (unlisted === undefined) throw unavailable(partition);
+    return [...needed, ...unlisted] as T;
   }
 
   async control(partition: number, control: Control): Promise<void> {

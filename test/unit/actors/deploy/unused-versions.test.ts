@@ -3,9 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { startKernel } from "../../../../src/actors/index.ts";
 import type { RunningKernel } from "../../../../src/actors/index.ts";
+import type { AgentAdmin } from "../../../../src/actors/admin/agent-admin.ts";
+import { LogRetention } from "../../../../src/actors/log/log-retention.ts";
 import { storedSource } from "../../../../src/actors/past/stored-source.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { openEmbeddedStorage } from "../../../../src/storage/index.ts";
@@ -157,4 +159,25 @@ test("retires a version that only history needs, and deletes it with that histor
     await until(async () => (await storage.blobs.get(sha256)) === undefined);
     expect(await storage.records.list("retired/")).toEqual([]);
   });
+});
+
+test("keeps a version between the checkpoint that drops it and the record that lists it", async () => {
+  const reports = vi.spyOn(LogRetention.prototype, "add");
+  onTestFinished(() => reports.mockRestore());
+  const sweepEarly = async ({ kernel, storage }: Node): Promise<void> => {
+    const slowWrite = Promise.withResolvers<undefined>();
+    const put = storage.records.put.bind(storage.records);
+    vi.spyOn(storage.records, "put").mockImplementation(async (key, ...rest) => {
+      if (key.startsWith("history/")) await slowWrite.promise;
+      return put(key, ...rest);
+    });
+    await deployThree(kernel);
+    await deploy(kernel, "echo", "newest");
+    await until(() => reports.mock.calls.some(([, report]) => report.revisions.includes(4)));
+    await (kernel.agents as unknown as Pick<AgentAdmin, "removeUnused">).removeUnused();
+    slowWrite.resolve(undefined);
+    await until(async () => !(await revisions(storage)).includes(3));
+    expect.soft(await storedSource(storage).revision(3)).toBeDefined();
+  };
+  await withNode(SOON_MS, sweepEarly, NEVER_MS);
 });
