@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
 import { Erasure, type ErasurePorts } from "../../../../src/actors/erasure/erasure.ts";
-import { readProgress } from "../../../../src/actors/erasure/erasure-rounds.ts";
+import {
+  ErasureRounds,
+  type ErasureRoundsPorts,
+  readProgress,
+} from "../../../../src/actors/erasure/erasure-rounds.ts";
 import {
   DeletionMarks,
   keptIdOf,
@@ -56,4 +60,28 @@ test("a round removes the copy from before an upgrade, but not that of a later u
   mkdirSync(copy);
   await startAt(3);
   expect(existsSync(copy)).toBe(true);
+});
+
+test("a deletion in each second begins a round only after the spacing, and each deletion gets one", async () => {
+  const storage = { records: recordsInMemory(), log: { lastSequence: () => Promise.resolve(1) } };
+  const marks = new DeletionMarks(storage);
+  let nowMs = HOUR_MS;
+  const rewrites: number[] = [];
+  // The worst case: no history is kept, and each stage is done at once.
+  const query = ({ replacesPacks }: { replacesPacks: boolean }) => {
+    if (replacesPacks) rewrites.push(nowMs);
+    return Promise.resolve(1);
+  };
+  const rounds = new ErasureRounds({
+    ...{ storage, marks, dataId: "data", backup: {}, spacingMs: 20_000, nowMs: () => nowMs },
+    ...{ partitions: { ids: [0], query }, log: pino({ level: "silent" }) },
+    ...{ faultPoint: () => undefined, eraseStreams: () => Promise.resolve() },
+  } as unknown as ErasureRoundsPorts);
+  for (let second = 0; second < 80; second++, nowMs += 1000) {
+    const deleted = second < 60 ? [markIdOf(`default/notes/${second}`)] : [];
+    await marks.change(deleted, () => ({ atMs: nowMs, positions: { 0: 1 } }));
+    await rounds.step(await marks.read());
+  }
+  expect(rewrites.map((atMs) => atMs - rewrites[0]!)).toEqual([0, 20_000, 40_000, 60_000]);
+  expect((await marks.read()).marks.size).toBe(0);
 });
