@@ -3,27 +3,18 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import type { FrameRange } from "../../storage/index.ts";
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
 import type { Actor, ActorImage } from "../partition/state/actor.ts";
-import {
-  decompressed,
-  dictionariesOf,
-  type PackRange,
-} from "../partition/state/image-compression.ts";
-import { type IndexedTurn, NO_TURN, type TurnIndex } from "../partition/state/turn-index.ts";
+import { type PackRange, readImage } from "../partition/state/image-compression.ts";
+import { NO_TURN, type TurnIndex } from "../partition/state/turn-index.ts";
 import type { LogLine, ReplayBase, TurnFailure } from "../partition/turns/turn-batch.ts";
 import type { WasmInstance } from "../wasm/instance.ts";
 import type { WasmExecutor } from "../wasm/wasm-executor.ts";
-import { EntryReplay, rangesOfTurn, revisionOfEntry } from "../worker/entry-replay.ts";
+import { EntryReplay, nextChunk, revisionOfEntry } from "../worker/entry-replay.ts";
 import type { PartitionCursor } from "./partition-cursor.ts";
 import { noLongerKept, type PastCode } from "./past-code.ts";
 import type { PastSource } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
-
-/** Maximum number of turns that are read at once, and the approximate maximum of their total size. */
-const CHUNK_TURNS = 2048;
-const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** The result of running a turn again. */
 export interface Rerun {
@@ -126,7 +117,7 @@ export class PastMemory {
     const { turns, image, live } = actor;
     if (built?.actor !== actor || built.turns !== turns || built.image !== image) return undefined;
     if (live !== built.live || (built.count === 0 && image === undefined)) return undefined;
-    const numbers = turns.since(built.newest);
+    const numbers = turns.numbers(built.newest);
     return built.count + numbers.length === turns.length ? numbers : undefined;
   }
 
@@ -150,10 +141,9 @@ export class PastMemory {
       if (bytes === undefined) throw noLongerKept("The image of the actor");
       return asBuffer(bytes);
     };
-    const stored = await read(ref);
-    const dictionaries = dictionariesOf(stored);
-    let image = dictionaries === undefined ? stored : undefined;
-    for (const range of dictionaries ?? []) image ??= decompressed(stored, await read(range));
+    const image = await new Promise<Buffer | undefined>((resolve, reject) => {
+      readImage(ref, (range, done) => void read(range).then(done).catch(reject), resolve);
+    });
     const base = image && decodeActorImage(image);
     if (base !== undefined) return base;
     throw new CaxtonError("SNAPSHOT_DAMAGED", `An image in blob ${ref.pack.sha256} is damaged.`);
@@ -162,18 +152,11 @@ export class PastMemory {
   /** Runs some turns from the index `from` on, and returns the index of the next one. */
   async #runChunk(built: Built, numbers: ArrayLike<number>, from: number): Promise<number> {
     const { code, executor } = this.#ports;
-    const turns: IndexedTurn[] = [];
-    const ranges: FrameRange[] = [];
-    const most = Math.min(CHUNK_TURNS, numbers.length - from);
-    for (let bytes = 0; turns.length < most && bytes < CHUNK_BYTES;) {
-      const turn = built.turns.turn(numbers[from + turns.length]!);
-      turns.push(turn);
-      ranges.push(...rangesOfTurn(turn));
-      bytes += turn.messageBytes;
-    }
+    const { ranges, to } = nextChunk(built.turns, numbers, from);
     const pieces = await this.#cursor.frames.read(ranges);
     let revision: number | undefined;
-    for (const [i, { turn }] of turns.entries()) {
+    for (let i = 0; i < to - from; i++) {
+      const { turn } = built.turns.turn(numbers[from + i]!);
       const entry = pieces[2 * i]!;
       const needed = revisionOfEntry(entry) ?? revision;
       if (needed !== revision) await code.load((revision = needed!));
@@ -183,8 +166,7 @@ export class PastMemory {
         throw new CaxtonError(result.code, `${built.actor.address}: ${result.reason}.`);
       }
     }
-    const to = from + turns.length;
-    built.count += turns.length;
+    built.count += to - from;
     built.newest = numbers[to - 1]!;
     if (to < numbers.length) await this.#ports.pause();
     else if (revision !== undefined) this.#newestRun = this.#replayed(built.actor, revision);

@@ -8,10 +8,18 @@ import {
 import type { FrameRange } from "../../storage/index.ts";
 import { replayReplacement } from "../partition/replacement/replacement.ts";
 import type { Actor } from "../partition/state/actor.ts";
-import { type IndexedTurn, offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
+import {
+  type IndexedTurn,
+  offsetOf,
+  sequenceOf,
+  type TurnIndex,
+} from "../partition/state/turn-index.ts";
 import type { ReplayResult, TurnExecutor } from "../partition/turns/turn-batch.ts";
 
 const OK: ReplayResult = { kind: "ok" };
+/** Maximum number of turns of one actor that are read at once, and the approximate maximum of their total size. */
+const CHUNK_TURNS = 2048;
+const CHUNK_BYTES = 4 * 1024 * 1024;
 
 export class EntryReplay {
   readonly #executor: TurnExecutor;
@@ -27,7 +35,7 @@ export class EntryReplay {
     this.#idPrefix = idPrefix;
   }
 
-  /** `entry` and `content` are the bytes of the two ranges of `rangesOfTurn`. `position` is that of the entry. */
+  /** `entry` and `content` are the bytes of the turn's two ranges of `nextChunk`. `position` is that of the entry. */
   run(position: number, entry: Buffer, content: Buffer): ReplayResult {
     const actor = this.#actor;
     const executor = this.#executor;
@@ -61,9 +69,29 @@ export function revisionOfEntry(entry: Buffer): number | undefined {
   return (readUpgradeEntry(entry) ?? readTurnEntry(entry)).revision;
 }
 
-/** Returns where the log has the entry of a turn, and its message or its part of an exported state. */
-export function rangesOfTurn({ turn, message, messageBytes }: IndexedTurn): FrameRange[] {
-  return [rangeAt(turn, REPLAYED_ENTRY_BYTES), rangeAt(message, messageBytes)];
+/**
+ * Returns the log ranges of the turns that are read at once, from the index `from` of `numbers` on. Each turn has two: its
+ * entry, and its message or its part of an exported state. `to` is the index after the last turn. All of them are of one group.
+ */
+export function nextChunk(
+  turns: TurnIndex,
+  numbers: ArrayLike<number>,
+  from: number,
+  groupOf: (turn: IndexedTurn) => number = () => 0,
+): { ranges: FrameRange[]; to: number } {
+  const ranges: FrameRange[] = [];
+  const most = Math.min(numbers.length, from + CHUNK_TURNS);
+  let group: number | undefined;
+  let to = from;
+  for (let bytes = 0; to < most && bytes < CHUNK_BYTES; to++) {
+    const indexed = turns.turn(numbers[to]!);
+    const own = groupOf(indexed);
+    if (own !== (group ??= own)) break;
+    const { turn, message, messageBytes } = indexed;
+    ranges.push(rangeAt(turn, REPLAYED_ENTRY_BYTES), rangeAt(message, messageBytes));
+    bytes += messageBytes;
+  }
+  return { ranges, to };
 }
 
 function rangeAt(position: number, length: number): FrameRange {

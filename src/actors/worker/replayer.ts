@@ -9,15 +9,12 @@ import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts"
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
 import { endQuarantinedReplay } from "../partition/checkpoint/quarantined-images.ts";
 import { logPosition, sequenceOf } from "../partition/state/turn-index.ts";
-import { EntryReplay, rangesOfTurn } from "./entry-replay.ts";
+import { EntryReplay, nextChunk } from "./entry-replay.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
 import type { ReplayResult, TurnExecutor, ReplayBase } from "../partition/turns/turn-batch.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 
-/** Maximum number of turns of one actor that are read at once, and the approximate maximum of their total size. */
-const CHUNK_TURNS = 2048;
-const CHUNK_BYTES = 4 * 1024 * 1024;
 /** Duration after which a step starts no further turn, so that other work can run. */
 const STEP_MS = 10;
 /** Maximum number of actors that are replayed at the same time. */
@@ -219,7 +216,10 @@ export class Replayer {
       this.startMore();
       return;
     }
-    const { ranges, to } = rangesOf(actor, numbers, from, this.frames.loaded(processor.id));
+    const window = this.frames.loaded(processor.id);
+    const { ranges, to } = nextChunk(actor.turns, numbers, from, ({ turn, message }) =>
+      sideOf(sequenceOf(turn), sequenceOf(message), window),
+    );
     const add = (pieces: Buffer[]): void => {
       this.chunks.push({ job, live, numbers, to, pieces, ranges, at: 0 });
       this.ports.wake();
@@ -299,31 +299,6 @@ export class Replayer {
 function damaged({ ref }: ActorImage): ReplayResult {
   const where = `${String(ref.length)} bytes at ${String(ref.offset)} of blob ${String(ref.pack.sha256)}`;
   return { kind: "failed", code: "SNAPSHOT_DAMAGED", reason: `its image is damaged: ${where}` };
-}
-
-/**
- * Returns the log ranges of turns, beginning with index `from`. Each turn has two ranges: its log entry and its
- * message. `to` is the index after the last of these turns. All these turns are on the same side of the window of
- * loaded frames: before the window, in it, or after it.
- */
-function rangesOf(
-  { turns }: Actor,
-  numbers: Float64Array,
-  from: number,
-  window: FrameSpan,
-): { ranges: FrameRange[]; to: number } {
-  const ranges: FrameRange[] = [];
-  const most = Math.min(numbers.length, from + CHUNK_TURNS);
-  let side: number | undefined;
-  let to = from;
-  for (let bytes = 0; to < most && bytes < CHUNK_BYTES; to++) {
-    const turn = turns.turn(numbers[to]!);
-    const own = sideOf(sequenceOf(turn.turn), sequenceOf(turn.message), window);
-    if (own !== (side ??= own)) break;
-    ranges.push(...rangesOfTurn(turn));
-    bytes += turn.messageBytes;
-  }
-  return { ranges, to };
 }
 
 /**

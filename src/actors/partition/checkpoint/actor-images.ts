@@ -12,9 +12,9 @@ import type { BinaryWriter } from "../../message/binary.ts";
 import type { TurnExecutor } from "../turns/turn-batch.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { writeActorImage } from "./actor-image.ts";
-import { decompressed, dictionariesOf, type PackRange } from "../state/image-compression.ts";
+import { readImage } from "../state/image-compression.ts";
 import { PACK_BYTES_MAX } from "../state/image-packs.ts";
-import type { ImagePacks, ImageRef, Pack, PackIdentity } from "../state/image-packs.ts";
+import type { ImagePacks, ImageRef, PackIdentity } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 
 export interface BlobPart {
@@ -122,28 +122,7 @@ export class ActorImages {
 
   /** Reads an image. `done` gets undefined if the image is damaged or its pack is missing. */
   read(ref: ImageRef, done: (bytes: Buffer | undefined) => void): void {
-    this.readStored(ref, (image) => {
-      const dictionaries = image && dictionariesOf(image);
-      if (image === undefined || dictionaries === undefined) done(image);
-      else this.decompress(image, ref.pack, dictionaries, done);
-    });
-  }
-
-  private decompress(
-    image: Buffer,
-    pack: Pack,
-    [range, ...copies]: readonly PackRange[],
-    done: (bytes: Buffer | undefined) => void,
-  ): void {
-    if (range === undefined) {
-      done(undefined);
-      return;
-    }
-    this.readStored({ pack, ...range }, (dictionary) => {
-      const bytes = dictionary && decompressed(image, dictionary);
-      if (bytes === undefined) this.decompress(image, pack, copies, done);
-      else done(bytes);
-    });
+    readImage(ref, (range, read) => this.readStored({ ...ref, ...range }, read), done);
   }
 
   private readStored(ref: ImageRef, done: (bytes: Buffer | undefined) => void): void {

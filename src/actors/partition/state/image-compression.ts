@@ -60,6 +60,33 @@ export class ImageCompressor {
   }
 }
 
+/** Reads a part of one pack. `done` gets undefined if the pack is missing. */
+type PackReader = (range: PackRange, done: (bytes: Buffer | undefined) => void) => void;
+
+/** Reads an image, and decompresses it if necessary. `done` gets undefined if the image is damaged or its pack is missing. */
+export function readImage(
+  range: PackRange,
+  read: PackReader,
+  done: Parameters<PackReader>[1],
+): void {
+  const decompress = (image: Buffer, [first, ...copies]: readonly PackRange[]): void => {
+    if (first === undefined) {
+      done(undefined);
+      return;
+    }
+    read(first, (dictionary) => {
+      const bytes = dictionary && decompressed(image, dictionary);
+      if (bytes === undefined) decompress(image, copies);
+      else done(bytes);
+    });
+  };
+  read(range, (image) => {
+    const dictionaries = image && dictionariesOf(image);
+    if (image === undefined || dictionaries === undefined) done(image);
+    else decompress(image, dictionaries);
+  });
+}
+
 /** Returns where the pack has the dictionary of a compressed image. Undefined if the image is not compressed. */
 export function dictionariesOf(image: Buffer): PackRange[] | undefined {
   if (image.length < HEAD_BYTES || image.readUInt32LE(0) !== MAGIC) return undefined;

@@ -126,25 +126,18 @@ export class TurnIndex {
 
   /**
    * Returns the numbers of the turns after the turn `after`, oldest first. By default, returns the turns that the
-   * durable image does not include.
+   * durable image does not include. Takes time only for the turns that it returns.
    */
   numbers(after = this.base): Float64Array {
-    const numbers = new Float64Array(this.count);
-    let first = this.count;
-    for (let number = this.newest; number > after; number = this.log.previousOf(number)) {
-      numbers[--first] = number;
+    const { log, newest } = this;
+    let count = this.count;
+    if (after > this.base) {
+      count = 0;
+      for (let number = newest; number > after; number = log.previousOf(number)) count++;
     }
-    return numbers.subarray(first);
-  }
-
-  /** Returns those of `numbers()` that follow the turn `after`. Takes time only for these. */
-  since(after: number): number[] {
-    const numbers: number[] = [];
-    const end = Math.max(after, this.base);
-    for (let number = this.newest; number > end; number = this.log.previousOf(number)) {
-      numbers.push(number);
-    }
-    return numbers.toReversed();
+    const numbers = new Float64Array(count);
+    for (let number = newest; count > 0; number = log.previousOf(number)) numbers[--count] = number;
+    return numbers;
   }
 
   turn(number: number): IndexedTurn {
