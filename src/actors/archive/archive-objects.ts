@@ -4,9 +4,10 @@
  * is valid in one place only. docs/storage-format.md describes the bytes.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomFillSync } from "node:crypto";
-import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { crc32, zstdDecompressSync } from "node:zlib";
 import { CaxtonError } from "../../base/errors.ts";
 import { type ArchiveKey, NO_KEY } from "./archive-keys.ts";
+import { compressBlock } from "./block-compressor.ts";
 import type { Bucket } from "./bucket.ts";
 
 const MAGIC = 0x52415843; // "CXAR"
@@ -16,11 +17,7 @@ const CIPHER = "aes-256-gcm";
 const TAG_BYTES = 16;
 /** Size of the first read of an object. Most heads fit, and so do small objects as a whole. */
 const FIRST_READ_BYTES = 8192;
-/** A table that fits the processor's first cache saves a fifth of the time. Logs repeat themselves at short distances. */
-const COMPRESSION = {
-  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_hashLog]: 11 },
-  chunkSize: 65_536,
-};
+const UNPACKED_CHUNK_BYTES = 65_536;
 
 export interface OpenObject<Head> {
   readonly name: string;
@@ -46,16 +43,16 @@ export class ArchiveObjects {
 
   /** Returns the size of the object. */
   async write(name: string, head: unknown, blocks: readonly Uint8Array[] = []): Promise<number> {
-    const content = this.#encode(name, head, blocks);
+    const content = await this.#encode(name, head, blocks);
     await this.bucket.put(name, content);
-    return content.reduce((sum, { length }) => sum + length, 0);
+    return sizeOf(content);
   }
 
   /** Writes an object unless it exists. Returns the head of the object that has the name then. */
   async writeOnce<Head>(name: string, head: Head): Promise<Head> {
     const found = await this.find<Head>(name);
     if (found !== undefined) return found.head;
-    await this.bucket.putIfAbsent(name, this.#encode(name, head, []));
+    await this.bucket.putIfAbsent(name, await this.#encode(name, head, []));
     return (await this.open<Head>(name)).head;
   }
 
@@ -99,7 +96,7 @@ export class ArchiveObjects {
     return header.toString("hex", KEY_ID_AT, SALT_AT);
   }
 
-  #encode(name: string, head: unknown, blocks: readonly Uint8Array[]): Buffer[] {
+  async #encode(name: string, head: unknown, blocks: readonly Uint8Array[]): Promise<Buffer[]> {
     const key = this.keys[0]!;
     const header = Buffer.alloc(HEADER_BYTES);
     header.writeUInt32LE(MAGIC, 0);
@@ -107,12 +104,12 @@ export class ArchiveObjects {
     header.write(key.id, KEY_ID_AT, "hex");
     randomFillSync(header, SALT_AT, HEAD_BYTES_AT - SALT_AT);
     const seal = new Seal(name, header, key);
-    const sealed = blocks.map((block, i) => seal.close(i + 1, block));
-    const lengths = sealed.map(({ length }) => length);
-    const sealedHead = seal.close(0, Buffer.from(JSON.stringify({ head, lengths })));
-    header.writeUInt32LE(sealedHead.length, HEAD_BYTES_AT);
+    const sealed = await Promise.all(blocks.map((block, i) => seal.close(i + 1, block)));
+    const lengths = sealed.map(sizeOf);
+    const sealedHead = await seal.close(0, Buffer.from(JSON.stringify({ head, lengths })));
+    header.writeUInt32LE(sizeOf(sealedHead), HEAD_BYTES_AT);
     header.writeUInt32LE(crc32(header.subarray(0, HEADER_CRC_AT)), HEADER_CRC_AT);
-    return [header, sealedHead, ...sealed];
+    return [header, ...sealedHead, ...sealed.flat()];
   }
 
   #keyOf(name: string, header: Buffer): ArchiveKey {
@@ -147,17 +144,18 @@ class Seal {
     this.#key = secret && Buffer.from(hkdfSync("sha256", secret, salt, name, 32));
   }
 
-  close(number: number, block: Uint8Array): Buffer {
-    const packed = zstdCompressSync(block, COMPRESSION);
-    if (this.#key === undefined) return Buffer.concat([packed, this.#checksum(number, packed)]);
+  /** Returns the stored block in pieces, which saves a copy. */
+  async close(number: number, block: Uint8Array): Promise<Buffer[]> {
+    const packed = await compressBlock(block);
+    if (this.#key === undefined) return [packed, this.#checksum(number, packed)];
     const cipher = createCipheriv(CIPHER, this.#key, nonceOf(number));
-    return Buffer.concat([cipher.update(packed), cipher.final(), cipher.getAuthTag()]);
+    return [cipher.update(packed), cipher.final(), cipher.getAuthTag()];
   }
 
   open(number: number, sealed: Buffer): Buffer {
     const packed = this.#verified(number, sealed);
     if (packed === undefined) throw damaged(this.#name, `is damaged in block ${number}`);
-    return zstdDecompressSync(packed, { chunkSize: COMPRESSION.chunkSize });
+    return zstdDecompressSync(packed, { chunkSize: UNPACKED_CHUNK_BYTES });
   }
 
   #verified(number: number, sealed: Buffer): Buffer | undefined {
@@ -182,6 +180,10 @@ class Seal {
     checksum.writeUInt32LE(crc32(packed, crc32(nonceOf(number), this.#crc)));
     return checksum;
   }
+}
+
+function sizeOf(pieces: readonly Buffer[]): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
 function isIntact(header: Buffer): boolean {

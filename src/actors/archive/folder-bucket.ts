@@ -92,7 +92,7 @@ export class FolderBucket implements Bucket {
     const path = join(this.#root, name);
     await makeFolder(dirname(partial));
     try {
-      await fs.writeFile(partial, Buffer.concat(content), { mode: 0o600, flush: true });
+      await writeSynced(partial, content);
       await makeFolder(dirname(path));
       await publish(partial, path);
       await syncFolder(dirname(path));
@@ -109,6 +109,16 @@ export class FolderBucket implements Bucket {
     const text = `The archive's folder ${this.#root} can't be used: ${why}`;
     throw new CaxtonError("ARCHIVE_UNAVAILABLE", text, { cause });
   };
+}
+
+async function writeSynced(path: string, content: readonly Uint8Array[]): Promise<void> {
+  await using file = await fs.open(path, "w", 0o600);
+  const { bytesWritten } = await file.writev(content);
+  // A full disk ends `writev` early without an error. Writing the rest reports it.
+  if (bytesWritten < content.reduce((sum, { length }) => sum + length, 0)) {
+    await file.writeFile(Buffer.concat(content).subarray(bytesWritten));
+  }
+  await file.sync();
 }
 
 async function makeFolder(path: string): Promise<void> {

@@ -1,5 +1,4 @@
 /** Copies consecutive frames of a track into the blocks of an object. */
-import { asBuffer } from "../../../base/bytes.ts";
 import type { FrameRun } from "../layout.ts";
 
 /** Most tracks have little to upload, so the first block is small. */
@@ -13,9 +12,9 @@ const SPARE_BLOCKS_MAX = 64;
  */
 const spare: SharedArrayBuffer[] = [];
 
-function memoryFor(needed: number, isFirst: boolean): Buffer {
+function memoryFor(needed: number, isSmall: boolean): Buffer {
   if (needed > BLOCK_BYTES) return Buffer.allocUnsafeSlow(needed);
-  if (isFirst && needed <= FIRST_BLOCK_BYTES) return Buffer.allocUnsafeSlow(FIRST_BLOCK_BYTES);
+  if (isSmall && needed <= FIRST_BLOCK_BYTES) return Buffer.allocUnsafeSlow(FIRST_BLOCK_BYTES);
   return Buffer.from(spare.pop() ?? new SharedArrayBuffer(BLOCK_BYTES));
 }
 
@@ -43,6 +42,8 @@ interface OpenBlock {
 export class FrameBlocks {
   readonly #track: number;
   #blocks: OpenBlock[] = [];
+  /** Whether the blocks that were taken last would have filled half of a large block. */
+  #wasBusy = false;
   bytes = 0;
 
   constructor(track: number) {
@@ -60,11 +61,12 @@ export class FrameBlocks {
     const needed = 4 + frame.length;
     let block = this.#blocks.at(-1);
     if (block === undefined || block.length + needed > block.memory.length) {
-      const memory = memoryFor(needed, block === undefined);
+      const memory = memoryFor(needed, block === undefined && !this.#wasBusy);
       this.#blocks.push((block = { memory, first: sequence, last: 0, lastAt: 0, length: 0 }));
     }
     block.lastAt = block.memory.writeUInt32LE(frame.length, block.length);
-    asBuffer(frame).copy(block.memory, block.lastAt);
+    // `copy` moves shared memory in atomic words, which takes twice as long. No other thread writes these bytes.
+    block.memory.fill(frame, block.lastAt, block.length + needed);
     block.last = sequence;
     block.length += needed;
     this.bytes += needed;
@@ -77,6 +79,7 @@ export class FrameBlocks {
   /** Removes all blocks and returns them. */
   take(): FrameBlock[] {
     const blocks = this.#blocks;
+    this.#wasBusy = this.bytes > BLOCK_BYTES / 2;
     [this.#blocks, this.bytes] = [[], 0];
     return blocks.map(({ memory, first, last, lastAt, length }) => ({
       track: this.#track,
