@@ -44,6 +44,14 @@ async function failure(node: AgentKernel) {
   return (await node.kernel.archive!.status()).lastError!;
 }
 
+/** Returns the error of a node that has just started, and fails as soon as that node uploads. */
+async function refusal(node: AgentKernel) {
+  const archive = node.kernel.archive!;
+  await until(() => archive.progress.isFailing || archive.progress.objects > 0);
+  expect(archive.progress.objects, "uploaded objects").toBe(0);
+  return failure(node);
+}
+
 /** Puts a file in place of the archive's folder, so that every request fails. Returns the function that undoes it. */
 async function takeAway(folder: string, node: AgentKernel): Promise<() => void> {
   fs.rmSync(folder);
@@ -225,7 +233,7 @@ test("encrypts, tells a wrong key from damage, and changes the key", async () =>
 
   useKeys(newKey);
   await node.restart();
-  expect(await failure(node)).toMatchObject({ code: "ARCHIVE_KEY_WRONG" });
+  expect(await refusal(node)).toMatchObject({ code: "ARCHIVE_KEY_WRONG" });
   expect(await count(node, "a", 1)).toBe(3);
   useKeys(newKey, oldKey);
   const changedMs = Date.now();
@@ -269,7 +277,7 @@ test("begins a timeline in an encrypted archive only with its key, or with the l
     const before = objectsIn(folder);
     const node = await starting();
     const message = expect.stringContaining(why) as string;
-    expect(await failure(node)).toMatchObject({ code: "ARCHIVE_KEY_WRONG", message });
+    expect(await refusal(node)).toMatchObject({ code: "ARCHIVE_KEY_WRONG", message });
     expect(await node.ask("counter/a")).toBe("AGENT_NOT_FOUND");
     await node.stop();
     expect(objectsIn(folder)).toEqual(before);
@@ -339,7 +347,7 @@ test("refuses the archive of another server, and fills an emptied one again", as
   const owner = await start(folder);
   await caughtUp(archive);
   const stranger = await start(folder);
-  expect(await failure(stranger)).toMatchObject({
+  expect(await refusal(stranger)).toMatchObject({
     code: "ARCHIVE_FOREIGN",
     message: `${folder} has the archive of another server.`,
   });
