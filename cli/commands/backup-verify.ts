@@ -84,8 +84,8 @@ async function readAll(args: VerifyArguments): Promise<number> {
       checking = line;
       continue;
     }
-    if (line.kind === "end-fault") {
-      faults.push({ at: `${checking.name}, at its end`, code: line.code, message: line.reason });
+    if (line.kind === "object-fault") {
+      faults.push({ at: line.at, code: line.code, message: line.reason });
       continue;
     }
     const at = `${checking.name}, partition ${line.partition}`;

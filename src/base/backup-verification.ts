@@ -27,8 +27,13 @@ export type VerifyLine =
   | VerifyItem
   /** Begins a timeline or a file. */
   | { readonly kind: "begin"; readonly name: string; readonly partitions: number }
-  /** An object after the end of the timeline is damaged. Its partitions are unknown. */
-  | { readonly kind: "end-fault"; readonly code: ErrorCode; readonly reason: string }
+  /** A damaged object that belongs to no known partition. `at` says where it is. */
+  | {
+      readonly kind: "object-fault";
+      readonly at: string;
+      readonly code: ErrorCode;
+      readonly reason: string;
+    }
   /** The check can't go on. */
   | {
       readonly kind: "error";

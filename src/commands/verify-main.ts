@@ -41,6 +41,8 @@ async function checkArchive(config: Config): Promise<void> {
     throw new CaxtonError("ARCHIVE_NOT_FOUND", `The archive has no timeline ${args.timeline}.`);
   }
   for (const timeline of timelines) {
+    const name = `timeline ${timeline.id}`;
+    printDamage(name, timeline.damage);
     const reader = archive.reader(timeline);
     const [span, damage] = [await reader.span(), await archive.endDamage(timeline)];
     if (span === undefined && damage !== undefined) throw damage;
@@ -48,10 +50,13 @@ async function checkArchive(config: Config): Promise<void> {
     // Reads every change of the records.
     for (const atMs of await reader.recordBases()) await reader.records(atMs - 1);
     await reader.records(span.toMs);
-    await check(`timeline ${timeline.id}`, reader, await reader.identity(), config);
-    if (damage !== undefined)
-      print({ kind: "end-fault", code: damage.code, reason: damage.message });
+    await check(name, reader, await reader.identity(), config);
+    printDamage(`${name}, at its end`, damage);
   }
+}
+
+function printDamage(at: string, damage: CaxtonError | undefined): void {
+  if (damage) print({ kind: "object-fault", at, code: damage.code, reason: damage.message });
 }
 
 /** Restores the backup into a temporary folder, because a replay reads its parts in any order. */

@@ -4,10 +4,12 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
+import type { ArchiveReader } from "../../src/actors/archive/archive-reader.ts";
 import type { Archive } from "../../src/actors/archive/archive.ts";
 import { describeArchive } from "../../src/actors/archive/describe-archive.ts";
 import { expireArchive } from "../../src/actors/archive/expiry.ts";
 import { TimelineIndex } from "../../src/actors/archive/timeline-index.ts";
+import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/index.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
@@ -33,9 +35,9 @@ async function start() {
 }
 
 /** Reads all that a restore needs, and returns the time that it reaches. */
-async function restoredMs(archive: Archive, toMs?: number): Promise<number> {
+async function restoredMs(archive: Archive, toMs?: number, timeline?: string): Promise<number> {
   const wish = {
-    timeline: undefined,
+    timeline,
     toMs,
     limits: loadConfig({}).limits,
     progress: () => undefined,
@@ -43,6 +45,16 @@ async function restoredMs(archive: Archive, toMs?: number): Promise<number> {
   const restore = await ArchiveRestore.open(archive, wish);
   await Readable.from(restore.entries()).toArray();
   return restore.cut.reachedMs;
+}
+
+/** Makes the node begin a timeline, as a restored one does. */
+async function beginTimeline(node: AgentKernel, archive: Archive): Promise<ArchiveReader> {
+  const { records } = node.storage;
+  const identity = decodeJson<object>((await records.get(NODE_RECORD))!.value);
+  await records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS: 1 }), null);
+  await node.restart();
+  await until(async () => (await archive.timelines()).length === 2);
+  return caughtUp(archive);
 }
 
 function newestBatch(folder: string): string {
@@ -89,6 +101,43 @@ test("reports a damaged newest batch, until a later upload makes up for it", asy
   expect(await index.endDamage()).toBeUndefined();
 });
 
+test("restores all spans although the object of a timeline is damaged, which its server repairs", async () => {
+  const { folder, node, archive, timeline: first } = await start();
+  const firstMs = (await (await caughtUp(archive)).span())!.toMs;
+  // The id of a timeline has only the second in which it began.
+  await until(() => Math.floor(Date.now() / 1000) > firstMs / 1000);
+  const parent = { timeline: first.id, atMs: firstMs, cut: [1] };
+  await TIMELINE_PARENT.write(node.storage, parent, null);
+  const reader = await beginTimeline(node, archive);
+  const [second, secondMs] = [reader.timeline, (await reader.span())!.toMs];
+  const copy = testFolder();
+  await node.restart(() => {
+    fs.truncateSync(join(folder, "timelines", second.id), 50);
+    fs.cpSync(folder, copy, { recursive: true });
+  });
+  await caughtUp(archive);
+  expect(await archive.timelines()).toEqual([first, { ...second, parent }]);
+  expect(node.errors).toEqual([]);
+
+  const spoilt = await archiveAt(copy);
+  expect(await restoredMs(spoilt, firstMs)).toBe(firstMs);
+  expect(await restoredMs(spoilt, secondMs, second.id)).toBe(secondMs);
+  await expect(restoredMs(spoilt)).rejects.toMatchObject({ code: "RESTORE_TIMELINE_NEEDED" });
+  await expect(restoredMs(spoilt, firstMs, second.id)).rejects.toMatchObject({
+    code: "ARCHIVE_DAMAGED",
+    message: expect.stringMatching(`timelines/${second.id} is cut off.*--timeline`) as string,
+    findings: [{ at: first.id }, { at: second.id }],
+  });
+  const { code, output } = await startOffline(["backup", "verify", "--from", copy]).finished;
+  expect(output).toContain(`timelines/${second.id} is cut off`);
+  expect(code).not.toBe(EXIT.ok);
+
+  fs.truncateSync(join(copy, "timelines", first.id));
+  expect(await restoredMs(spoilt, firstMs)).toBe(firstMs);
+  fs.rmSync(join(copy, "server"));
+  await expect(restoredMs(spoilt, firstMs)).rejects.toThrow(/is cut off.*server is missing/);
+});
+
 test("ignores the files of other programs, and never deletes them", async () => {
   const { folder, node, stop, archive, timeline } = await start();
   const own = objectsIn(folder);
@@ -109,12 +158,7 @@ test("ignores the files of other programs, and never deletes them", async () => 
   expect(await restoredMs(archive)).toBeGreaterThanOrEqual(askedMs);
 
   // A second timeline lets the first one expire as a whole.
-  const { records } = node.storage;
-  const identity = decodeJson<object>((await records.get(NODE_RECORD))!.value);
-  await records.put(NODE_RECORD, encodeJson({ ...identity, restoredAtS: 1 }), null);
-  await node.restart();
-  await until(async () => (await archive.timelines()).length === 2);
-  const { id } = (await caughtUp(archive)).timeline;
+  const { id } = (await beginTimeline(node, archive)).timeline;
   await stop();
   const nowMs = Date.now() + 30 * 86_400_000;
   await expireArchive(archive, {

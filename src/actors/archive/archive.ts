@@ -1,12 +1,23 @@
 /** An archive: the timelines of one server in a folder or a bucket. */
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readArchiveKeys } from "./archive-keys.ts";
 import { ArchiveObjects } from "./archive-objects.ts";
 import { ArchiveReader } from "./archive-reader.ts";
 import { type ArchiveLocation, openBucket } from "./bucket.ts";
-import { type Timeline, TIMELINES_FOLDER } from "./layout.ts";
+import {
+  secondOfTimeline,
+  SERVER_OBJECT,
+  type ServerHead,
+  type Timeline,
+  TIMELINES_FOLDER,
+} from "./layout.ts";
 import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
+
+export interface ListedTimeline extends Timeline {
+  /** Set if the timeline's own object is damaged. Its parent is unknown then, and `createdAtMs` is up to a second early. */
+  readonly damage?: CaxtonError | undefined;
+}
 
 /** Makes no request yet. Pass `{ ...config.backup, url }`. */
 export async function openArchive(location: ArchiveLocation): Promise<Archive> {
@@ -23,12 +34,9 @@ export class Archive {
   }
 
   /** Returns the timelines, oldest first. Rejects with ARCHIVE_NOT_FOUND if there is none. */
-  async timelines(): Promise<Timeline[]> {
-    const { bucket, unencrypted } = this.objects;
-    const found = await mapAhead(await bucket.list(TIMELINES_FOLDER), (id) =>
-      unencrypted.find<Timeline>(`${TIMELINES_FOLDER}/${id}`),
-    );
-    const timelines = found.flatMap((object) => object?.head ?? []);
+  async timelines(): Promise<ListedTimeline[]> {
+    const ids = await this.objects.bucket.list(TIMELINES_FOLDER);
+    const timelines = (await mapAhead(ids, (id) => this.#timeline(id))).filter((each) => !!each);
     if (timelines.length > 0) return timelines.toSorted((a, b) => a.createdAtMs - b.createdAtMs);
     throw new CaxtonError("ARCHIVE_NOT_FOUND", `${this.url} has no archive.`);
   }
@@ -44,5 +52,21 @@ export class Archive {
 
   close(): void {
     this.objects.bucket.close();
+  }
+
+  /** A damaged object loses only the parent: the id has the time, and all timelines are those of one server. */
+  async #timeline(id: string): Promise<ListedTimeline | undefined> {
+    const { unencrypted } = this.objects;
+    try {
+      return (await unencrypted.find<Timeline>(`${TIMELINES_FOLDER}/${id}`))?.head;
+    } catch (damage) {
+      if (!hasCode(damage, "ARCHIVE_DAMAGED")) throw damage;
+      const server = await unencrypted.open<ServerHead>(SERVER_OBJECT).catch((error: unknown) => {
+        if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+        const text = `${damage.message} ${error.message} One of the two must say how many partitions the timeline has.`;
+        throw new CaxtonError("ARCHIVE_DAMAGED", text);
+      });
+      return { ...server.head, id, createdAtMs: secondOfTimeline(id), damage };
+    }
   }
 }

@@ -131,6 +131,11 @@ export function isArchiveName(name: string): boolean {
   return LISTED_NAME.test(name);
 }
 
+/** Returns the time with which the id of a timeline begins. */
+export function secondOfTimeline(id: string): number {
+  return Date.parse(id.replace(/^(.{4})(..)(..T..)(..)(..).*/, "$1-$2-$3:$4:$5Z"));
+}
+
 /** Returns a number as text that sorts like the number. */
 export function stamp(number: number): string {
   return String(Math.floor(number)).padStart(14, "0");

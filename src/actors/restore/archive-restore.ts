@@ -47,7 +47,8 @@ export class ArchiveRestore {
     [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
-    this.notBeforeMs = timelines.at(-1)!.createdAtMs + 1000;
+    const created = timelines.map(({ createdAtMs, damage }) => createdAtMs + (damage ? 1000 : 0));
+    this.notBeforeMs = Math.max(...created) + 1000;
     this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
   }
 

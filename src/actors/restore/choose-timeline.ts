@@ -5,10 +5,11 @@
  * without the operator only if no other one existed at the wanted time.
  */
 import { CaxtonError } from "../../base/errors.ts";
+import type { ListedTimeline } from "../archive/archive.ts";
 import type { Timeline } from "../archive/layout.ts";
 import type { ArchiveSpan } from "../archive/timeline-index.ts";
 
-export interface SpannedTimeline extends Timeline {
+export interface SpannedTimeline extends ListedTimeline {
   /** Undefined if no time can be restored. */
   readonly span: ArchiveSpan | undefined;
   /** The error of a damaged object after the span's end. */
@@ -41,7 +42,13 @@ export function chooseTimeline(
     if (parent === undefined) break;
     timeline = parent;
   }
-  const { id, span, endDamage } = timeline;
+  const { id, span, endDamage, damage } = timeline;
+  // The first timeline has no parent in the archive.
+  const isEarlier = toMs !== undefined && toMs < (span?.fromMs ?? Infinity);
+  if (damage !== undefined && isEarlier && timeline !== timelines[0]) {
+    const text = `${damage.message} It named the timeline that has the past of ${id}. Choose that one with --timeline.`;
+    throw new CaxtonError("ARCHIVE_DAMAGED", text, { findings: findingsOf(timelines) });
+  }
   if (span === undefined) {
     const text = `Timeline ${id} has no complete base yet.`;
     throw endDamage ?? new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);
@@ -73,10 +80,11 @@ function findingsOf(timelines: readonly SpannedTimeline[]) {
   return timelines.map((timeline) => ({ at: timeline.id, message: spanText(timeline) }));
 }
 
-function spanText({ span, parent }: SpannedTimeline): string {
+function spanText({ span, parent, damage }: SpannedTimeline): string {
   const reach = span
     ? `reaches from ${isoTime(span.fromMs)} to ${isoTime(span.toMs)}`
     : "has no complete base";
+  if (damage !== undefined) return `${reach}, and its origin is unknown: its object is damaged`;
   return parent
     ? `${reach}, and was restored from ${parent.timeline} as of ${isoTime(parent.atMs)}`
     : reach;

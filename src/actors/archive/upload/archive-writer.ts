@@ -64,7 +64,12 @@ export class ArchiveWriter {
     const claim = { ...wanted, firstNumber };
     const { bucket, unencrypted } = (await this.#open()).objects;
     const [folder, file] = [`${timeline.id}/claims`, stamp(claim.number)];
-    await unencrypted.writeOnce(`${TIMELINES_FOLDER}/${timeline.id}`, timeline);
+    const name = `${TIMELINES_FOLDER}/${timeline.id}`;
+    await unencrypted.writeOnce(name, timeline).catch((error: unknown) => {
+      if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
+      // The server's records have all that the object had.
+      return unencrypted.write(name, timeline);
+    });
     const found = await unencrypted.writeOnce(`${folder}/${file}`, claim);
     for (const older of await bucket.list(folder)) {
       if (older < file) await bucket.delete(`${folder}/${older}`);
