@@ -33,10 +33,10 @@ export function backupVerifyCommand(): Command {
         if ((file === undefined) === (from === undefined)) {
           throw new UsageError("Name either a backup file, or an archive with --from.");
         }
-        const read = () => readAll({ file, from, replay, timeline, sinceMs, config, set });
+        const args = { from, replay, timeline, sinceMs, config, set };
         const replayed = "ran again with the same effects";
         if (file === undefined) {
-          const turns = await read();
+          const turns = await readAll(args);
           const text = `${from} is complete: ${turns} turns ${replay ? replayed : "can be read"}.`;
           printer.sentence(text, { url: from, turns, replayed: replay });
           return;
@@ -45,7 +45,9 @@ export function backupVerifyCommand(): Command {
         const { nodeId, at, partitions, frames, blobs, records } = found;
         const parts = `${partitions} partitions, ${frames} frames, ${blobs} blobs, ${records} records`;
         const text = `${file} is complete: node ${nodeId} as of ${at}, ${parts}`;
-        const turns = replay ? await read() : undefined;
+        const turns = replay
+          ? await readAll({ ...args, file: { path: file, partitions } })
+          : undefined;
         printer.sentence(replay ? `${text}. ${turns} turns ${replayed}.` : text, {
           ...found,
           turns,

@@ -8,8 +8,8 @@ export interface VerifyRequest {
 }
 
 export interface VerifyArguments extends VerifyRequest {
-  /** Either `file` or `from` is set. */
-  readonly file?: string | undefined;
+  /** Either `file` or `from` is set. The command line has checked the file, and has read its number of partitions. */
+  readonly file?: { readonly path: string; readonly partitions: number } | undefined;
   readonly from?: string | undefined;
   readonly timeline?: string | undefined;
   readonly config?: string | undefined;

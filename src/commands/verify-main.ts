@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Inspector, openArchive, type PastSource, storedSource } from "../actors/index.ts";
-import { readBackupFile, verifyBackup } from "../base/backup-format.ts";
+import { readBackupFile } from "../base/backup-format.ts";
 import type { VerifyArguments, VerifyLine } from "../base/backup-verification.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -60,17 +60,19 @@ function printDamage(at: string, damage: CaxtonError | undefined): void {
 }
 
 /** Restores the backup into a temporary folder, because a replay reads its parts in any order. */
-async function checkFile(file: string, config: Config): Promise<void> {
+async function checkFile(
+  { path, partitions }: NonNullable<VerifyArguments["file"]>,
+  config: Config,
+): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "caxton-verify-"));
   process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
   const { sizeBytesMax } = config.storage;
   const storage = await openEmbeddedStorage({ directory, sizeBytesMax });
   try {
-    const { partitions } = (await verifyBackup(file)).begin;
     const request = { partitions, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
-    await restoreBackup(readBackupFile(file), storage, request);
+    await restoreBackup(readBackupFile(path), storage, request);
     const identity = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
-    await check(file, storedSource(storage), identity, config);
+    await check(path, storedSource(storage), identity, config);
   } finally {
     await storage.close();
   }
