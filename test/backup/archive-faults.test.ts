@@ -115,9 +115,6 @@ test("restores all spans although the object of a timeline is damaged, which its
     fs.truncateSync(join(folder, "timelines", second.id), 50);
     fs.cpSync(folder, copy, { recursive: true });
   });
-  await caughtUp(archive);
-  expect(await archive.timelines()).toEqual([first, { ...second, parent }]);
-  expect(node.errors).toEqual([]);
 
   const spoilt = await archiveAt(copy);
   expect(await restoredMs(spoilt, firstMs)).toBe(firstMs);
@@ -136,6 +133,9 @@ test("restores all spans although the object of a timeline is damaged, which its
   expect(await restoredMs(spoilt, firstMs)).toBe(firstMs);
   fs.rmSync(join(copy, "server"));
   await expect(restoredMs(spoilt, firstMs)).rejects.toThrow(/is cut off.*server is missing/);
+
+  await expect.poll(() => archive.timelines()).toEqual([first, { ...second, parent }]);
+  expect(node.errors).toEqual([]);
 });
 
 test("ignores the files of other programs, and never deletes them", async () => {

@@ -170,6 +170,8 @@ test("a restored server waits for the operator, and repeats no call that the ser
   expect(seen).toHaveLength(8);
 
   expect(await caxton(server, "backup", "resume")).toContain("Resumed. Until");
+  await expect.poll(() => outcomes(server, ["end"]), POLL).not.toEqual({ end: "" });
+  expect(await outcomes(server, ["end"])).toEqual({ end: "OUTCOME_UNKNOWN" });
   await expect
     .poll(() => outcomes(server, keys), POLL)
     .toEqual({
