@@ -30,7 +30,9 @@ let server: ServerProcess;
 let wire: Wire;
 
 async function start(): Promise<void> {
-  const sets = ["egress.allowedAddresses=127.0.0.1"];
+  // The build must leave a margin below the default, because its peak varies.
+  const buildBytes = 976 * 1024 ** 2;
+  const sets = ["egress.allowedAddresses=127.0.0.1", `limits.buildMemoryBytesMax=${buildBytes}`];
   server = await startServerProcess({ directory: join(folder, "data"), sets });
   wire = new Wire(server.endpoint);
 }
@@ -53,7 +55,7 @@ beforeAll(async () => {
   writeFileSync(join(home, "agent.yaml"), manifest("frameworks", spec));
   await start();
   const outcome = await runCommand(["agent", "deploy", home], { CAXTON_ENDPOINT: server.endpoint });
-  expect(outcome).toMatchObject({ code: 0 });
+  expect(outcome.code, outcome.stderr).toBe(0);
 }, 600_000);
 
 afterAll(async () => {

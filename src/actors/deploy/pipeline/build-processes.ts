@@ -243,11 +243,13 @@ function start(limits: BuildLimits, folder: string, cgroup: BuildCgroup | undefi
   const flags = ["--no-warnings", "--stack-size=7600"];
   // A release has a library of its own for Node.js.
   const { NODE_COMPILE_CACHE, LD_LIBRARY_PATH } = process.env;
+  // Has glibc return freed buffers, which would otherwise count against the limit.
+  const malloc = { MALLOC_ARENA_MAX: "1", MALLOC_MMAP_THRESHOLD_: "131072" };
   const program = [process.execPath, ...flags, entryFile("build")];
   const words = ["caxton-build", memoryKib, cpuS, cgroup?.joinFile ?? ""];
   return spawn("/bin/sh", ["-c", START, ...words, ...program], {
     cwd: folder,
-    env: { TMPDIR: folder, NODE_COMPILE_CACHE, LD_LIBRARY_PATH },
+    env: { TMPDIR: folder, NODE_COMPILE_CACHE, LD_LIBRARY_PATH, ...malloc },
     stdio: ["ignore", "ignore", "ignore", "ipc"],
     serialization: "advanced",
     // Starts the process in a process group of its own. Killing the group also ends the tools that the build started.
