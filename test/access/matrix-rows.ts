@@ -110,7 +110,6 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     RehearseAgent: {
       needs: "agents.deploy",
       request: { manifest: agentManifest("pay/ledger"), module: "AAAA" },
-      fails: "INVALID_MODULE",
     },
     ExportActor: { needs: "contents.read", request: actor },
     ListDeadLetters: { needs: "agents.view", isFiltered: true },

@@ -29,16 +29,19 @@ export function rehearsalMethods(
 ): Pick<Methods<HistoryServiceService>, "rehearseAgent" | "exportActor"> {
   const { rehearsals } = api.kernel;
   return {
-    rehearseAgent: workStream(async function* (request, signal, call) {
+    rehearseAgent: workStream((request, signal, call) => {
       const { manifest, resetMemory } = request;
       const { limits } = api.config.current;
       const source = checkedSource(request, limits);
       const agent = compileManifest(manifest, limits);
       const deployment = { manifest, source, resetMemory };
       const scope = scopeOf(request, agent);
-      for await (const report of rehearsals.run({ deployment, scope }, signal)) {
-        yield { report: encodeReport(report, readsContents(api, agent, call)) };
-      }
+      // Begins only here, so that a bad request is refused before its stream opens.
+      return (async function* () {
+        for await (const report of rehearsals.run({ deployment, scope }, signal)) {
+          yield { report: encodeReport(report, readsContents(api, agent, call)) };
+        }
+      })();
     }),
     exportActor: workStream(({ address, since, to, at }, signal) => {
       const isMixed = at !== undefined && (since ?? to) !== undefined;
