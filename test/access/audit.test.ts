@@ -248,11 +248,16 @@ test("a cluster lists the records of all nodes, also of one that was killed, and
   const names = Array.from({ length: 200 }, (_, i) => `agent-${i}`);
   const suspend = (client: CaxtonClient, name: string) =>
     client.agents.suspendAgent({ namespace: "shop", name });
-  await Promise.all(
-    [a, b, c].flatMap(({ admin }) =>
-      names.map((name) => refusal(suspend(admin, name), "AGENT_NOT_FOUND")),
-    ),
-  );
+  // In groups, so that no call waits for all others on a busy machine.
+  for (let first = 0; first < names.length; first += 20) {
+    await Promise.all(
+      [a, b, c].flatMap(({ admin }) =>
+        names
+          .slice(first, first + 20)
+          .map((name) => refusal(suspend(admin, name), "AGENT_NOT_FOUND")),
+      ),
+    );
+  }
   const { secret } = await c.admin.tokens.createToken({
     name: "viewer",
     role: "viewer",

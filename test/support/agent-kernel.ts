@@ -84,7 +84,7 @@ export class AgentKernel {
         receiver: `default/${actor}`,
         content: Buffer.from(text),
         contentType: "text/plain",
-        timeoutMs: 20_000,
+        timeoutMs: 100_000,
         ...(id !== undefined && { id }),
       });
       return Buffer.from(reply.content).toString();

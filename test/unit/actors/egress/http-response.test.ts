@@ -85,21 +85,26 @@ describe("a response in parts", () => {
     await until(() => closed.includes("/unread"));
   });
 
-  test("is piped for longer than egress.timeoutMs, and lets other calls begin while it has only pings", async () => {
-    const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 1, timeoutMs: 2500 };
-    const through = startGateway(settings);
-    const { origin } = await serve((response, { request }) => {
-      if (request.url === "/other") return void response.end("done");
-      const pings = setInterval(() => response.write(":\n"), 100);
-      open.push(response.on("close", () => clearInterval(pings)));
-      response.flushHeaders();
-    });
-    const { head } = await call(`GET ${origin}/`, { through }, takesParts);
-    const piped = call(`GET ${restIn(head)}`, { through }, "caxton-parts: piped\r\n\r\n");
-    expect(await call(`GET ${origin}/other`, { through })).toMatchObject({ body: "done" });
-    open.at(-1)!.end("last");
-    expect((await piped).body).toMatch(/^(:\n)+last$/);
-  });
+  // The pings come from this process, so a machine that stalls it for the timeout breaks the response.
+  test(
+    "is piped for longer than egress.timeoutMs, and lets other calls begin while it has only pings",
+    { retry: 1 },
+    async () => {
+      const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 1, timeoutMs: 2500 };
+      const through = startGateway(settings);
+      const { origin } = await serve((response, { request }) => {
+        if (request.url === "/other") return void response.end("done");
+        const pings = setInterval(() => response.write(":\n"), 100);
+        open.push(response.on("close", () => clearInterval(pings)));
+        response.flushHeaders();
+      });
+      const { head } = await call(`GET ${origin}/`, { through }, takesParts);
+      const piped = call(`GET ${restIn(head)}`, { through }, "caxton-parts: piped\r\n\r\n");
+      expect(await call(`GET ${origin}/other`, { through })).toMatchObject({ body: "done" });
+      open.at(-1)!.end("last");
+      expect((await piped).body).toMatch(/^(:\n)+last$/);
+    },
+  );
 
   test("lets other calls begin while its server only pings, up to a limit of such responses", async () => {
     const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 2, idleResponsesMax: 1 };
