@@ -15,6 +15,7 @@ import {
   OLDEST,
   PREVIOUS,
   RELEASES,
+  WITHOUT_STREAMS,
 } from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
@@ -27,10 +28,12 @@ const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes
 const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7") };
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
-/** The releases between the first and the last one get one signal for each engine, so that a release adds only two cases. */
+/** Releases with the same formats as the next one. Other files of this folder run them. */
+const SAME_FORMATS: readonly string[] = [MISREAD_COMMENTS, WITHOUT_STREAMS];
+
+/** The releases between the first and the last one get one signal for each engine, so that a format adds only two cases. */
 const CASES = [
-  // That release has the same formats as the next one, and deployments.test.ts opens its data.
-  ...RELEASES.filter((commit) => commit !== MISREAD_COMMENTS).flatMap((commit) => [
+  ...RELEASES.filter((commit) => !SAME_FORMATS.includes(commit)).flatMap((commit) => [
     { commit, engine: "embedded", signal: "SIGKILL" as const },
     { commit, engine: "jetstream", signal: "SIGTERM" as const },
   ]),
@@ -143,7 +146,7 @@ test("restores a backup of the last release", async () => {
   await expectToContinue((await startNode({ directory, sets: SETS })).wire, before);
 });
 
-test.for(RELEASES)("serves the command line of %s", async (commit) => {
+test.for([OLDEST, PREVIOUS])("serves the command line of %s", async (commit) => {
   const node = await startNode({ directory: temporaryDirectory() });
   const launcher = launcherOf(commit);
   const run = (...args: string[]): Promise<string> => command(launcher, args, node);

@@ -19,6 +19,8 @@ export const WITHOUT_STREAMS = "899fa0c8";
 /** The last release: frames of version 5, checkpoints of version 10, cluster version 5. Its nodes work in one cluster with nodes of this version. */
 export const PREVIOUS = "7ffc499d";
 export const PREVIOUS_CLUSTER_VERSION = 5;
+/** The first commit with the archive, failed turns that can be run again, and reverts (cluster version 6). */
+export const HISTORY_FORMATS = "c39d8216";
 export const RELEASES = [
   OLDEST,
   CLUSTER_VERSION_1,
