@@ -29,6 +29,9 @@ const SPECIAL = {
   clusterCases: ["cluster-cases"],
 } as const;
 
+/** The files that scripts/suites.ts leaves out of this run. The option `--exclude` does not reach projects. */
+const OMITTED = process.env["SUITES_OMITTED"]?.split(":") ?? [];
+
 const globs = (folders: readonly string[]) => folders.map((name) => `test/${name}/**/*.test.ts`);
 
 const project = (
@@ -44,7 +47,7 @@ const project = (
   test: {
     name,
     include: [...options.include],
-    exclude: [...(options.exclude ?? [])],
+    exclude: [...(options.exclude ?? []), ...OMITTED],
     testTimeout: options.testTimeout,
     hookTimeout: options.testTimeout,
     teardownTimeout: 10_000,

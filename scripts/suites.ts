@@ -1,9 +1,10 @@
 /**
  * Runs the project's checks on two cores and counts them.
- * Usage: node scripts/suites.ts test | verify | ci | <suite>...
+ * Usage: node scripts/suites.ts test | verify | ci | slow | <suite>...
  * A suite that uses one core runs beside another one, and its output is printed when it has ended.
  * Every suite has a budget. A suite that exceeds it is marked in the summary; one that exceeds it four times over is
  * killed and fails. The last line is "N passed, N failed": a static check counts as one, a vitest suite as its tests.
+ * The files of scripts/slow-tests.ts run only with `slow`.
  * A skipped test fails unless test/skipped-tests.txt lists it.
  * If the variable SUITES_TALLY names a file, the summary also has the suites of earlier runs with the same file.
  */
@@ -14,6 +15,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { CHECKPOINT_4, RELEASES } from "../test/upgrade/versions.ts";
+import { SLOW_TESTS } from "./slow-tests.ts";
 
 interface Suite {
   readonly name: string;
@@ -43,6 +45,7 @@ interface Count {
 }
 
 const NOTHING: Count = { passed: 0, failed: 0, skipped: 0, failures: [] };
+const NAME_CHARS = 16;
 const FAILURE_LINES_MAX = 12;
 const FAILURE_LINE_CHARS_MAX = 300;
 
@@ -199,6 +202,17 @@ const CI: readonly Suite[] = [
     ],
     needsHistory: true,
   },
+];
+
+/** What CI has no time for: the slow files of its suites, and all tests of NATS again with the oldest nats-server. */
+const SLOW: readonly Suite[] = [
+  ...[...ALL, ...CI]
+    .filter(({ name }) => name in SLOW_TESTS)
+    .map((suite) => ({
+      ...suite,
+      name: `${suite.name}-slow`,
+      command: [...suite.command, ...SLOW_TESTS[suite.name]!],
+    })),
   // Builds its nats-server with Go, which takes a third of the budget on a new machine.
   {
     name: "oldest-nats",
@@ -239,8 +253,9 @@ function choose(names: readonly string[]): readonly Suite[] {
   if (names.length === 1 && names[0] === "test") return ALL;
   if (names.length === 1 && names[0] === "verify") return VERIFY;
   if (names.length === 1 && names[0] === "ci") return CI;
+  if (names.length === 1 && names[0] === "slow") return SLOW;
   return names.map((name) => {
-    const suites = [...ALL, ...CI, ...SPECIAL];
+    const suites = [...ALL, ...CI, ...SLOW, ...SPECIAL];
     const suite = suites.find((candidate) => candidate.name === name);
     if (!suite) {
       console.error(`no suite '${name}'; there are: ${suites.map((each) => each.name).join(", ")}`);
@@ -318,6 +333,7 @@ async function run(
     env: {
       ...process.env,
       PATH: [join(ROOT, "node_modules/.bin"), process.env["PATH"] ?? "", ...TOOLS].join(":"),
+      SUITES_OMITTED: SLOW_TESTS[suite.name]?.join(":"),
       ...(options.natsServer !== undefined && { CAXTON_NATS_SERVER: options.natsServer }),
       ...(suite.inMemory === true && memory !== undefined && { TMPDIR: memory }),
     },
@@ -441,7 +457,7 @@ async function runShown(suite: Suite): Promise<{ readonly count: Count; readonly
   if (isShared) process.stdout.write(heading + readFileSync(outputFile, "utf8"));
   const isOver = tookMs > suite.budgetS * 1000;
   const row = [
-    suite.name.padEnd(12),
+    suite.name.padEnd(NAME_CHARS),
     `${(tookMs / 1000).toFixed(1)} s of ${suite.budgetS} s${isOver ? " OVER" : ""}`.padStart(22),
     `${count.passed} passed`.padStart(13),
     `${count.failed} failed`.padStart(11),
@@ -499,7 +515,7 @@ const rows = [
   ...results.map(({ row }) => row),
   ...impossible.map(
     ({ name }) =>
-      `${name.padEnd(12)}NOT RUN: this clone lacks the commits of earlier releases, and 'git fetch --unshallow' failed`,
+      `${name.padEnd(NAME_CHARS)}NOT RUN: this clone lacks the commits of earlier releases, and 'git fetch --unshallow' failed`,
   ),
 ];
 const failures = results.flatMap(({ count }) => count.failures);
