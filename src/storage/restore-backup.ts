@@ -8,7 +8,7 @@
  */
 import type { BackupEntry } from "../base/backup-format.ts";
 import { CaxtonError } from "../base/errors.ts";
-import { AppendWindow } from "./append-window.ts";
+import { AppendWindow, hasFrame } from "./append-window.ts";
 import { refuseUnlessEmpty } from "./copy-storage.ts";
 import { decodeJson, encodeJson } from "./json-record.ts";
 import { type Log, type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
@@ -93,20 +93,13 @@ class RestoredFrames {
       return this.#window.add(partition, sequence, frame);
     }
     if (!isFirst && sequence < last) return;
-    if (!(await this.#has(partition, sequence, frame))) throw otherRestore();
+    if (!(await hasFrame(this.#log, { partition, sequence, frame }))) throw otherRestore();
     if (sequence === last) this.#existing.delete(partition);
   }
 
   async finish(): Promise<void> {
     await this.#window.written();
     if (this.#existing.size > 0) throw otherRestore();
-  }
-
-  async #has(partition: number, sequence: number, frame: Uint8Array): Promise<boolean> {
-    for await (const found of this.#log.scan(partition, sequence)) {
-      return found.sequence === sequence && Buffer.compare(found.frame, frame) === 0;
-    }
-    return false;
   }
 }
 

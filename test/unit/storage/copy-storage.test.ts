@@ -21,6 +21,16 @@ async function filled(): Promise<Storage> {
   return storage;
 }
 
+function withAppend(to: Storage, append: Storage["log"]["append"]): Storage {
+  const log = Object.assign(Object.create(to.log) as typeof to.log, {
+    append,
+    lastSequence: to.log.lastSequence.bind(to.log),
+    setFirstSequence: to.log.setFirstSequence.bind(to.log),
+    scan: to.log.scan.bind(to.log),
+  });
+  return { ...to, log };
+}
+
 test("log, records and blobs are there after a copy, frames at their numbers", async () => {
   const from = await filled();
   const directory = await temporaryDirectory();
@@ -66,20 +76,39 @@ test("a source that grows meanwhile is found out, and the target has no identity
 test("a target that gives back something else is found out", async () => {
   const from = await filled();
   const to = await openSmall(await temporaryDirectory());
-  const forgetful: Storage = {
-    ...to,
-    log: Object.assign(Object.create(to.log) as typeof to.log, {
-      append: (partition: number, expected: number, frame: Uint8Array, epoch: number) => {
-        const given = expected === 99 ? frameOf("other", frame.length) : frame;
-        return to.log.append(partition, expected, given, epoch);
-      },
-      lastSequence: to.log.lastSequence.bind(to.log),
-      setFirstSequence: to.log.setFirstSequence.bind(to.log),
-      scan: to.log.scan.bind(to.log),
-    }),
-  };
+  const forgetful = withAppend(to, (partition, expected, frame, epoch) => {
+    const given = expected === 99 ? frameOf("other", frame.length) : frame;
+    return to.log.append(partition, expected, given, epoch);
+  });
   const copying = copyStorage({ from, to: forgetful });
   expect(await messageOf(copying)).toBe("The copy is wrong: partition 0 differs from the source.");
+});
+
+test("appends without an answer are repeated, whether or not they were stored", async () => {
+  const from = await filled();
+  const to = await openSmall(await temporaryDirectory());
+  const fates = new Map([
+    [10, ["stored"]],
+    [70, ["lost", "lost", "stored"]],
+  ]);
+  const unsteady = withAppend(to, async (partition, expected, frame, epoch) => {
+    const fate = fates.get(expected!)?.shift();
+    const unknown = { kind: "unknown", cause: "no leader" } as const;
+    if (fate === "lost") return unknown;
+    const outcome = await to.log.append(partition, expected, frame, epoch);
+    return fate === undefined ? outcome : unknown;
+  });
+  await copyStorage({ from, to: unsteady });
+  expect([...fates.values()]).toEqual([[], []]);
+  expect(await collect(to.log.scan(0, 1))).toEqual(await collect(from.log.scan(0, 1)));
+});
+
+test("a frame of another writer does not count as the copied one", async () => {
+  const to = await openSmall(await temporaryDirectory());
+  await acked(to, 0, frameOf("other", FRAME_HEADER_BYTES));
+  const window = new AppendWindow(to);
+  await window.add(0, 1, frameOf("own", FRAME_HEADER_BYTES));
+  expect(await messageOf(window.written())).toContain("the log has other frames");
 });
 
 test("a frame with a damaged payload is refused before it reaches the log", async () => {
