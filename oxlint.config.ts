@@ -165,7 +165,7 @@ export default defineConfig({
     },
     {
       // Tools that load these files look for a default export, and so does the node in a web application.
-      files: ["*.config.{ts,js}", "examples/**/index.ts"],
+      files: ["*.config.{ts,js}", "scripts/count-reporter.ts", "examples/**/index.ts"],
       rules: { "import/no-default-export": "off" },
     },
     {

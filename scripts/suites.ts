@@ -10,11 +10,20 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { CHECKPOINT_4, RELEASES } from "../test/upgrade/versions.ts";
+import type { Count } from "./count-reporter.ts";
 import { SLOW_TESTS } from "./slow-tests.ts";
 
 interface Suite {
@@ -36,18 +45,8 @@ interface Suite {
   readonly needsHistory?: boolean;
 }
 
-interface Count {
-  readonly passed: number;
-  readonly failed: number;
-  readonly skipped: number;
-  /** Printed again behind the summary. */
-  readonly failures: readonly string[];
-}
-
 const NOTHING: Count = { passed: 0, failed: 0, skipped: 0, failures: [] };
 const NAME_CHARS = 16;
-const FAILURE_LINES_MAX = 12;
-const FAILURE_LINE_CHARS_MAX = 300;
 
 /** How much slower than the budgets assume a machine may be. */
 const HANG_FACTOR = 4;
@@ -63,8 +62,6 @@ const ROOT = join(import.meta.dirname, "..");
 
 /** Folders into which scripts/prepare-installations.sh installs programs. */
 const TOOLS = ["kubelet", "coredns"].map((name) => join(ROOT, ".cache/tools", name, "bin"));
-
-const MAY_BE_SKIPPED = readFileSync(join(ROOT, "test/skipped-tests.txt"), "utf8").split("\n");
 
 const vitest = (project: string) => ["vitest", "run", "--project", project];
 const isVitest = ({ command }: Suite) => command[0] === "vitest";
@@ -350,66 +347,9 @@ async function run(
   return hangs.aborted ? undefined : (code ?? 1);
 }
 
-/** Of vitest's JSON report. */
-interface Report {
-  readonly numPassedTests: number;
-  readonly numFailedTests: number;
-  readonly numPendingTests: number;
-  readonly numTodoTests: number;
-  readonly testResults: readonly {
-    readonly name: string;
-    readonly status: string;
-    readonly message: string;
-    readonly assertionResults: readonly {
-      readonly status: string;
-      readonly fullName: string;
-      readonly duration?: number | null;
-      readonly failureMessages?: readonly string[] | null;
-    }[];
-  }[];
-}
-
-/** Reads the number of tests in vitest's JSON report. All are 0 if vitest ended before it wrote one. */
+/** Reads what scripts/count-reporter.ts has written. All numbers are 0 if vitest ended before that. */
 function readReport(file: string): Count {
-  try {
-    const report = JSON.parse(readFileSync(file, "utf8")) as Report;
-    const unlisted = report.testResults.flatMap(unlistedSkipsOf);
-    return {
-      passed: report.numPassedTests,
-      failed: report.numFailedTests + unlisted.length,
-      skipped: report.numPendingTests + report.numTodoTests - unlisted.length,
-      failures: [...report.testResults.flatMap(failuresOf), ...unlisted],
-    };
-  } catch {
-    return NOTHING;
-  }
-}
-
-function unlistedSkipsOf(file: Report["testResults"][number]): string[] {
-  // A file that fails while it prepares its tests skips them, and is reported anyway.
-  if (file.status === "failed") return [];
-  return file.assertionResults
-    .filter(({ status }) => status !== "passed")
-    .map(({ fullName }) => `${relative(ROOT, file.name)} > ${fullName}`)
-    .filter((name) => !MAY_BE_SKIPPED.includes(name))
-    .map((name) => `${name}\n    It was skipped, but test/skipped-tests.txt does not list it.`);
-}
-
-/** Each with the first lines of why: of a long log often only the end is kept. */
-function failuresOf(file: Report["testResults"][number]): string[] {
-  const path = relative(ROOT, file.name);
-  const failed = file.assertionResults.filter(({ status }) => status === "failed");
-  if (failed.length === 0 && file.status === "failed")
-    return [`${path}\n${shortened(file.message)}`];
-  return failed.map(({ fullName, duration, failureMessages }) => {
-    const why = shortened((failureMessages ?? []).join("\n"));
-    return `${path} > ${fullName} (${Math.round(duration ?? 0)} ms)\n${why}`;
-  });
-}
-
-function shortened(message: string): string {
-  const lines = message.split("\n").slice(0, FAILURE_LINES_MAX);
-  return lines.map((line) => `    ${line.slice(0, FAILURE_LINE_CHARS_MAX)}`).join("\n");
+  return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Count) : NOTHING;
 }
 
 async function runCounted(suite: Suite, output: number | "inherit"): Promise<Count> {
@@ -430,7 +370,9 @@ async function runCounted(suite: Suite, output: number | "inherit"): Promise<Cou
   const report = join(scratch, `${suite.name}.json`);
   const code = await run(
     suite,
-    isVitest(suite) ? ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`] : [],
+    isVitest(suite)
+      ? ["--reporter=default", "--reporter=./scripts/count-reporter.ts", `--outputFile=${report}`]
+      : [],
     { natsServer: server, output },
   );
   const count = isVitest(suite) ? readReport(report) : NOTHING;
