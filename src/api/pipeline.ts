@@ -127,7 +127,9 @@ export class Pipeline {
    */
   watch(access: Access, call: AdmittedCall, end: (error: CaxtonError) => void): () => void {
     const stream = { access, call, end };
-    this.#streams.add(stream);
+    // A stranger at a public route has no credentials that could end.
+    const isStranger = access.permission === undefined && call.caller.kind === "anonymous";
+    if (!isStranger) this.#streams.add(stream);
     return () => void this.#streams.delete(stream);
   }
 

@@ -316,7 +316,7 @@ describe("on one node", () => {
     expect(withoutIds(await second.until())).toBe(event("c") + event("d"));
   });
 
-  test("a stream ends when its token is revoked", async () => {
+  test("a stream ends when its token is revoked, and that of a stranger goes on", async () => {
     const caxton = async (args: string, token = "") =>
       (
         await runCommand(args.split(" "), { CAXTON_ENDPOINT: node.endpoint, CAXTON_TOKEN: token })
@@ -324,8 +324,11 @@ describe("on one node", () => {
     const admin = await caxton("auth token create admin");
     const reader = await caxton("auth token create reader", admin);
     const { until } = await open(node, "token/private", { authorization: `Bearer ${reader}` });
+    const stranger = await open(node, "stranger/open");
     await caxton("auth token revoke reader", admin);
     expect(await until()).toMatch(/"code":"UNAUTHENTICATED".*BROKEN$/s);
+    await order(node, "stranger", event("a"), "end");
+    expect(withoutIds(await stranger.until())).toBe(event("a"));
   });
 });
 

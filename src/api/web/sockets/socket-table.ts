@@ -52,13 +52,10 @@ export class SocketTable {
     this.#count(given, 1);
     openCalls.add(socket);
     const { access, call } = given;
-    // A stranger has no credentials that could end.
-    if (access.permission !== undefined || call.caller.kind !== "anonymous") {
-      this.#watches.set(
-        socket,
-        pipeline.watch(access, call, (error) => socket.refused(error)),
-      );
-    }
+    this.#watches.set(
+      socket,
+      pipeline.watch(access, call, (error) => socket.refused(error)),
+    );
     this.#tickLater();
     return socket;
   }
