@@ -2,7 +2,8 @@
  * Runs a bank on three nodes that are killed, and then loses all of them with their disks. Restores the end of the archive to a
  * new cluster, and random times to single nodes.
  */
-import { rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -73,6 +74,11 @@ class RestoreDrill {
     this.#check("the new cluster", reachedMs, audit);
     for (let n = 0; n < this.#plan.restores; n++) {
       await this.#restoreNode(fromMs + this.#random.below(reachedMs - fromMs));
+    }
+    if (this.#faults.length > 0) {
+      const kept = mkdtempSync(join(tmpdir(), "caxton-drill-archive-"));
+      cpSync(this.#archive, kept, { recursive: true });
+      this.#plan.report(`the archive is kept in ${kept}`);
     }
     return { faults: this.#faults, missedMs: Math.max(0, lostMs - audit.firstMissingMs) };
   }

@@ -11,7 +11,12 @@ import { cutEntries } from "../../src/actors/restore/cut-entries.ts";
 import { type Cut, findCut } from "../../src/actors/restore/find-cut.ts";
 import { asBuffer } from "../../src/base/bytes.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
-import { readFrameHeader } from "../../src/storage/frame-codec.ts";
+import {
+  FRAME_FLAG_EPOCH,
+  FRAME_HEADER_BYTES,
+  FrameWriter,
+  readFrameHeader,
+} from "../../src/storage/frame-codec.ts";
 import { checkpointOf } from "../../src/storage/frame-entries.ts";
 import type { Blobs, Log, LogRecord } from "../../src/storage/index.ts";
 import { Shadow } from "./shadow.ts";
@@ -194,4 +199,20 @@ test("a damaged checkpoint costs nothing, and a damaged frame only the times aft
   const earlier = await restore(run, damaged, cut.reachedMs);
   expect(earlier.cut).toMatchObject({ reachedMs: cut.reachedMs, damage: undefined });
   checkRestored(run, earlier);
+});
+
+test("an epoch frame that arrives late does not bring the frames before it into an earlier cut", async () => {
+  const run = (await runOf(SEEDS[0]!))!;
+  const headers = run.logs[0]!.map((frame) => readFrameHeader(frame));
+  const { frameNo, wallMs } = headers[headers.length >> 1]!;
+  const takeover = { ...headers.at(-1)!, flags: FRAME_FLAG_EPOCH, frameNo: frameNo + 1, wallMs };
+  const late = new FrameWriter(FRAME_HEADER_BYTES).seal({ ...takeover, epoch: takeover.epoch + 1 });
+  const contended = { ...run, logs: run.logs.with(0, [...run.logs[0]!, late.frame]) };
+  const endsOf = async (each: Run) => {
+    const source = archiveOf(each, [], fork(1, "restores"));
+    return (await restore(each, source, wallMs)).cut.partitions.map(({ end }) => end.frameNo);
+  };
+  const ends = await endsOf(run);
+  expect(ends[0]).toBeLessThan(headers.length);
+  expect(await endsOf(contended)).toEqual(ends);
 });

@@ -4,7 +4,7 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
-import { type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
+import { FRAME_FLAG_EPOCH, type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
 import {
   checkpointOf,
   IGNORED_ENTRIES,
@@ -98,6 +98,7 @@ class EndsReader {
   #recovery: PartitionRecovery;
   #logFloor = 1;
   #logBytes = 0;
+  #wallMs = -Infinity;
   #checkpointFrameNo: number | undefined;
   /** The newest frame, if it is a possible end that `#ends` does not have yet. */
   #unlisted: Pick<PossibleEnd, "frameNo" | "wallMs" | "logBytes"> | undefined;
@@ -174,11 +175,14 @@ class EndsReader {
     for (const id of hasControl ? revisionsIn(frame) : []) await this.#request.code.fetch(id);
     this.#recovery.apply(frameNo, frame);
     if (hasControl) this.#dependencies = undefined;
+    // An epoch frame has the time of the takeover, but may arrive after later frames of the old owner.
+    const isEpoch = (header.flags & FRAME_FLAG_EPOCH) !== 0;
+    this.#wallMs = isEpoch ? Math.max(this.#wallMs, header.wallMs) : header.wallMs;
     if (this.#checkpointFrameNo === undefined) {
       if (checkpointOf(frame)?.sha256 !== this.#start.sha256) return;
       this.#checkpointFrameNo = frameNo;
     }
-    this.#unlisted = { frameNo, wallMs: header.wallMs, logBytes: this.#logBytes };
+    this.#unlisted = { frameNo, wallMs: this.#wallMs, logBytes: this.#logBytes };
   }
 
   #listNewest(): void {
