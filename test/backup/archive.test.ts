@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { BaseHead } from "../../src/actors/archive/layout.ts";
+import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
@@ -208,6 +208,30 @@ test("tells a missing, cut or damaged object, and reads the frames before it", a
     for (const [path, bytes] of intact) fs.writeFileSync(path, bytes);
   }
   expect(await archivedTotal(await newestReader(archive), "a")).toBe(3);
+});
+
+test("has the records of the times before a change that it has lost", async () => {
+  const folder = testFolder();
+  const archive = await archiveAt(folder);
+  const node = await start(folder);
+  await node.deploy("counter", COUNTER);
+  const quietMs = Date.now() + 1;
+  // Batches with frames stay, and say that the records have not changed.
+  for (let i = 0; i < 3; i++) await count(node, "a", 1).then(() => caughtUp(archive));
+  const before = objectsIn(folder);
+  await node.deploy("other", COUNTER);
+  const changedMs = (await (await caughtUp(archive)).span())!.toMs;
+  await count(node, "a", 1).then(() => caughtUp(archive));
+  await node.stop();
+  for (const name of objectsIn(folder).filter(
+    (each) => /\/log\//.test(each) && !before.includes(each),
+  )) {
+    const { runs } = (await archive.objects.open<BatchHead>(name)).head;
+    if (runs.some(({ track }) => track === RECORDS_TRACK)) fs.rmSync(join(folder, name));
+  }
+  const reader = await newestReader(archive);
+  expect((await reader.records(quietMs)).map(({ key }) => key)).toContain("agents/default/counter");
+  await expect(reader.records(changedMs)).rejects.toMatchObject({ code: "ARCHIVE_DAMAGED" });
 });
 
 test("encrypts, tells a wrong key from damage, and changes the key", async () => {

@@ -173,6 +173,7 @@ test.each([
   }
   const { output } = await restore(into("spoilt", "--from", copy), KEY);
   expect(output).toContain("ARCHIVE_DAMAGED");
+  expect(output).toContain("can be restored is");
   const latest = /can be restored is (\S+Z)/.exec(output)![1]!;
   expect(Date.parse(latest)).toBeGreaterThanOrEqual(firstMs);
   const again = await restore(["--from", copy, "--dry-run", "--to-time", latest], KEY);

@@ -3,7 +3,7 @@
  * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
  */
 import { CaxtonError, hasCode } from "../../base/errors.ts";
-import { decodeJson, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
+import { decodeJson, type LogRecord, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
 import { readRevision, type RevisionRecord } from "../deploy/agent-records.ts";
 import type { HistoryStart, PastSource } from "../past/source.ts";
 import type { OpenObject } from "./archive-objects.ts";
@@ -12,6 +12,7 @@ import {
   type BaseHead,
   BLOB_BLOCK_BYTES,
   blobName,
+  type ListedBase,
   type RecordChanges,
   RECORDS_TRACK,
   type Timeline,
@@ -94,7 +95,7 @@ export class ArchiveReader implements PastSource {
       throw new CaxtonError("ARCHIVE_NOT_FOUND", text);
     }
     const records = new Map<string, string>();
-    for await (const { sequence, frame } of this.log.scan(RECORDS_TRACK, base.floor)) {
+    for await (const { sequence, frame } of this.#changes(base, atMs)) {
       const { afterMs, values } = decodeJson<RecordChanges>(frame);
       if (sequence > base.upTo && afterMs >= atMs) break;
       for (const [key, value] of values) {
@@ -125,6 +126,20 @@ export class ArchiveReader implements PastSource {
     }
     if (damage !== undefined) throw damage;
     return undefined;
+  }
+
+  /** Yields the frames of the records from a base on. Ends at a damaged one if that can only have changes from `atMs` on. */
+  async *#changes({ floor, upTo }: ListedBase, atMs: number): AsyncGenerator<LogRecord> {
+    let last = 0;
+    try {
+      for await (const record of this.log.scan(RECORDS_TRACK, floor)) {
+        last = record.sequence;
+        yield record;
+      }
+    } catch (error) {
+      if (!hasCode(error, "ARCHIVE_DAMAGED") || last < upTo) throw error;
+      if ((await this.#index.idleUntilMs(RECORDS_TRACK, last, atMs, atMs)) < atMs) throw error;
+    }
   }
 
   async #readRange(sha256: string, offset: number, length: number) {

@@ -137,6 +137,25 @@ export class TimelineIndex {
     return hiding.toSorted((a, b) => a.atMs - b.atMs)[0]?.error;
   }
 
+  /**
+   * Returns a time up to which a track had no frame after `frameNo`, or 0. Each batch says up to when the archive had all frames,
+   * so this works if the next frame is lost. Reads the intact batches from `fromMs` on, until one reaches beyond `toMs`.
+   */
+  async idleUntilMs(track: number, frameNo: number, fromMs: number, toMs: number): Promise<number> {
+    let untilMs = 0;
+    for (const hour of (await this.list("log")).filter((each) => each >= hourOf(fromMs))) {
+      for (const batch of (await this.batches(hour)).filter(({ atMs }) => atMs >= fromMs)) {
+        const ends = new Map<number, TrackEnd>();
+        await this.#addEnds(ends, batch);
+        const end = ends.get(track);
+        if (end === undefined) continue;
+        if (end.frameNo > frameNo || untilMs > toMs) return untilMs;
+        untilMs = Math.max(untilMs, end.untilMs);
+      }
+    }
+    return untilMs;
+  }
+
   async #findEnds(): Promise<Map<number, TrackEnd>> {
     // Reads the batches first, so that the bases which they continue are in the listings.
     const hours = (await this.list("log")).toReversed();

@@ -5,7 +5,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
-import { type BatchHead, hourOf, type Timeline, type TimelineParent } from "../archive/layout.ts";
+import type { Timeline, TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
 import { PastCode } from "../past/past-code.ts";
@@ -13,7 +13,7 @@ import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
 import type { RecordValues } from "./fit-records.ts";
-import { isDamage, type PossibleEnd } from "./partition-ends.ts";
+import { isDamage } from "./partition-ends.ts";
 
 /** Times before the cut at which records are read too, in case an agent was changed just after it. */
 const EARLIER_LISTINGS_MS = [1000, 10_000];
@@ -103,7 +103,8 @@ export class ArchiveRestore {
     return {
       ...{ source: this.#reader, code: new PastCode(this.#reader) },
       ...{ partitions, incarnation, limits, toMs, nearMs: toMs },
-      idleUntilMs: (partition, end) => this.#idleUntilMs(partition, end, toMs),
+      idleUntilMs: (partition, { frameNo, wallMs }) =>
+        this.#index.idleUntilMs(partition, frameNo, Math.max(0, wallMs), toMs),
       progress: (done) => progress(done, partitions),
     };
   }
@@ -135,23 +136,6 @@ export class ArchiveRestore {
 
   #recordsIfIntact(atMs: number): Promise<RecordValues | undefined> {
     return this.#records(atMs).catch(undefinedIfDamaged);
-  }
-
-  /** Asks the batches after a frame, each of which says up to when the archive had all frames of a partition. */
-  async #idleUntilMs(partition: number, last: PossibleEnd, toMs: number): Promise<number> {
-    const fromMs = Math.max(0, last.wallMs);
-    let untilMs = 0;
-    for (const hour of (await this.#index.list("log")).filter((each) => each >= hourOf(fromMs))) {
-      for (const { name, atMs } of await this.#index.batches(hour)) {
-        if (atMs < fromMs) continue;
-        const batch = await this.#index.open<BatchHead>(name).catch(undefinedIfDamaged);
-        const end = new Map(batch?.head.ends).get(partition);
-        if (end === undefined) continue;
-        if (end.frameNo > last.frameNo || untilMs > toMs) return untilMs;
-        untilMs = Math.max(untilMs, end.untilMs);
-      }
-    }
-    return untilMs;
   }
 
   /** Returns a time only after it has read everything that a restore to this time needs. */
