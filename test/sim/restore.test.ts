@@ -14,6 +14,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import {
   FRAME_FLAG_EPOCH,
   FRAME_HEADER_BYTES,
+  type FrameHeader,
   FrameWriter,
   readFrameHeader,
 } from "../../src/storage/frame-codec.ts";
@@ -50,6 +51,11 @@ async function runOf(seed: number): Promise<Run | undefined> {
   world.close();
   const revision = (id: number) => world["operator"].revisions.get(id) as RevisionRecord;
   return hasLostTail ? undefined : { swarm, logs, blobs: blobs["blobs"], revision };
+}
+
+function sealedAtLatest(frame: Buffer): number {
+  const { flags, wallMs, timeMs } = readFrameHeader(frame);
+  return flags === FRAME_FLAG_EPOCH ? timeMs : wallMs;
 }
 
 function logOf(logs: readonly (readonly LogRecord[])[]): Log {
@@ -145,7 +151,7 @@ test("a restore to any time loses and repeats no message between partitions", as
     const run = await runOf(seed);
     if (run === undefined) continue;
     const random = fork(seed, "restores");
-    const times = run.logs.map((log) => log.map((frame) => readFrameHeader(frame).wallMs));
+    const times = run.logs.map((log) => log.map(sealedAtLatest));
     for (let n = 0; n < RESTORES; n++) {
       const toMs = times.flat()[random.below(times.flat().length)]!;
       const isWhole = n % 2 === 0;
@@ -201,18 +207,23 @@ test("a damaged checkpoint costs nothing, and a damaged frame only the times aft
   checkRestored(run, earlier);
 });
 
-test("an epoch frame that arrives late does not bring the frames before it into an earlier cut", async () => {
+test("an epoch frame belongs to a cut from the time at which it was sealed", async () => {
   const run = (await runOf(SEEDS[0]!))!;
   const headers = run.logs[0]!.map((frame) => readFrameHeader(frame));
-  const { frameNo, wallMs } = headers[headers.length >> 1]!;
-  const takeover = { ...headers.at(-1)!, flags: FRAME_FLAG_EPOCH, frameNo: frameNo + 1, wallMs };
-  const late = new FrameWriter(FRAME_HEADER_BYTES).seal({ ...takeover, epoch: takeover.epoch + 1 });
-  const contended = { ...run, logs: run.logs.with(0, [...run.logs[0]!, late.frame]) };
-  const endsOf = async (each: Run) => {
-    const source = archiveOf(each, [], fork(1, "restores"));
-    return (await restore(each, source, wallMs)).cut.partitions.map(({ end }) => end.frameNo);
+  const [middle, last] = [headers[headers.length >> 1]!, headers.at(-1)!];
+  const next = { frameNo: last.frameNo + 1, epoch: last.epoch + 1, previousCrc: last.payloadCrc };
+  const isInCut = async (own: Partial<FrameHeader>, toMs: number): Promise<boolean> => {
+    const header = { ...last, ...next, flags: FRAME_FLAG_EPOCH, ...own };
+    const { frame } = new FrameWriter(FRAME_HEADER_BYTES).seal(header);
+    const taken = { ...run, logs: run.logs.with(0, [...run.logs[0]!, frame]) };
+    const { cut } = await restore(taken, archiveOf(taken, [], fork(1, "restores")), toMs);
+    return cut.partitions[0]!.end.frameNo === next.frameNo;
   };
-  const ends = await endsOf(run);
-  expect(ends[0]).toBeLessThan(headers.length);
-  expect(await endsOf(contended)).toEqual(ends);
+  const slow = { wallMs: last.timeMs + 100, timeMs: last.timeMs + 1500 };
+  expect(await isInCut(slow, slow.timeMs - 1), "before a slow start has ended").toBe(false);
+  expect(await isInCut(slow, slow.timeMs), "after it").toBe(true);
+  const { wallMs } = middle;
+  expect(await isInCut({ wallMs }, wallMs), "by a clock that is behind").toBe(true);
+  const superseded = { wallMs, timeMs: wallMs, frameNo: middle.frameNo + 1 };
+  expect(await isInCut(superseded, wallMs), "superseded").toBe(false);
 });

@@ -36,6 +36,7 @@ export interface Dependencies {
 
 export interface PossibleEnd extends MessageNumbers {
   readonly frameNo: number;
+  /** Time at which the frame was sealed. */
   readonly wallMs: number;
   /** Size of the frames from the log floor up to this one. */
   readonly logBytes: number;
@@ -125,9 +126,12 @@ class EndsReader {
         visitEntries(frame, header, { ...IGNORED_ENTRIES, turn, upgrade: turn });
         continue;
       }
-      if (header.wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
-      await this.#apply(record.sequence, frame, header);
-      if (header.wallMs > untilMs && this.#checkpointFrameNo !== undefined) return true;
+      // A superseded epoch frame changes nothing, and may be older than the frames before it.
+      const isValid = header.frameNo === record.sequence;
+      if (isValid) this.#wallMs = sealedMs(header, this.#recovery.state.time.lastNowMs);
+      if (this.#wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
+      await this.#apply(record.sequence, frame);
+      if (this.#wallMs > untilMs && this.#checkpointFrameNo !== undefined) return true;
     }
     if (this.#checkpointFrameNo !== undefined) return false;
     throw missing(`A frame from ${this.#logFloor} on in partition ${this.#partition}`);
@@ -170,14 +174,11 @@ class EndsReader {
     this.#logFloor = this.#recovery.state.logFloor;
   }
 
-  async #apply(frameNo: number, frame: Buffer, header: FrameHeader): Promise<void> {
+  async #apply(frameNo: number, frame: Buffer): Promise<void> {
     const hasControl = namesRevision(frame);
     for (const id of hasControl ? revisionsIn(frame) : []) await this.#request.code.fetch(id);
     this.#recovery.apply(frameNo, frame);
     if (hasControl) this.#dependencies = undefined;
-    // An epoch frame has the time of the takeover, but may arrive after later frames of the old owner.
-    const isEpoch = (header.flags & FRAME_FLAG_EPOCH) !== 0;
-    this.#wallMs = isEpoch ? Math.max(this.#wallMs, header.wallMs) : header.wallMs;
     if (this.#checkpointFrameNo === undefined) {
       if (checkpointOf(frame)?.sha256 !== this.#start.sha256) return;
       this.#checkpointFrameNo = frameNo;
@@ -199,6 +200,14 @@ class EndsReader {
     this.#ends.push({ ...this.#unlisted, sent, accepted, acknowledged, dependencies });
     this.#unlisted = undefined;
   }
+}
+
+/**
+ * Returns the wall time at which a frame was sealed. An epoch frame has that of the takeover instead, although it may have messages from
+ * seconds later. The agents' clock then has the time, unless it was ahead. In that case the earlier time leaves out nothing that was acknowledged.
+ */
+function sealedMs({ flags, wallMs, timeMs }: FrameHeader, lastNowMs: number): number {
+  return (flags & FRAME_FLAG_EPOCH) !== 0 && wallMs >= lastNowMs ? timeMs : wallMs;
 }
 
 function dependenciesOf(state: PartitionState): Dependencies {
