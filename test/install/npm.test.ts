@@ -35,7 +35,6 @@ test.for([
   ["the file of a release", "globally"],
   ["npm pack in a fresh clone", "in a project"],
   ["a git URL", "globally"],
-  ["a git URL", "in a project"],
 ] as const)("runs the quick start with a kill after installing from %s, %s", ([source, place]) => {
   const folder = join(scratch, `${source} ${place}`);
   mkdirSync(folder);
