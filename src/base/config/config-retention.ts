@@ -18,7 +18,7 @@ export const snapshotsSchema = z
     actorTurnsMax: count(
       100,
       1_000_000_000,
-      2000,
+      4000,
       "Turns of one actor before the next checkpoint of its partition, which keeps the way to each past turn short. Such a checkpoint also waits for a second, and for a log of a quarter of its own size.",
     ),
     logBytesMax: z
