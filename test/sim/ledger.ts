@@ -374,7 +374,7 @@ export class Ledger {
     const token = note.token.startsWith("answer") ? `${partition} ${note.token}` : note.token;
     const before = this.handled.get(token);
     promise(
-      before === undefined || this.mayRecur(token, note.sender),
+      before === undefined || this.mayRecur(token, note),
       () => `${token} was handled by ${before ?? ""} and again by ${where}`,
     );
     this.handled.set(token, where);
@@ -407,12 +407,12 @@ export class Ledger {
    * message, if the agent of its sender was removed in between. The sender then numbers its messages from the start
    * again.
    */
-  private mayRecur(token: string, sender: string): boolean {
+  private mayRecur(token: string, note: Note): boolean {
     if (token.startsWith(CANCEL)) return true;
     if (this.retries > 0 && this.opened.has(token)) return true;
     if (this.repeated.has(token)) return true;
-    if (this.books.some(({ replacements }) => replacements.mayRecur(token))) return true;
-    return this.repeated.has(rootOf(token)) && this.hasStartedOver(sender);
+    if (this.books.some(({ replacements }) => replacements.mayRecur(note.token))) return true;
+    return this.repeated.has(rootOf(token)) && this.hasStartedOver(note.sender);
   }
 
   private hasStartedOver(actor: string): boolean {

@@ -21,7 +21,7 @@ const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds with namespaces", [1120, 1524, 1722]],
   ["seeds with deletions", [904, 913, 926, 951]],
   ["seeds with quotas", [27, 144, 226, 229, 326, 342, 344]],
-  ["seeds with reverts", [103, 201, 299]],
+  ["seeds with reverts", [103, 201, 299, 1699]],
 ];
 
 const coverage = new Coverage();
