@@ -115,33 +115,39 @@ test("shows turns that only the archive has, also after a restore, but not those
   ]);
 });
 
-test("finds turns that no longer run as they did, also before an upgrade", async () => {
-  const folder = testFolder();
-  const [file, changed] = [join(folder, "whole"), join(folder, "changed")];
-  const node = await start(join(folder, "data"), []);
-  await node.deploy(1);
-  await node.count(5);
-  await node.deploy(2);
-  await node.count(5);
-  await node.run("backup", "create", file);
-  const verify = (name: string) => runCommand(["backup", "verify", name, "--replay"]);
-  expect((await verify(file)).stdout).toContain("10 turns ran again with the same effects");
-
-  const writer = new BackupWriter();
-  const parts: Buffer[] = [];
-  for await (const { head, body } of readBackupFile(file)) {
-    const isFirstRevision = head.kind === "record" && /^environments\/0*1$/.test(head.key);
-    const starved = () =>
-      Buffer.from(body.toString().replace(/"fuelPerMessage":\d+/, '"fuelPerMessage":10'));
-    parts.push(
-      head.kind === "begin"
-        ? writer.begin(head)
-        : writer.entry(head, isFirstRevision ? starved() : body),
+test.each(["an upgrade", "a revert"])(
+  "finds turns that no longer run as they did, also before %s",
+  async (change) => {
+    const folder = testFolder();
+    const [file, changed] = [join(folder, "whole"), join(folder, "changed")];
+    const node = await start(join(folder, "data"), []);
+    await node.deploy(1);
+    await node.count(5);
+    const isUpgrade = change === "an upgrade";
+    if (isUpgrade) await node.deploy(2).then(() => node.count(5));
+    else expect((await node.run("actor", "revert", ACTOR, "--to", "2", "--yes")).code).toBe(0);
+    await node.run("backup", "create", file);
+    const verify = (name: string) => runCommand(["backup", "verify", name, "--replay"]);
+    expect((await verify(file)).stdout).toContain(
+      `${isUpgrade ? 10 : 5} turns ran again with the same effects`,
     );
-  }
-  writeFileSync(changed, Buffer.concat([...parts, writer.end()]));
-  expect((await runCommand(["backup", "verify", changed])).code).toBe(0);
-  const { code, stderr } = await verify(changed);
-  expect(code).not.toBe(0);
-  expect(stderr).toMatch(/default\/counter\/a: message 1[^]*REPLAY_DIVERGED/);
-});
+
+    const writer = new BackupWriter();
+    const parts: Buffer[] = [];
+    for await (const { head, body } of readBackupFile(file)) {
+      const isFirstRevision = head.kind === "record" && /^environments\/0*1$/.test(head.key);
+      const starved = () =>
+        Buffer.from(body.toString().replace(/"fuelPerMessage":\d+/, '"fuelPerMessage":10'));
+      parts.push(
+        head.kind === "begin"
+          ? writer.begin(head)
+          : writer.entry(head, isFirstRevision ? starved() : body),
+      );
+    }
+    writeFileSync(changed, Buffer.concat([...parts, writer.end()]));
+    expect((await runCommand(["backup", "verify", changed])).code).toBe(0);
+    const { code, stderr } = await verify(changed);
+    expect(code).not.toBe(0);
+    expect(stderr).toMatch(/default\/counter\/a: message 1[^]*REPLAY_DIVERGED/);
+  },
+);
