@@ -8,12 +8,13 @@
  * 4: checkpoint 10; roles, grants, namespaces and quotas
  * 5: responses that stream, WebSockets, and the keys of manifests for browsers; libraries of agents in Python
  * 6: history that is kept, the inputs of failed turns, forks, reverts and deletions of actors, the archive, and the pause
+ * 7: batches of calls between nodes; host calls for vectors
  */
 import { CaxtonError } from "./errors.ts";
 
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 6;
+export const CLUSTER_VERSION = 7;
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {

@@ -15,6 +15,7 @@ import {
   OLDEST,
   PREVIOUS,
   RELEASES,
+  WITHOUT_HISTORY,
   WITHOUT_STREAMS,
 } from "./versions.ts";
 
@@ -29,7 +30,7 @@ const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
 /** Releases with the same formats as the next one. Other files of this folder run them. */
-const SAME_FORMATS: readonly string[] = [MISREAD_COMMENTS, WITHOUT_STREAMS];
+const SAME_FORMATS: readonly string[] = [MISREAD_COMMENTS, WITHOUT_STREAMS, WITHOUT_HISTORY];
 
 /** The releases between the first and the last one get one signal for each engine, so that a format adds only two cases. */
 const CASES = [

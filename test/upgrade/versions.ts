@@ -16,9 +16,11 @@ export const MISREAD_COMMENTS = "e302d90c";
 export const WITHOUT_ROLES = "82791748";
 /** The last release without streams and WebSockets. */
 export const WITHOUT_STREAMS = "899fa0c8";
-/** The last release: frames of version 5, checkpoints of version 10, cluster version 5. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "7ffc499d";
-export const PREVIOUS_CLUSTER_VERSION = 5;
+/** The last release without history and the archive. */
+export const WITHOUT_HISTORY = "7ffc499d";
+/** The last release: frames of version 5, checkpoints of version 10, cluster version 6. Its nodes work in one cluster with nodes of this version. */
+export const PREVIOUS = "118b8a33";
+export const PREVIOUS_CLUSTER_VERSION = 6;
 /** The first commit with the archive, failed turns that can be run again, and reverts (cluster version 6). */
 export const HISTORY_FORMATS = "c39d8216";
 export const RELEASES = [
@@ -28,6 +30,7 @@ export const RELEASES = [
   MISREAD_COMMENTS,
   WITHOUT_ROLES,
   WITHOUT_STREAMS,
+  WITHOUT_HISTORY,
   PREVIOUS,
 ] as const;
 
