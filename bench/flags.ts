@@ -1,0 +1,142 @@
+/** The options of the scenarios on the command line. */
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { STORAGES } from "./harness/nats-storage.ts";
+import { SIZING_KINDS } from "./scenarios/sizing.ts";
+
+const load = {
+  inFlight: { type: "number", default: 4000, describe: "messages in flight" },
+  agent: { choices: ["c", "assemblyscript"], default: "c", describe: "language of the agent" },
+} as const;
+
+export const access = {
+  before: { type: "string", default: "82791748", describe: "commit to compare with" },
+} as const;
+
+export const ring = {
+  actors: {
+    type: "number",
+    array: true,
+    default: [1000, 2, 10_000],
+    describe: "one measurement for each number",
+  },
+  ...load,
+} as const;
+
+export const halfLoad = { actors: { type: "number", default: 1000 }, ...load } as const;
+
+export const cores = {
+  ...halfLoad,
+  durability: {
+    array: true,
+    choices: ["durable", "ephemeral"],
+    default: ["durable", "ephemeral"],
+    describe: "durability of the actors",
+  },
+} as const;
+
+export const counter = (small: number, js: number) =>
+  ({
+    small: { type: "number", default: small, describe: "actors in AssemblyScript; 0 for none" },
+    js: { type: "number", default: js, describe: "actors in TypeScript; 0 for none" },
+  }) as const;
+
+export const invoke = {
+  agent: { choices: ["c", "typescript"], default: "c", describe: "language of the agent" },
+} as const;
+
+export const recover = {
+  actors: { type: "number", default: 100_000 },
+  turns: { type: "number", default: 10, describe: "turns of each actor" },
+  tailTurns: { type: "number", default: 1_000_000, describe: "turns to replay, of all actors" },
+} as const;
+
+export const soak = {
+  seconds: { type: "number", default: 600, describe: "duration of the measurement" },
+  actors: { type: "number", default: 1000 },
+  visits: { type: "number", default: 20, describe: "messages caused by one ask" },
+} as const;
+
+export const upgrade = {
+  sizes: { type: "number", array: true, default: [100, 1000, 10_000], describe: "KB of variables" },
+  rounds: { type: "number", default: 10, describe: "deployments for each size" },
+  actors: { type: "number", default: 10_000, describe: "actors that are upgraded under load" },
+} as const;
+
+export const outside = {
+  calls: { type: "number", default: 10_000, describe: "HTTP calls in flight" },
+  people: { type: "number", default: 10_000, describe: "handlers that wait for a person" },
+} as const;
+
+export const web = {
+  sockets: { type: "number", default: 10_000, describe: "idle WebSockets, each on its own actor" },
+} as const;
+
+export const history = {
+  turns: { type: "number", default: 100_000, describe: "turns of the actor that is inspected" },
+  actors: { type: "number", default: 10_000, describe: "actors that are searched" },
+} as const;
+
+export const historyCost = {
+  ...halfLoad,
+  rounds: { type: "number", default: 3, describe: "measurements of each server" },
+  before: { type: "string", default: "7ffc499d", describe: "commit to compare with" },
+} as const;
+
+export const native = {
+  messages: { type: "number", default: 100_000, describe: "messages to publish" },
+  payloadBytes: { type: "number", default: 256, describe: "size of each message" },
+} as const;
+
+export const failoverNats = {
+  storage: {
+    choices: STORAGES,
+    default: "jetstream-fast",
+    describe: "storage of the server",
+  },
+  replicas: { choices: [3], default: 3, describe: "nats-servers" },
+  rounds: {
+    type: "number",
+    default: 5,
+    describe: "kills of the server that the node uses, and as many of another",
+  },
+  perSecond: { type: "number", default: 50, describe: "messages per second" },
+} as const;
+
+/** The nats-servers share a disk here. If they synced each message, that would take most of the time. */
+export const cluster = {
+  storage: {
+    choices: STORAGES,
+    default: "jetstream-fast",
+    describe: "storage of the nodes",
+  },
+  replicas: { choices: [1, 3], default: 3, describe: "nats-servers that store each message" },
+} as const;
+
+export const clusterLoad = (rounds: string) =>
+  ({
+    ...cluster,
+    rounds: { type: "number", default: 6, describe: rounds },
+    actors: { type: "number", default: 1000 },
+    perSecond: { type: "number", default: 100, describe: "messages per second" },
+  }) as const;
+
+export const failover = {
+  ...clusterLoad("kills, in turn of the leader and of another node"),
+  killNats: { type: "boolean", default: false, describe: "also kill the node's nats-server" },
+} as const;
+
+export const clusterThroughput = { ...cluster, inFlight: load.inFlight } as const;
+
+export const sizing = {
+  kinds: { array: true, choices: SIZING_KINDS, default: SIZING_KINDS, describe: "agents" },
+  scale: { type: "number", default: 1, describe: "factor for the numbers of actors" },
+} as const;
+
+export const peer = {
+  cache: {
+    type: "string",
+    default: join(homedir(), ".cache/caxton-bench"),
+    describe: "folder for downloaded packages",
+  },
+} as const;
