@@ -43,6 +43,8 @@ def services(descriptors: FileDescriptorSet, flavour: str) -> str:
             attributes.append(f"        self.{name}{'' if name in SINGULAR else 's'} = {service.name}(connection)")
             lines += [f"\n\nclass {service.name}:", constructor]
             for method in service.method:
+                if method.client_streaming:
+                    continue  # The client uses the stream of messages by itself.
                 kind = "StreamMethod" if method.server_streaming else "Method"
                 path = f"/{file.package}.{service.name}/{method.name}"
                 arguments = f'connection, "{path}", {types[method.input_type]}, {types[method.output_type]}'

@@ -15,14 +15,19 @@ type Call<M> = M extends { responseStream: true }
   : (request: Partial<Request<M>>, options?: CallOptions) => Promise<Answer<M>>;
 
 /** The functions for the methods of a service. Omitted fields of a request get their default values. */
-export type Calls<D> = { readonly [Name in keyof D]: Call<D[Name]> };
+export type Calls<D> = {
+  readonly [Name in keyof D as D[Name] extends { requestStream: true } ? never : Name]: Call<
+    D[Name]
+  >;
+};
 
 /** Names of methods that have the same effect when they are called twice as when they are called once. */
 const REPEATABLE =
   /^(get|list|trace|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$|^setFlag$/;
 
 export function callsOf<D extends ServiceDefinition>(channel: Channel, definition: D): Calls<D> {
-  const calls = Object.entries(definition).map(([name, method]) => [
+  const offered = Object.entries(definition).filter(([, method]) => !method.requestStream);
+  const calls = offered.map(([name, method]) => [
     name,
     method.responseStream ? streamCall(channel, method) : unaryCall(channel, method, name),
   ]);

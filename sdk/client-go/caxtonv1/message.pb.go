@@ -673,6 +673,498 @@ func (x *AskResponse) GetReply() *Message {
 	return nil
 }
 
+// A send or an ask in a batch.
+type MessageCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Chosen by the client, and returned in the answer. On a stream, it must differ from those of unanswered calls.
+	CallId  uint32           `protobuf:"varint,1,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	Message *OutgoingMessage `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// True for an ask, false for a send.
+	Ask bool `protobuf:"varint,3,opt,name=ask,proto3" json:"ask,omitempty"`
+	// For an ask: how long to wait for the reply, from when the node reads the call; 0 means 30,000.
+	TimeoutMs uint32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// W3C trace context of this call. If empty, that of the request or stream is used.
+	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageCall) Reset() {
+	*x = MessageCall{}
+	mi := &file_caxton_v1_message_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageCall) ProtoMessage() {}
+
+func (x *MessageCall) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageCall.ProtoReflect.Descriptor instead.
+func (*MessageCall) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *MessageCall) GetCallId() uint32 {
+	if x != nil {
+		return x.CallId
+	}
+	return 0
+}
+
+func (x *MessageCall) GetMessage() *OutgoingMessage {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *MessageCall) GetAsk() bool {
+	if x != nil {
+		return x.Ask
+	}
+	return false
+}
+
+func (x *MessageCall) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *MessageCall) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+type MessageAnswer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	CallId uint32                 `protobuf:"varint,1,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	// Types that are valid to be assigned to Result:
+	//
+	//	*MessageAnswer_Sent
+	//	*MessageAnswer_Replied
+	//	*MessageAnswer_Failure
+	Result        isMessageAnswer_Result `protobuf_oneof:"result"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageAnswer) Reset() {
+	*x = MessageAnswer{}
+	mi := &file_caxton_v1_message_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageAnswer) ProtoMessage() {}
+
+func (x *MessageAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageAnswer.ProtoReflect.Descriptor instead.
+func (*MessageAnswer) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *MessageAnswer) GetCallId() uint32 {
+	if x != nil {
+		return x.CallId
+	}
+	return 0
+}
+
+func (x *MessageAnswer) GetResult() isMessageAnswer_Result {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetSent() *SendMessageResponse {
+	if x != nil {
+		if x, ok := x.Result.(*MessageAnswer_Sent); ok {
+			return x.Sent
+		}
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetReplied() *AskResponse {
+	if x != nil {
+		if x, ok := x.Result.(*MessageAnswer_Replied); ok {
+			return x.Replied
+		}
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetFailure() *CallFailure {
+	if x != nil {
+		if x, ok := x.Result.(*MessageAnswer_Failure); ok {
+			return x.Failure
+		}
+	}
+	return nil
+}
+
+type isMessageAnswer_Result interface {
+	isMessageAnswer_Result()
+}
+
+type MessageAnswer_Sent struct {
+	Sent *SendMessageResponse `protobuf:"bytes,2,opt,name=sent,proto3,oneof"`
+}
+
+type MessageAnswer_Replied struct {
+	Replied *AskResponse `protobuf:"bytes,3,opt,name=replied,proto3,oneof"`
+}
+
+type MessageAnswer_Failure struct {
+	Failure *CallFailure `protobuf:"bytes,4,opt,name=failure,proto3,oneof"`
+}
+
+func (*MessageAnswer_Sent) isMessageAnswer_Result() {}
+
+func (*MessageAnswer_Replied) isMessageAnswer_Result() {}
+
+func (*MessageAnswer_Failure) isMessageAnswer_Result() {}
+
+// The error that the call would have had as a single call.
+type CallFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of the gRPC status, such as 5 for NOT_FOUND.
+	GrpcStatus    uint32       `protobuf:"varint,1,opt,name=grpc_status,json=grpcStatus,proto3" json:"grpc_status,omitempty"`
+	Error         *ErrorDetail `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallFailure) Reset() {
+	*x = CallFailure{}
+	mi := &file_caxton_v1_message_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallFailure) ProtoMessage() {}
+
+func (x *CallFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallFailure.ProtoReflect.Descriptor instead.
+func (*CallFailure) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CallFailure) GetGrpcStatus() uint32 {
+	if x != nil {
+		return x.GrpcStatus
+	}
+	return 0
+}
+
+func (x *CallFailure) GetError() *ErrorDetail {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+type BatchMessagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,000.
+	Calls         []*MessageCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchMessagesRequest) Reset() {
+	*x = BatchMessagesRequest{}
+	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchMessagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchMessagesRequest) ProtoMessage() {}
+
+func (x *BatchMessagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchMessagesRequest.ProtoReflect.Descriptor instead.
+func (*BatchMessagesRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BatchMessagesRequest) GetCalls() []*MessageCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+type BatchMessagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the calls.
+	Answers       []*MessageAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchMessagesResponse) Reset() {
+	*x = BatchMessagesResponse{}
+	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchMessagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchMessagesResponse) ProtoMessage() {}
+
+func (x *BatchMessagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchMessagesResponse.ProtoReflect.Descriptor instead.
+func (*BatchMessagesResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BatchMessagesResponse) GetAnswers() []*MessageAnswer {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+type ExchangeMessagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Calls         []*MessageCall         `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeMessagesRequest) Reset() {
+	*x = ExchangeMessagesRequest{}
+	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeMessagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeMessagesRequest) ProtoMessage() {}
+
+func (x *ExchangeMessagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeMessagesRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeMessagesRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ExchangeMessagesRequest) GetCalls() []*MessageCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+type ExchangeMessagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In any order.
+	Answers []*MessageAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	// Only in the first response.
+	Limits        *ExchangeLimits `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeMessagesResponse) Reset() {
+	*x = ExchangeMessagesResponse{}
+	mi := &file_caxton_v1_message_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeMessagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeMessagesResponse) ProtoMessage() {}
+
+func (x *ExchangeMessagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeMessagesResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeMessagesResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ExchangeMessagesResponse) GetAnswers() []*MessageAnswer {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *ExchangeMessagesResponse) GetLimits() *ExchangeLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+type ExchangeLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Calls that are written and not answered yet.
+	CallsMax uint32 `protobuf:"varint,1,opt,name=calls_max,json=callsMax,proto3" json:"calls_max,omitempty"`
+	// Calls in one request.
+	BatchCallsMax uint32 `protobuf:"varint,2,opt,name=batch_calls_max,json=batchCallsMax,proto3" json:"batch_calls_max,omitempty"`
+	// Size of one encoded request. Each call adds its encoded size and at most 5 bytes.
+	BatchBytesMax uint32 `protobuf:"varint,3,opt,name=batch_bytes_max,json=batchBytesMax,proto3" json:"batch_bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeLimits) Reset() {
+	*x = ExchangeLimits{}
+	mi := &file_caxton_v1_message_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeLimits) ProtoMessage() {}
+
+func (x *ExchangeLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeLimits.ProtoReflect.Descriptor instead.
+func (*ExchangeLimits) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ExchangeLimits) GetCallsMax() uint32 {
+	if x != nil {
+		return x.CallsMax
+	}
+	return 0
+}
+
+func (x *ExchangeLimits) GetBatchCallsMax() uint32 {
+	if x != nil {
+		return x.BatchCallsMax
+	}
+	return 0
+}
+
+func (x *ExchangeLimits) GetBatchBytesMax() uint32 {
+	if x != nil {
+		return x.BatchBytesMax
+	}
+	return 0
+}
+
 type SubscribeMessagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sender or receiver: an actor, or all actors of an agent ("default/counter") or namespace. Empty matches all.
@@ -692,7 +1184,7 @@ type SubscribeMessagesRequest struct {
 
 func (x *SubscribeMessagesRequest) Reset() {
 	*x = SubscribeMessagesRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[6]
+	mi := &file_caxton_v1_message_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +1196,7 @@ func (x *SubscribeMessagesRequest) String() string {
 func (*SubscribeMessagesRequest) ProtoMessage() {}
 
 func (x *SubscribeMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[6]
+	mi := &file_caxton_v1_message_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +1209,7 @@ func (x *SubscribeMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeMessagesRequest.ProtoReflect.Descriptor instead.
 func (*SubscribeMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SubscribeMessagesRequest) GetAddress() string {
@@ -775,7 +1267,7 @@ type SubscribeMessagesResponse struct {
 
 func (x *SubscribeMessagesResponse) Reset() {
 	*x = SubscribeMessagesResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[7]
+	mi := &file_caxton_v1_message_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +1279,7 @@ func (x *SubscribeMessagesResponse) String() string {
 func (*SubscribeMessagesResponse) ProtoMessage() {}
 
 func (x *SubscribeMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[7]
+	mi := &file_caxton_v1_message_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +1292,7 @@ func (x *SubscribeMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeMessagesResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SubscribeMessagesResponse) GetMessage() *Message {
@@ -844,7 +1336,7 @@ type TraceMessageRequest struct {
 
 func (x *TraceMessageRequest) Reset() {
 	*x = TraceMessageRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[8]
+	mi := &file_caxton_v1_message_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +1348,7 @@ func (x *TraceMessageRequest) String() string {
 func (*TraceMessageRequest) ProtoMessage() {}
 
 func (x *TraceMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[8]
+	mi := &file_caxton_v1_message_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +1361,7 @@ func (x *TraceMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMessageRequest.ProtoReflect.Descriptor instead.
 func (*TraceMessageRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TraceMessageRequest) GetConversationId() string {
@@ -909,7 +1401,7 @@ type TraceMessageResponse struct {
 
 func (x *TraceMessageResponse) Reset() {
 	*x = TraceMessageResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	mi := &file_caxton_v1_message_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1413,7 @@ func (x *TraceMessageResponse) String() string {
 func (*TraceMessageResponse) ProtoMessage() {}
 
 func (x *TraceMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	mi := &file_caxton_v1_message_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1426,7 @@ func (x *TraceMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMessageResponse.ProtoReflect.Descriptor instead.
 func (*TraceMessageResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TraceMessageResponse) GetEvents() []*TraceEvent {
@@ -1000,7 +1492,7 @@ type TraceEvent struct {
 
 func (x *TraceEvent) Reset() {
 	*x = TraceEvent{}
-	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	mi := &file_caxton_v1_message_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1504,7 @@ func (x *TraceEvent) String() string {
 func (*TraceEvent) ProtoMessage() {}
 
 func (x *TraceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	mi := &file_caxton_v1_message_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1517,7 @@ func (x *TraceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvent.ProtoReflect.Descriptor instead.
 func (*TraceEvent) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TraceEvent) GetKind() TraceEventKind {
@@ -1157,7 +1649,7 @@ type TraceEffect struct {
 
 func (x *TraceEffect) Reset() {
 	*x = TraceEffect{}
-	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	mi := &file_caxton_v1_message_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1661,7 @@ func (x *TraceEffect) String() string {
 func (*TraceEffect) ProtoMessage() {}
 
 func (x *TraceEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	mi := &file_caxton_v1_message_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1674,7 @@ func (x *TraceEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEffect.ProtoReflect.Descriptor instead.
 func (*TraceEffect) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TraceEffect) GetKind() TraceEffectKind {
@@ -1224,7 +1716,7 @@ var File_caxton_v1_message_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x17caxton/v1/message.proto\x12\tcaxton.v1\x1a\x1ccaxton/v1/http_message.proto\x1a\x1cgoogle/api/annotations.proto\"\x81\x04\n" +
+	"\x17caxton/v1/message.proto\x12\tcaxton.v1\x1a\x15caxton/v1/error.proto\x1a\x1ccaxton/v1/http_message.proto\x1a\x1cgoogle/api/annotations.proto\"\x81\x04\n" +
 	"\aMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1a\n" +
@@ -1279,7 +1771,37 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\vAskResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12(\n" +
-	"\x05reply\x18\x03 \x01(\v2\x12.caxton.v1.MessageR\x05reply\"\xe1\x01\n" +
+	"\x05reply\x18\x03 \x01(\v2\x12.caxton.v1.MessageR\x05reply\"\xaf\x01\n" +
+	"\vMessageCall\x12\x17\n" +
+	"\acall_id\x18\x01 \x01(\rR\x06callId\x124\n" +
+	"\amessage\x18\x02 \x01(\v2\x1a.caxton.v1.OutgoingMessageR\amessage\x12\x10\n" +
+	"\x03ask\x18\x03 \x01(\bR\x03ask\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x04 \x01(\rR\ttimeoutMs\x12 \n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"\xd0\x01\n" +
+	"\rMessageAnswer\x12\x17\n" +
+	"\acall_id\x18\x01 \x01(\rR\x06callId\x124\n" +
+	"\x04sent\x18\x02 \x01(\v2\x1e.caxton.v1.SendMessageResponseH\x00R\x04sent\x122\n" +
+	"\areplied\x18\x03 \x01(\v2\x16.caxton.v1.AskResponseH\x00R\areplied\x122\n" +
+	"\afailure\x18\x04 \x01(\v2\x16.caxton.v1.CallFailureH\x00R\afailureB\b\n" +
+	"\x06result\"\\\n" +
+	"\vCallFailure\x12\x1f\n" +
+	"\vgrpc_status\x18\x01 \x01(\rR\n" +
+	"grpcStatus\x12,\n" +
+	"\x05error\x18\x02 \x01(\v2\x16.caxton.v1.ErrorDetailR\x05error\"D\n" +
+	"\x14BatchMessagesRequest\x12,\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.caxton.v1.MessageCallR\x05calls\"K\n" +
+	"\x15BatchMessagesResponse\x122\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.caxton.v1.MessageAnswerR\aanswers\"G\n" +
+	"\x17ExchangeMessagesRequest\x12,\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.caxton.v1.MessageCallR\x05calls\"\x81\x01\n" +
+	"\x18ExchangeMessagesResponse\x122\n" +
+	"\aanswers\x18\x01 \x03(\v2\x18.caxton.v1.MessageAnswerR\aanswers\x121\n" +
+	"\x06limits\x18\x02 \x01(\v2\x19.caxton.v1.ExchangeLimitsR\x06limits\"}\n" +
+	"\x0eExchangeLimits\x12\x1b\n" +
+	"\tcalls_max\x18\x01 \x01(\rR\bcallsMax\x12&\n" +
+	"\x0fbatch_calls_max\x18\x02 \x01(\rR\rbatchCallsMax\x12&\n" +
+	"\x0fbatch_bytes_max\x18\x03 \x01(\rR\rbatchBytesMax\"\xe1\x01\n" +
 	"\x18SubscribeMessagesRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12$\n" +
 	"\rperformatives\x18\x02 \x03(\tR\rperformatives\x12'\n" +
@@ -1345,10 +1867,12 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n" +
 	"\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n" +
 	"\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\a\x12\"\n" +
-	"\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\b2\xd3\x03\n" +
+	"\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\b2\xab\x05\n" +
 	"\x0eMessageService\x12o\n" +
 	"\vSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"!\x82\xd3\xe4\x93\x02\x1b:\amessage\"\x10/api/v1/messages\x12[\n" +
-	"\x03Ask\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"%\x82\xd3\xe4\x93\x02\x1f:\amessage\"\x14/api/v1/messages:ask\x12\x81\x01\n" +
+	"\x03Ask\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"%\x82\xd3\xe4\x93\x02\x1f:\amessage\"\x14/api/v1/messages:ask\x12u\n" +
+	"\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/messages:batch\x12_\n" +
+	"\x10ExchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x010\x01\x12\x81\x01\n" +
 	"\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/messages:stream0\x01\x12o\n" +
 	"\fTraceMessage\x12\x1e.caxton.v1.TraceMessageRequest\x1a\x1f.caxton.v1.TraceMessageResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/messages:traceBz\n" +
 	"\rcom.caxton.v1B\fMessageProtoP\x01Z\x16caxton/client/caxtonv1\xa2\x02\x03CXX\xaa\x02\tCaxton.V1\xca\x02\tCaxton\\V1\xe2\x02\x15Caxton\\V1\\GPBMetadata\xea\x02\n" +
@@ -1367,7 +1891,7 @@ func file_caxton_v1_message_proto_rawDescGZIP() []byte {
 }
 
 var file_caxton_v1_message_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_caxton_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_caxton_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_caxton_v1_message_proto_goTypes = []any{
 	(TraceEventKind)(0),               // 0: caxton.v1.TraceEventKind
 	(TraceEffectKind)(0),              // 1: caxton.v1.TraceEffectKind
@@ -1377,42 +1901,65 @@ var file_caxton_v1_message_proto_goTypes = []any{
 	(*SendMessageResponse)(nil),       // 5: caxton.v1.SendMessageResponse
 	(*AskRequest)(nil),                // 6: caxton.v1.AskRequest
 	(*AskResponse)(nil),               // 7: caxton.v1.AskResponse
-	(*SubscribeMessagesRequest)(nil),  // 8: caxton.v1.SubscribeMessagesRequest
-	(*SubscribeMessagesResponse)(nil), // 9: caxton.v1.SubscribeMessagesResponse
-	(*TraceMessageRequest)(nil),       // 10: caxton.v1.TraceMessageRequest
-	(*TraceMessageResponse)(nil),      // 11: caxton.v1.TraceMessageResponse
-	(*TraceEvent)(nil),                // 12: caxton.v1.TraceEvent
-	(*TraceEffect)(nil),               // 13: caxton.v1.TraceEffect
-	nil,                               // 14: caxton.v1.Message.HeadersEntry
-	nil,                               // 15: caxton.v1.OutgoingMessage.HeadersEntry
-	(*HttpMessage)(nil),               // 16: caxton.v1.HttpMessage
+	(*MessageCall)(nil),               // 8: caxton.v1.MessageCall
+	(*MessageAnswer)(nil),             // 9: caxton.v1.MessageAnswer
+	(*CallFailure)(nil),               // 10: caxton.v1.CallFailure
+	(*BatchMessagesRequest)(nil),      // 11: caxton.v1.BatchMessagesRequest
+	(*BatchMessagesResponse)(nil),     // 12: caxton.v1.BatchMessagesResponse
+	(*ExchangeMessagesRequest)(nil),   // 13: caxton.v1.ExchangeMessagesRequest
+	(*ExchangeMessagesResponse)(nil),  // 14: caxton.v1.ExchangeMessagesResponse
+	(*ExchangeLimits)(nil),            // 15: caxton.v1.ExchangeLimits
+	(*SubscribeMessagesRequest)(nil),  // 16: caxton.v1.SubscribeMessagesRequest
+	(*SubscribeMessagesResponse)(nil), // 17: caxton.v1.SubscribeMessagesResponse
+	(*TraceMessageRequest)(nil),       // 18: caxton.v1.TraceMessageRequest
+	(*TraceMessageResponse)(nil),      // 19: caxton.v1.TraceMessageResponse
+	(*TraceEvent)(nil),                // 20: caxton.v1.TraceEvent
+	(*TraceEffect)(nil),               // 21: caxton.v1.TraceEffect
+	nil,                               // 22: caxton.v1.Message.HeadersEntry
+	nil,                               // 23: caxton.v1.OutgoingMessage.HeadersEntry
+	(*ErrorDetail)(nil),               // 24: caxton.v1.ErrorDetail
+	(*HttpMessage)(nil),               // 25: caxton.v1.HttpMessage
 }
 var file_caxton_v1_message_proto_depIdxs = []int32{
-	14, // 0: caxton.v1.Message.headers:type_name -> caxton.v1.Message.HeadersEntry
-	15, // 1: caxton.v1.OutgoingMessage.headers:type_name -> caxton.v1.OutgoingMessage.HeadersEntry
+	22, // 0: caxton.v1.Message.headers:type_name -> caxton.v1.Message.HeadersEntry
+	23, // 1: caxton.v1.OutgoingMessage.headers:type_name -> caxton.v1.OutgoingMessage.HeadersEntry
 	3,  // 2: caxton.v1.SendMessageRequest.message:type_name -> caxton.v1.OutgoingMessage
 	3,  // 3: caxton.v1.AskRequest.message:type_name -> caxton.v1.OutgoingMessage
 	2,  // 4: caxton.v1.AskResponse.reply:type_name -> caxton.v1.Message
-	2,  // 5: caxton.v1.SubscribeMessagesResponse.message:type_name -> caxton.v1.Message
-	12, // 6: caxton.v1.TraceMessageResponse.events:type_name -> caxton.v1.TraceEvent
-	0,  // 7: caxton.v1.TraceEvent.kind:type_name -> caxton.v1.TraceEventKind
-	2,  // 8: caxton.v1.TraceEvent.message:type_name -> caxton.v1.Message
-	13, // 9: caxton.v1.TraceEvent.effects:type_name -> caxton.v1.TraceEffect
-	1,  // 10: caxton.v1.TraceEffect.kind:type_name -> caxton.v1.TraceEffectKind
-	16, // 11: caxton.v1.TraceEffect.request:type_name -> caxton.v1.HttpMessage
-	4,  // 12: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
-	6,  // 13: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
-	8,  // 14: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
-	10, // 15: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
-	5,  // 16: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
-	7,  // 17: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
-	9,  // 18: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
-	11, // 19: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	3,  // 5: caxton.v1.MessageCall.message:type_name -> caxton.v1.OutgoingMessage
+	5,  // 6: caxton.v1.MessageAnswer.sent:type_name -> caxton.v1.SendMessageResponse
+	7,  // 7: caxton.v1.MessageAnswer.replied:type_name -> caxton.v1.AskResponse
+	10, // 8: caxton.v1.MessageAnswer.failure:type_name -> caxton.v1.CallFailure
+	24, // 9: caxton.v1.CallFailure.error:type_name -> caxton.v1.ErrorDetail
+	8,  // 10: caxton.v1.BatchMessagesRequest.calls:type_name -> caxton.v1.MessageCall
+	9,  // 11: caxton.v1.BatchMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
+	8,  // 12: caxton.v1.ExchangeMessagesRequest.calls:type_name -> caxton.v1.MessageCall
+	9,  // 13: caxton.v1.ExchangeMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
+	15, // 14: caxton.v1.ExchangeMessagesResponse.limits:type_name -> caxton.v1.ExchangeLimits
+	2,  // 15: caxton.v1.SubscribeMessagesResponse.message:type_name -> caxton.v1.Message
+	20, // 16: caxton.v1.TraceMessageResponse.events:type_name -> caxton.v1.TraceEvent
+	0,  // 17: caxton.v1.TraceEvent.kind:type_name -> caxton.v1.TraceEventKind
+	2,  // 18: caxton.v1.TraceEvent.message:type_name -> caxton.v1.Message
+	21, // 19: caxton.v1.TraceEvent.effects:type_name -> caxton.v1.TraceEffect
+	1,  // 20: caxton.v1.TraceEffect.kind:type_name -> caxton.v1.TraceEffectKind
+	25, // 21: caxton.v1.TraceEffect.request:type_name -> caxton.v1.HttpMessage
+	4,  // 22: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
+	6,  // 23: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
+	11, // 24: caxton.v1.MessageService.BatchMessages:input_type -> caxton.v1.BatchMessagesRequest
+	13, // 25: caxton.v1.MessageService.ExchangeMessages:input_type -> caxton.v1.ExchangeMessagesRequest
+	16, // 26: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
+	18, // 27: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
+	5,  // 28: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
+	7,  // 29: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
+	12, // 30: caxton.v1.MessageService.BatchMessages:output_type -> caxton.v1.BatchMessagesResponse
+	14, // 31: caxton.v1.MessageService.ExchangeMessages:output_type -> caxton.v1.ExchangeMessagesResponse
+	17, // 32: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
+	19, // 33: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_message_proto_init() }
@@ -1420,14 +1967,20 @@ func file_caxton_v1_message_proto_init() {
 	if File_caxton_v1_message_proto != nil {
 		return
 	}
+	file_caxton_v1_error_proto_init()
 	file_caxton_v1_http_message_proto_init()
+	file_caxton_v1_message_proto_msgTypes[7].OneofWrappers = []any{
+		(*MessageAnswer_Sent)(nil),
+		(*MessageAnswer_Replied)(nil),
+		(*MessageAnswer_Failure)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_message_proto_rawDesc), len(file_caxton_v1_message_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	MessageService_SendMessage_FullMethodName       = "/caxton.v1.MessageService/SendMessage"
 	MessageService_Ask_FullMethodName               = "/caxton.v1.MessageService/Ask"
+	MessageService_BatchMessages_FullMethodName     = "/caxton.v1.MessageService/BatchMessages"
+	MessageService_ExchangeMessages_FullMethodName  = "/caxton.v1.MessageService/ExchangeMessages"
 	MessageService_SubscribeMessages_FullMethodName = "/caxton.v1.MessageService/SubscribeMessages"
 	MessageService_TraceMessage_FullMethodName      = "/caxton.v1.MessageService/TraceMessage"
 )
@@ -33,6 +35,40 @@ type MessageServiceClient interface {
 	SendMessage(ctx context.Context, in *SendMessageRequest, opts ...grpc.CallOption) (*SendMessageResponse, error)
 	// Sends a message and waits for its reply.
 	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error)
+	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
+	// fails by itself.
+	BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error)
+	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
+	//
+	// The node:
+	//   - sends `limits` at once, in a first response without answers.
+	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	//   - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
+	//     earlier one that it has refused.
+	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+	//   - ends the stream with OK when the client has closed its side and all calls are answered.
+	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
+	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+	//
+	// A client library:
+	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+	//     opens a stream if it has none.
+	//  2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+	//     call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+	//  3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+	//     repeat. Then it queues them in their first order.
+	//  4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+	//     each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+	//  5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+	//     answer arrives, also if nobody waits for it any more.
+	//  6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+	//     few seconds at most. It still reads the remaining answers.
+	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+	//     older one, or a proxy can't stream.
+	ExchangeMessages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeMessagesRequest, ExchangeMessagesResponse], error)
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(ctx context.Context, in *SubscribeMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeMessagesResponse], error)
 	// Follows the messages of a conversation, or one message, and everything that was sent while handling them. Reads
@@ -68,9 +104,32 @@ func (c *messageServiceClient) Ask(ctx context.Context, in *AskRequest, opts ...
 	return out, nil
 }
 
+func (c *messageServiceClient) BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BatchMessagesResponse)
+	err := c.cc.Invoke(ctx, MessageService_BatchMessages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *messageServiceClient) ExchangeMessages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeMessagesRequest, ExchangeMessagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &MessageService_ServiceDesc.Streams[0], MessageService_ExchangeMessages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ExchangeMessagesRequest, ExchangeMessagesResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type MessageService_ExchangeMessagesClient = grpc.BidiStreamingClient[ExchangeMessagesRequest, ExchangeMessagesResponse]
+
 func (c *messageServiceClient) SubscribeMessages(ctx context.Context, in *SubscribeMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeMessagesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &MessageService_ServiceDesc.Streams[0], MessageService_SubscribeMessages_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &MessageService_ServiceDesc.Streams[1], MessageService_SubscribeMessages_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +164,40 @@ type MessageServiceServer interface {
 	SendMessage(context.Context, *SendMessageRequest) (*SendMessageResponse, error)
 	// Sends a message and waits for its reply.
 	Ask(context.Context, *AskRequest) (*AskResponse, error)
+	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
+	// fails by itself.
+	BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error)
+	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
+	//
+	// The node:
+	//   - sends `limits` at once, in a first response without answers.
+	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	//   - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
+	//     earlier one that it has refused.
+	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+	//   - ends the stream with OK when the client has closed its side and all calls are answered.
+	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
+	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+	//
+	// A client library:
+	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+	//     opens a stream if it has none.
+	//  2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+	//     call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+	//  3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+	//     repeat. Then it queues them in their first order.
+	//  4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+	//     each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+	//  5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+	//     answer arrives, also if nobody waits for it any more.
+	//  6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+	//     few seconds at most. It still reads the remaining answers.
+	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+	//     older one, or a proxy can't stream.
+	ExchangeMessages(grpc.BidiStreamingServer[ExchangeMessagesRequest, ExchangeMessagesResponse]) error
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(*SubscribeMessagesRequest, grpc.ServerStreamingServer[SubscribeMessagesResponse]) error
 	// Follows the messages of a conversation, or one message, and everything that was sent while handling them. Reads
@@ -125,6 +218,12 @@ func (UnimplementedMessageServiceServer) SendMessage(context.Context, *SendMessa
 }
 func (UnimplementedMessageServiceServer) Ask(context.Context, *AskRequest) (*AskResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Ask not implemented")
+}
+func (UnimplementedMessageServiceServer) BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BatchMessages not implemented")
+}
+func (UnimplementedMessageServiceServer) ExchangeMessages(grpc.BidiStreamingServer[ExchangeMessagesRequest, ExchangeMessagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method ExchangeMessages not implemented")
 }
 func (UnimplementedMessageServiceServer) SubscribeMessages(*SubscribeMessagesRequest, grpc.ServerStreamingServer[SubscribeMessagesResponse]) error {
 	return status.Error(codes.Unimplemented, "method SubscribeMessages not implemented")
@@ -189,6 +288,31 @@ func _MessageService_Ask_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _MessageService_BatchMessages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BatchMessagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MessageServiceServer).BatchMessages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MessageService_BatchMessages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MessageServiceServer).BatchMessages(ctx, req.(*BatchMessagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _MessageService_ExchangeMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(MessageServiceServer).ExchangeMessages(&grpc.GenericServerStream[ExchangeMessagesRequest, ExchangeMessagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type MessageService_ExchangeMessagesServer = grpc.BidiStreamingServer[ExchangeMessagesRequest, ExchangeMessagesResponse]
+
 func _MessageService_SubscribeMessages_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(SubscribeMessagesRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -234,11 +358,21 @@ var MessageService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _MessageService_Ask_Handler,
 		},
 		{
+			MethodName: "BatchMessages",
+			Handler:    _MessageService_BatchMessages_Handler,
+		},
+		{
 			MethodName: "TraceMessage",
 			Handler:    _MessageService_TraceMessage_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "ExchangeMessages",
+			Handler:       _MessageService_ExchangeMessages_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
 		{
 			StreamName:    "SubscribeMessages",
 			Handler:       _MessageService_SubscribeMessages_Handler,

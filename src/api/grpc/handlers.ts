@@ -22,7 +22,8 @@ export function handlersOf(
   api: ApiContext,
   { definition, methods }: ApiService,
 ): UntypedServiceImplementation {
-  const handlers = Object.entries(definition).map(([name, { path, responseStream }]) => {
+  const handlers = Object.keys(methods).map((name) => {
+    const { path, responseStream } = definition[name]!;
     const method = path.split("/").at(-1)!;
     const handler = responseStream
       ? streaming(api, method, methods[name] as GuardedStream<unknown, unknown>)

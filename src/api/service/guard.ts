@@ -7,6 +7,7 @@ import { type Resource, SERVER } from "../auth/scope.ts";
 import type { Access } from "../pipeline.ts";
 import type { ApiContext, IncomingCall } from "../request.ts";
 import type {
+  GuardedName,
   Methods,
   OpenStream,
   RequestOf,
@@ -37,7 +38,7 @@ export interface AccessRule<Q, A> extends Pick<
 
 /** The rules for all methods of a generated service definition. */
 export type AccessRules<D> = {
-  readonly [Name in keyof D]: AccessRule<RequestOf<D[Name]>, ResponseOf<D[Name]>>;
+  readonly [Name in GuardedName<D>]: AccessRule<RequestOf<D[Name]>, ResponseOf<D[Name]>>;
 };
 
 export type GuardedUnary<Q, A> = (request: Q, call: IncomingCall) => Promise<A>;
@@ -49,7 +50,7 @@ export type GuardedStream<Q, A> = (
 ) => Promise<(reader: StreamSink<A>) => OpenStream<A>>;
 
 export type GuardedMethods<D> = {
-  readonly [Name in keyof D]: D[Name] extends { responseStream: true }
+  readonly [Name in GuardedName<D>]: D[Name] extends { responseStream: true }
     ? GuardedStream<RequestOf<D[Name]>, ResponseOf<D[Name]>>
     : GuardedUnary<RequestOf<D[Name]>, ResponseOf<D[Name]>>;
 };
@@ -60,11 +61,11 @@ export function guard<D extends ServiceDefinition>(
   methods: Methods<D>,
   rules: AccessRules<D>,
 ): GuardedMethods<D> {
-  const guarded = Object.entries(definition).map(([name, { responseStream }]) => {
-    const rule = rules[name] as AccessRule<unknown, unknown>;
-    const method = responseStream
-      ? guardStream(api, rule, methods[name] as StreamMethod<unknown, unknown>)
-      : guardUnary(api, rule, methods[name] as UnaryMethod<unknown, unknown>);
+  const guarded = Object.entries(methods).map(([name, unguarded]) => {
+    const rule = rules[name as GuardedName<D>] as AccessRule<unknown, unknown>;
+    const method = definition[name]!.responseStream
+      ? guardStream(api, rule, unguarded as StreamMethod<unknown, unknown>)
+      : guardUnary(api, rule, unguarded as UnaryMethod<unknown, unknown>);
     return [name, method];
   });
   return Object.fromEntries(guarded) as GuardedMethods<D>;

@@ -38,9 +38,12 @@ export type ResponseOf<M> = M extends { responseDeserialize: (bytes: Buffer) => 
   ? A
   : never;
 
+/** Names of the methods that pass the pipeline as a whole. The others carry batches, whose calls pass it one by one. */
+export type GuardedName<D> = Exclude<keyof D, "batchMessages" | "exchangeMessages">;
+
 /** Functions for the methods of a generated service definition. */
 export type Methods<D> = {
-  readonly [Name in keyof D]: D[Name] extends { responseStream: true }
+  readonly [Name in GuardedName<D>]: D[Name] extends { responseStream: true }
     ? StreamMethod<RequestOf<D[Name]>, ResponseOf<D[Name]>>
     : UnaryMethod<RequestOf<D[Name]>, ResponseOf<D[Name]>>;
 };

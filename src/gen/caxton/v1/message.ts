@@ -10,9 +10,11 @@ import {
   type CallOptions,
   type ChannelCredentials,
   Client,
+  type ClientDuplexStream,
   type ClientOptions,
   type ClientReadableStream,
   type ClientUnaryCall,
+  type handleBidiStreamingCall,
   type handleServerStreamingCall,
   type handleUnaryCall,
   makeGenericClientConstructor,
@@ -20,6 +22,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { ErrorDetail } from "./error.ts";
 import { HttpMessage } from "./http_message.ts";
 
 export const TraceEventKind = {
@@ -258,6 +261,66 @@ export interface AskResponse {
   id: string;
   duplicate: boolean;
   reply: Message | undefined;
+}
+
+/** A send or an ask in a batch. */
+export interface MessageCall {
+  /** Chosen by the client, and returned in the answer. On a stream, it must differ from those of unanswered calls. */
+  callId: number;
+  message:
+    | OutgoingMessage
+    | undefined;
+  /** True for an ask, false for a send. */
+  ask: boolean;
+  /** For an ask: how long to wait for the reply, from when the node reads the call; 0 means 30,000. */
+  timeoutMs: number;
+  /** W3C trace context of this call. If empty, that of the request or stream is used. */
+  traceparent: string;
+}
+
+export interface MessageAnswer {
+  callId: number;
+  result: { $case: "sent"; value: SendMessageResponse } | { $case: "replied"; value: AskResponse } | {
+    $case: "failure";
+    value: CallFailure;
+  } | undefined;
+}
+
+/** The error that the call would have had as a single call. */
+export interface CallFailure {
+  /** Number of the gRPC status, such as 5 for NOT_FOUND. */
+  grpcStatus: number;
+  error: ErrorDetail | undefined;
+}
+
+export interface BatchMessagesRequest {
+  /** At most 1,000. */
+  calls: MessageCall[];
+}
+
+export interface BatchMessagesResponse {
+  /** In the order of the calls. */
+  answers: MessageAnswer[];
+}
+
+export interface ExchangeMessagesRequest {
+  calls: MessageCall[];
+}
+
+export interface ExchangeMessagesResponse {
+  /** In any order. */
+  answers: MessageAnswer[];
+  /** Only in the first response. */
+  limits: ExchangeLimits | undefined;
+}
+
+export interface ExchangeLimits {
+  /** Calls that are written and not answered yet. */
+  callsMax: number;
+  /** Calls in one request. */
+  batchCallsMax: number;
+  /** Size of one encoded request. Each call adds its encoded size and at most 5 bytes. */
+  batchBytesMax: number;
 }
 
 export interface SubscribeMessagesRequest {
@@ -1238,6 +1301,603 @@ export const AskResponse: MessageFns<AskResponse> = {
   },
 };
 
+function createBaseMessageCall(): MessageCall {
+  return { callId: 0, message: undefined, ask: false, timeoutMs: 0, traceparent: "" };
+}
+
+export const MessageCall: MessageFns<MessageCall> = {
+  encode(message: MessageCall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.callId !== 0) {
+      writer.uint32(8).uint32(message.callId);
+    }
+    if (message.message !== undefined) {
+      OutgoingMessage.encode(message.message, writer.uint32(18).fork()).join();
+    }
+    if (message.ask !== false) {
+      writer.uint32(24).bool(message.ask);
+    }
+    if (message.timeoutMs !== 0) {
+      writer.uint32(32).uint32(message.timeoutMs);
+    }
+    if (message.traceparent !== "") {
+      writer.uint32(42).string(message.traceparent);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MessageCall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMessageCall();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.callId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = OutgoingMessage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ask = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.timeoutMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.traceparent = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<MessageCall>): MessageCall {
+    return MessageCall.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MessageCall>): MessageCall {
+    const message = createBaseMessageCall();
+    message.callId = object.callId ?? 0;
+    message.message = (object.message !== undefined && object.message !== null)
+      ? OutgoingMessage.fromPartial(object.message)
+      : undefined;
+    message.ask = object.ask ?? false;
+    message.timeoutMs = object.timeoutMs ?? 0;
+    message.traceparent = object.traceparent ?? "";
+    return message;
+  },
+};
+
+function createBaseMessageAnswer(): MessageAnswer {
+  return { callId: 0, result: undefined };
+}
+
+export const MessageAnswer: MessageFns<MessageAnswer> = {
+  encode(message: MessageAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.callId !== 0) {
+      writer.uint32(8).uint32(message.callId);
+    }
+    switch (message.result?.$case) {
+      case "sent":
+        SendMessageResponse.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "replied":
+        AskResponse.encode(message.result.value, writer.uint32(26).fork()).join();
+        break;
+      case "failure":
+        CallFailure.encode(message.result.value, writer.uint32(34).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MessageAnswer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMessageAnswer();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.callId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "sent", value: SendMessageResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "replied", value: AskResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.result = { $case: "failure", value: CallFailure.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<MessageAnswer>): MessageAnswer {
+    return MessageAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MessageAnswer>): MessageAnswer {
+    const message = createBaseMessageAnswer();
+    message.callId = object.callId ?? 0;
+    switch (object.result?.$case) {
+      case "sent": {
+        if (object.result?.value !== undefined && object.result?.value !== null) {
+          message.result = { $case: "sent", value: SendMessageResponse.fromPartial(object.result.value) };
+        }
+        break;
+      }
+      case "replied": {
+        if (object.result?.value !== undefined && object.result?.value !== null) {
+          message.result = { $case: "replied", value: AskResponse.fromPartial(object.result.value) };
+        }
+        break;
+      }
+      case "failure": {
+        if (object.result?.value !== undefined && object.result?.value !== null) {
+          message.result = { $case: "failure", value: CallFailure.fromPartial(object.result.value) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
+function createBaseCallFailure(): CallFailure {
+  return { grpcStatus: 0, error: undefined };
+}
+
+export const CallFailure: MessageFns<CallFailure> = {
+  encode(message: CallFailure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.grpcStatus !== 0) {
+      writer.uint32(8).uint32(message.grpcStatus);
+    }
+    if (message.error !== undefined) {
+      ErrorDetail.encode(message.error, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallFailure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallFailure();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.grpcStatus = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.error = ErrorDetail.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CallFailure>): CallFailure {
+    return CallFailure.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CallFailure>): CallFailure {
+    const message = createBaseCallFailure();
+    message.grpcStatus = object.grpcStatus ?? 0;
+    message.error = (object.error !== undefined && object.error !== null)
+      ? ErrorDetail.fromPartial(object.error)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseBatchMessagesRequest(): BatchMessagesRequest {
+  return { calls: [] };
+}
+
+export const BatchMessagesRequest: MessageFns<BatchMessagesRequest> = {
+  encode(message: BatchMessagesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.calls) {
+      MessageCall.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BatchMessagesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBatchMessagesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.calls.push(MessageCall.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<BatchMessagesRequest>): BatchMessagesRequest {
+    return BatchMessagesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BatchMessagesRequest>): BatchMessagesRequest {
+    const message = createBaseBatchMessagesRequest();
+    message.calls = object.calls?.map((e) => MessageCall.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseBatchMessagesResponse(): BatchMessagesResponse {
+  return { answers: [] };
+}
+
+export const BatchMessagesResponse: MessageFns<BatchMessagesResponse> = {
+  encode(message: BatchMessagesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.answers) {
+      MessageAnswer.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BatchMessagesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBatchMessagesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.answers.push(MessageAnswer.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<BatchMessagesResponse>): BatchMessagesResponse {
+    return BatchMessagesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BatchMessagesResponse>): BatchMessagesResponse {
+    const message = createBaseBatchMessagesResponse();
+    message.answers = object.answers?.map((e) => MessageAnswer.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseExchangeMessagesRequest(): ExchangeMessagesRequest {
+  return { calls: [] };
+}
+
+export const ExchangeMessagesRequest: MessageFns<ExchangeMessagesRequest> = {
+  encode(message: ExchangeMessagesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.calls) {
+      MessageCall.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExchangeMessagesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExchangeMessagesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.calls.push(MessageCall.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExchangeMessagesRequest>): ExchangeMessagesRequest {
+    return ExchangeMessagesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExchangeMessagesRequest>): ExchangeMessagesRequest {
+    const message = createBaseExchangeMessagesRequest();
+    message.calls = object.calls?.map((e) => MessageCall.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseExchangeMessagesResponse(): ExchangeMessagesResponse {
+  return { answers: [], limits: undefined };
+}
+
+export const ExchangeMessagesResponse: MessageFns<ExchangeMessagesResponse> = {
+  encode(message: ExchangeMessagesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.answers) {
+      MessageAnswer.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.limits !== undefined) {
+      ExchangeLimits.encode(message.limits, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExchangeMessagesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExchangeMessagesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.answers.push(MessageAnswer.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.limits = ExchangeLimits.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExchangeMessagesResponse>): ExchangeMessagesResponse {
+    return ExchangeMessagesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExchangeMessagesResponse>): ExchangeMessagesResponse {
+    const message = createBaseExchangeMessagesResponse();
+    message.answers = object.answers?.map((e) => MessageAnswer.fromPartial(e)) || [];
+    message.limits = (object.limits !== undefined && object.limits !== null)
+      ? ExchangeLimits.fromPartial(object.limits)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseExchangeLimits(): ExchangeLimits {
+  return { callsMax: 0, batchCallsMax: 0, batchBytesMax: 0 };
+}
+
+export const ExchangeLimits: MessageFns<ExchangeLimits> = {
+  encode(message: ExchangeLimits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.callsMax !== 0) {
+      writer.uint32(8).uint32(message.callsMax);
+    }
+    if (message.batchCallsMax !== 0) {
+      writer.uint32(16).uint32(message.batchCallsMax);
+    }
+    if (message.batchBytesMax !== 0) {
+      writer.uint32(24).uint32(message.batchBytesMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExchangeLimits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExchangeLimits();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.callsMax = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.batchCallsMax = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.batchBytesMax = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExchangeLimits>): ExchangeLimits {
+    return ExchangeLimits.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExchangeLimits>): ExchangeLimits {
+    const message = createBaseExchangeLimits();
+    message.callsMax = object.callsMax ?? 0;
+    message.batchCallsMax = object.batchCallsMax ?? 0;
+    message.batchBytesMax = object.batchBytesMax ?? 0;
+    return message;
+  },
+};
+
 function createBaseSubscribeMessagesRequest(): SubscribeMessagesRequest {
   return { address: "", performatives: [], conversationId: "", resumeToken: "", repliesFrom: "", client: "" };
 }
@@ -1997,6 +2657,63 @@ export const MessageServiceService = {
     responseSerialize: (value: AskResponse): Buffer => Buffer.from(AskResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AskResponse => AskResponse.decode(value),
   },
+  /**
+   * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
+   * fails by itself.
+   */
+  batchMessages: {
+    path: "/caxton.v1.MessageService/BatchMessages" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: BatchMessagesRequest): Buffer => Buffer.from(BatchMessagesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): BatchMessagesRequest => BatchMessagesRequest.decode(value),
+    responseSerialize: (value: BatchMessagesResponse): Buffer =>
+      Buffer.from(BatchMessagesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): BatchMessagesResponse => BatchMessagesResponse.decode(value),
+  },
+  /**
+   * Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
+   *
+   * The node:
+   * - sends `limits` at once, in a first response without answers.
+   * - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+   *   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+   * - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
+   *   earlier one that it has refused.
+   * - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+   * - ends the stream with OK when the client has closed its side and all calls are answered.
+   * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+   *   revoked. It still answers the earlier calls, and then ends the stream with that error.
+   * - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+   *
+   * A client library:
+   * 1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+   *    opens a stream if it has none.
+   * 2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+   *    call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+   * 3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+   *    repeat. Then it queues them in their first order.
+   * 4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+   *    each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+   * 5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+   *    answer arrives, also if nobody waits for it any more.
+   * 6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+   *    few seconds at most. It still reads the remaining answers.
+   * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+   *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+   *    older one, or a proxy can't stream.
+   */
+  exchangeMessages: {
+    path: "/caxton.v1.MessageService/ExchangeMessages" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: ExchangeMessagesRequest): Buffer =>
+      Buffer.from(ExchangeMessagesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExchangeMessagesRequest => ExchangeMessagesRequest.decode(value),
+    responseSerialize: (value: ExchangeMessagesResponse): Buffer =>
+      Buffer.from(ExchangeMessagesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExchangeMessagesResponse => ExchangeMessagesResponse.decode(value),
+  },
   /** Sends messages as they become durable: new ones, or all after the resume token. */
   subscribeMessages: {
     path: "/caxton.v1.MessageService/SubscribeMessages" as const,
@@ -2030,6 +2747,44 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
   sendMessage: handleUnaryCall<SendMessageRequest, SendMessageResponse>;
   /** Sends a message and waits for its reply. */
   ask: handleUnaryCall<AskRequest, AskResponse>;
+  /**
+   * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
+   * fails by itself.
+   */
+  batchMessages: handleUnaryCall<BatchMessagesRequest, BatchMessagesResponse>;
+  /**
+   * Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
+   *
+   * The node:
+   * - sends `limits` at once, in a first response without answers.
+   * - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+   *   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+   * - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
+   *   earlier one that it has refused.
+   * - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+   * - ends the stream with OK when the client has closed its side and all calls are answered.
+   * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+   *   revoked. It still answers the earlier calls, and then ends the stream with that error.
+   * - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+   *
+   * A client library:
+   * 1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+   *    opens a stream if it has none.
+   * 2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+   *    call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+   * 3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+   *    repeat. Then it queues them in their first order.
+   * 4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+   *    each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+   * 5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+   *    answer arrives, also if nobody waits for it any more.
+   * 6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+   *    few seconds at most. It still reads the remaining answers.
+   * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+   *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+   *    older one, or a proxy can't stream.
+   */
+  exchangeMessages: handleBidiStreamingCall<ExchangeMessagesRequest, ExchangeMessagesResponse>;
   /** Sends messages as they become durable: new ones, or all after the resume token. */
   subscribeMessages: handleServerStreamingCall<SubscribeMessagesRequest, SubscribeMessagesResponse>;
   /**
@@ -2069,6 +2824,65 @@ export interface MessageServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AskResponse) => void,
   ): ClientUnaryCall;
+  /**
+   * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
+   * fails by itself.
+   */
+  batchMessages(
+    request: BatchMessagesRequest,
+    callback: (error: ServiceError | null, response: BatchMessagesResponse) => void,
+  ): ClientUnaryCall;
+  batchMessages(
+    request: BatchMessagesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: BatchMessagesResponse) => void,
+  ): ClientUnaryCall;
+  batchMessages(
+    request: BatchMessagesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: BatchMessagesResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
+   *
+   * The node:
+   * - sends `limits` at once, in a first response without answers.
+   * - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+   *   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+   * - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
+   *   earlier one that it has refused.
+   * - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+   * - ends the stream with OK when the client has closed its side and all calls are answered.
+   * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+   *   revoked. It still answers the earlier calls, and then ends the stream with that error.
+   * - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+   *
+   * A client library:
+   * 1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+   *    opens a stream if it has none.
+   * 2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+   *    call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+   * 3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+   *    repeat. Then it queues them in their first order.
+   * 4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+   *    each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+   * 5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+   *    answer arrives, also if nobody waits for it any more.
+   * 6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+   *    few seconds at most. It still reads the remaining answers.
+   * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+   *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+   *    older one, or a proxy can't stream.
+   */
+  exchangeMessages(): ClientDuplexStream<ExchangeMessagesRequest, ExchangeMessagesResponse>;
+  exchangeMessages(
+    options: Partial<CallOptions>,
+  ): ClientDuplexStream<ExchangeMessagesRequest, ExchangeMessagesResponse>;
+  exchangeMessages(
+    metadata: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientDuplexStream<ExchangeMessagesRequest, ExchangeMessagesResponse>;
   /** Sends messages as they become durable: new ones, or all after the resume token. */
   subscribeMessages(
     request: SubscribeMessagesRequest,

@@ -1,3 +1,4 @@
+from caxton_client.v1 import error_pb2 as _error_pb2
 from caxton_client.v1 import http_message_pb2 as _http_message_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -152,6 +153,76 @@ class AskResponse(_message.Message):
     duplicate: bool
     reply: Message
     def __init__(self, id: _Optional[str] = ..., duplicate: bool = ..., reply: _Optional[_Union[Message, _Mapping]] = ...) -> None: ...
+
+class MessageCall(_message.Message):
+    __slots__ = ("call_id", "message", "ask", "timeout_ms", "traceparent")
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    ASK_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    call_id: int
+    message: OutgoingMessage
+    ask: bool
+    timeout_ms: int
+    traceparent: str
+    def __init__(self, call_id: _Optional[int] = ..., message: _Optional[_Union[OutgoingMessage, _Mapping]] = ..., ask: bool = ..., timeout_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+
+class MessageAnswer(_message.Message):
+    __slots__ = ("call_id", "sent", "replied", "failure")
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    SENT_FIELD_NUMBER: _ClassVar[int]
+    REPLIED_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
+    call_id: int
+    sent: SendMessageResponse
+    replied: AskResponse
+    failure: CallFailure
+    def __init__(self, call_id: _Optional[int] = ..., sent: _Optional[_Union[SendMessageResponse, _Mapping]] = ..., replied: _Optional[_Union[AskResponse, _Mapping]] = ..., failure: _Optional[_Union[CallFailure, _Mapping]] = ...) -> None: ...
+
+class CallFailure(_message.Message):
+    __slots__ = ("grpc_status", "error")
+    GRPC_STATUS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    grpc_status: int
+    error: _error_pb2.ErrorDetail
+    def __init__(self, grpc_status: _Optional[int] = ..., error: _Optional[_Union[_error_pb2.ErrorDetail, _Mapping]] = ...) -> None: ...
+
+class BatchMessagesRequest(_message.Message):
+    __slots__ = ("calls",)
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[MessageCall]
+    def __init__(self, calls: _Optional[_Iterable[_Union[MessageCall, _Mapping]]] = ...) -> None: ...
+
+class BatchMessagesResponse(_message.Message):
+    __slots__ = ("answers",)
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    answers: _containers.RepeatedCompositeFieldContainer[MessageAnswer]
+    def __init__(self, answers: _Optional[_Iterable[_Union[MessageAnswer, _Mapping]]] = ...) -> None: ...
+
+class ExchangeMessagesRequest(_message.Message):
+    __slots__ = ("calls",)
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[MessageCall]
+    def __init__(self, calls: _Optional[_Iterable[_Union[MessageCall, _Mapping]]] = ...) -> None: ...
+
+class ExchangeMessagesResponse(_message.Message):
+    __slots__ = ("answers", "limits")
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    LIMITS_FIELD_NUMBER: _ClassVar[int]
+    answers: _containers.RepeatedCompositeFieldContainer[MessageAnswer]
+    limits: ExchangeLimits
+    def __init__(self, answers: _Optional[_Iterable[_Union[MessageAnswer, _Mapping]]] = ..., limits: _Optional[_Union[ExchangeLimits, _Mapping]] = ...) -> None: ...
+
+class ExchangeLimits(_message.Message):
+    __slots__ = ("calls_max", "batch_calls_max", "batch_bytes_max")
+    CALLS_MAX_FIELD_NUMBER: _ClassVar[int]
+    BATCH_CALLS_MAX_FIELD_NUMBER: _ClassVar[int]
+    BATCH_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    calls_max: int
+    batch_calls_max: int
+    batch_bytes_max: int
+    def __init__(self, calls_max: _Optional[int] = ..., batch_calls_max: _Optional[int] = ..., batch_bytes_max: _Optional[int] = ...) -> None: ...
 
 class SubscribeMessagesRequest(_message.Message):
     __slots__ = ("address", "performatives", "conversation_id", "resume_token", "replies_from", "client")
