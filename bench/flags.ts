@@ -1,6 +1,7 @@
 /** The options of the scenarios on the command line. */
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { CHATS } from "./harness/chat-agents.ts";
 import { STORAGES } from "./harness/nats-storage.ts";
 import { SIZING_KINDS } from "./scenarios/sizing.ts";
 
@@ -127,6 +128,25 @@ export const failover = {
 } as const;
 
 export const clusterThroughput = { ...cluster, inFlight: load.inFlight } as const;
+
+const before = {
+  type: "string",
+  default: "118b8a33",
+  describe: "commit to compare with; empty for none",
+} as const;
+
+export const realAgents = {
+  agents: { array: true, choices: CHATS, default: CHATS, describe: "chats to measure" },
+  actors: { type: "number", default: 100 },
+  messages: { type: "number", default: 5, describe: "measured messages to each actor" },
+  before,
+} as const;
+
+export const fanOut = {
+  asks: { type: "number", default: 800, describe: "asks of one handler" },
+  rounds: { type: "number", default: 5, describe: "handlers of each kind" },
+  before,
+} as const;
 
 export const sizing = {
   kinds: { array: true, choices: SIZING_KINDS, default: SIZING_KINDS, describe: "agents" },

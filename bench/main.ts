@@ -10,6 +10,7 @@ import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
 import { failover } from "./scenarios/failover.ts";
 import { failoverNats } from "./scenarios/failover-nats.ts";
+import { fanOut } from "./scenarios/fan-out.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
@@ -19,6 +20,7 @@ import { native } from "./scenarios/native.ts";
 import { neighbours } from "./scenarios/neighbours.ts";
 import { outside } from "./scenarios/outside.ts";
 import { peerRestate } from "./scenarios/peer-restate.ts";
+import { realAgents } from "./scenarios/real-agents.ts";
 import { recover } from "./scenarios/recover.ts";
 import { remoteAsk } from "./scenarios/remote-ask.ts";
 import { rest } from "./scenarios/rest.ts";
@@ -106,6 +108,8 @@ const SCENARIOS = [
   scenario("density", "live actors in a gigabyte", flags.counter(10_000, 2000), (options) =>
     density({ ...options, actors: options }),
   ),
+  scenario("real-agents", "chats with the SDKs of models", flags.realAgents, realAgents),
+  scenario("fan-out", "many asks of one handler at once", flags.fanOut, fanOut),
   scenario("sizing", "what a message and an actor cost", flags.sizing, sizing),
   scenario("activate", "loading actors back into memory", flags.counter(10_000, 1000), (options) =>
     activate({ ...options, actors: options }),

@@ -13,23 +13,32 @@ export interface Child {
   ask(line: string): Promise<string>;
 }
 
+export const NODE = [process.execPath, "--disable-wasm-trap-handler", "--no-warnings"];
+
+/** Runs a script in Node.js, as `withProgram` does. */
+export function withChild<T>(
+  script: readonly string[],
+  work: (child: Child) => Promise<T>,
+  cores = 1,
+): Promise<T> {
+  return withProgram([...NODE, ...script], work, cores);
+}
+
 /**
  * Starts a program for the duration of `work`. `cores` is the number of the server's cores that the program may use.
  * With 0, the program runs on the core of this process.
  */
-export async function withChild<T>(
+export async function withProgram<T>(
   command: readonly string[],
   work: (child: Child) => Promise<T>,
   cores = 1,
 ): Promise<T> {
-  const node = [process.execPath, "--disable-wasm-trap-handler", "--no-warnings"];
-  const line = [...node, ...command];
-  const [program, ...args] = cores === 0 ? line : onServerCores(line, cores);
+  const [program, ...args] = cores === 0 ? command : onServerCores(command, cores);
   const child = spawn(program!, args, { stdio: ["pipe", "pipe", "inherit"] });
   const ended = endsWithUs(child);
   const lines = createInterface(child.stdout);
   const nextLine = async (): Promise<string> => {
-    const end = ended.then(() => Promise.reject(new Error(`${command[0]!} ended`)));
+    const end = ended.then(() => Promise.reject(new Error(`${command.join(" ")} ended`)));
     const [line] = await Promise.race([once(lines, "line") as Promise<[string]>, end]);
     return line;
   };

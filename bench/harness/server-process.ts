@@ -8,7 +8,7 @@ import { emptyStorage } from "./nats-storage.ts";
 import { onServerCores } from "./pinning.ts";
 import { cpuSecondsOf } from "./process-stat.ts";
 
-const LAUNCHER = join(import.meta.dirname, "../../bin/caxton");
+export const LAUNCHER = join(import.meta.dirname, "../../bin/caxton");
 const READY = / grpc=(\S+) http=(\S+) rest=(\S+)/;
 
 export class ServerProcess {

@@ -8,10 +8,14 @@ const READINGS = 8;
 const SHARE = 0.005;
 const TIMEOUT_MS = 120_000;
 
-export async function settledRssMb(server: ServerProcess): Promise<number> {
+export function settledRssMb(server: ServerProcess): Promise<number> {
+  return settledMb(() => server.rssMb());
+}
+
+export async function settledMb(read: () => number): Promise<number> {
   const readings: number[] = [];
   for (const giveUpAtMs = Date.now() + TIMEOUT_MS; Date.now() < giveUpAtMs;) {
-    readings.push(server.rssMb());
+    readings.push(read());
     const last = readings.slice(-READINGS);
     const most = Math.max(...last);
     if (last.length === READINGS && most - Math.min(...last) <= most * SHARE) return last.at(-1)!;

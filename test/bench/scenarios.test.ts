@@ -122,6 +122,22 @@ test("live actors are counted against the server's memory", async () => {
   expect(report.figures["verified_small_actors"]).toBe(200);
 });
 
+test("a chat is measured live, passivated and in plain Node.js", async () => {
+  const sizes = ["--actors", "10", "--messages", "2", "--before", ""];
+  const report = await bench("real-agents", "--agents", "agents", ...sizes);
+  expectFigures(report, [
+    "agents_cpu_ms_per_message",
+    "agents_process_mb",
+    "agents_verified_wakes",
+  ]);
+  expect(report.figures["agents_plain_verified_messages"]).toBe(20);
+});
+
+test("asks at once are measured beside asks in groups", async () => {
+  const report = await bench("fan-out", "--asks", "200", "--rounds", "1", "--before", "");
+  expectFigures(report, ["grouped_cpu_ms", "at_once_cpu_ms"]);
+});
+
 test("an agent with a model's SDK is measured in time, fuel and bytes", async () => {
   const report = await bench("sizing", "--kinds", "model", "--scale", "0.1");
   const perMessage = ["cpu_us", "fuel", "log_bytes"].map((name) => `model_${name}_per_message`);

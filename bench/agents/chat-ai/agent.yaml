@@ -1,0 +1,10 @@
+apiVersion: caxton/v1
+kind: Agent
+metadata:
+  name: chat
+  description: A chat with the package ai.
+spec:
+  limits:
+    memoryPagesMax: 1024
+  egress:
+    - host: http://model.invalid

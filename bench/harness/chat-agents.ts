@@ -1,0 +1,70 @@
+/** The chats of `real-agents`, and the model that they call. */
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { installedPackages } from "../../test/python/installed-packages.ts";
+
+export const CHATS = ["openai", "ai", "agents", "python"] as const;
+export type Chat = (typeof CHATS)[number];
+
+/** The model's address in the agents' files. */
+const MODEL_URL = "http://model.invalid";
+const PYTHON_PACKAGES =
+  `annotated-types==0.8.0 anyio==4.16.0 h11==0.16.0 httpcore2==2.18.2 httpx2==2.18.2 idna==3.22 jiter==0.21.0
+  openai==3.76.1 pydantic==2.14.4 pydantic_core==2.50.5 sniffio==1.3.1 truststore==0.10.5 typing-inspection==0.4.5
+  typing_extensions==4.16.0`.split(/\s+/);
+
+export const QUESTION = "What should I pack for a week in Oslo in November?";
+
+/** Returns the model's answer to a conversation with this many questions. A lost history changes the answer. */
+export function answerTo(questions: number): string {
+  return `Answer ${questions}.${" Take a warm coat, boots and an umbrella.".repeat(8)}`;
+}
+
+/** Runs a stand-in for OpenAI's chat completions for the duration of `work`. It answers at once. */
+export async function withModel<T>(work: (url: string) => Promise<T>): Promise<T> {
+  const server = createServer((request, response) => {
+    void json(request).then((body) => {
+      const { messages } = body as { messages: { role: string }[] };
+      const content = answerTo(messages.filter(({ role }) => role === "user").length);
+      const completion = {
+        id: "c",
+        object: "chat.completion",
+        created: 1,
+        model: "m",
+        choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content } }],
+        usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
+      };
+      response.setHeader("content-type", "application/json");
+      response.end(JSON.stringify(completion));
+    });
+  });
+  // A connection that the model closes while an agent reuses it would fail that call.
+  server.keepAliveTimeout = 0;
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  try {
+    return await work(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  } finally {
+    server.closeAllConnections();
+    server.close();
+  }
+}
+
+/** Writes a chat into a new folder, with its packages and the model's real address. */
+export function writeChat(chat: Chat, folder: string, modelUrl: string): void {
+  const source = join(import.meta.dirname, `../agents/chat-${chat}`);
+  mkdirSync(folder, { recursive: true });
+  for (const file of readdirSync(source)) {
+    const text = readFileSync(join(source, file), "utf8");
+    writeFileSync(join(folder, file), text.replace(MODEL_URL, modelUrl));
+  }
+  if (chat === "python") {
+    const library = join(folder, ".venv/lib/python3");
+    mkdirSync(library, { recursive: true });
+    symlinkSync(installedPackages(PYTHON_PACKAGES), join(library, "site-packages"));
+  } else {
+    symlinkSync(join(import.meta.dirname, "../../node_modules"), join(folder, "node_modules"));
+  }
+}
