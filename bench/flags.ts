@@ -46,6 +46,12 @@ export const invoke = {
   agent: { choices: ["c", "typescript"], default: "c", describe: "language of the agent" },
 } as const;
 
+export const door = {
+  ...halfLoad,
+  rounds: { type: "number", default: 3, describe: "measurements of each kind" },
+  before: { type: "string", default: "118b8a33", describe: "commit to compare with" },
+} as const;
+
 export const recover = {
   actors: { type: "number", default: 100_000 },
   turns: { type: "number", default: 10, describe: "turns of each actor" },

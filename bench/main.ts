@@ -8,6 +8,7 @@ import { access } from "./scenarios/access.ts";
 import { activate } from "./scenarios/activate.ts";
 import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
+import { door } from "./scenarios/door.ts";
 import { failover } from "./scenarios/failover.ts";
 import { failoverNats } from "./scenarios/failover-nats.ts";
 import { fanOut } from "./scenarios/fan-out.ts";
@@ -60,6 +61,9 @@ const SCENARIOS = [
     (options) => throughputCores(ofRing(options)),
   ),
   scenario("invoke", "asks to a durable actor over gRPC", flags.invoke, invoke),
+  scenario("door", "sends and asks through the client library", flags.door, (options) =>
+    door(ofRing(options)),
+  ),
   scenario("rest", "asks over REST, compared with a bare HTTP server", {}, rest),
   scenario(
     "native",

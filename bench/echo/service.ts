@@ -3,16 +3,14 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-export const ECHO_PATH = "/bench.Echo/Echo";
+const CODEC = {
+  requestSerialize: asIs,
+  requestDeserialize: asIs,
+  responseSerialize: asIs,
+  responseDeserialize: asIs,
+};
 
 export const ECHO_SERVICE = {
-  echo: {
-    path: ECHO_PATH,
-    requestStream: false,
-    responseStream: false,
-    requestSerialize: asIs,
-    requestDeserialize: asIs,
-    responseSerialize: asIs,
-    responseDeserialize: asIs,
-  },
+  echo: { path: "/bench.Echo/Echo", requestStream: false, responseStream: false, ...CODEC },
+  stream: { path: "/bench.Echo/Stream", requestStream: true, responseStream: true, ...CODEC },
 } satisfies ServiceDefinition;

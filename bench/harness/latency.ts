@@ -1,5 +1,5 @@
 /** A call whose duration is measured. */
-export type Call = () => Promise<void>;
+export type Call = () => Promise<unknown>;
 
 export interface Load {
   readonly samplesMs: number[];

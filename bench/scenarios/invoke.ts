@@ -19,7 +19,7 @@ const CONTENT = Buffer.alloc(256, 7);
 const COMMIT_BYTES = 4096;
 const COMMIT_FILE_BYTES = 16 * 1024 * 1024;
 const ACTORS = 64;
-const CONCURRENCY = 64;
+export const CONCURRENCY = 64;
 const CALLS_PER_ROUND = 50;
 /** Number of parts of the measurement: warm-up, one ask at a time, many asks at a time. */
 const PARTS = 3;
@@ -61,7 +61,10 @@ export async function invoke(options: InvokeOptions): Promise<Pick<Report, "figu
         [`server_cpu_us_per_ask_at_${CONCURRENCY}`]: cpuUs,
       };
       const cAgentMs = p50["c_agent_p50_ms"];
-      const ratios = cAgentMs === undefined ? {} : { of_c_agent: p50["p50_ms"]! / cAgentMs };
+      const ratios = {
+        of_echo_and_commit: p50["p50_ms"]! / (p50["echo_p50_ms"]! + p50["commit_p50_ms"]!),
+        ...(cAgentMs !== undefined && { of_c_agent: p50["p50_ms"]! / cAgentMs }),
+      };
       return { figures, ratios };
     });
   } finally {
@@ -72,7 +75,7 @@ export async function invoke(options: InvokeOptions): Promise<Pick<Report, "figu
 }
 
 /** Returns a function that asks another actor at each call. */
-function askingInTurn(wire: Wire, addressOf: (actor: number) => string): Call {
+export function askingInTurn(wire: Wire, addressOf: (actor: number) => string): Call {
   let actor = 0;
   return async () => {
     const reply = await wire.ask(addressOf(actor++ % ACTORS), CONTENT);

@@ -1,4 +1,4 @@
-import { type ServiceError, status } from "@grpc/grpc-js";
+import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { ErrorDetail, type Finding } from "../../src/gen/caxton/v1/error.ts";
 import { connectionFailure, isConnectionFailure } from "./connection-failure.ts";
 
@@ -26,9 +26,16 @@ export class CaxtonError extends Error {
   /** False if there was no connection, so that the call can't have had an effect. */
   readonly isSent: boolean;
 
-  /** `tried` has the endpoints of the nodes that the client has tried for this call. The last call went to `endpoint`. */
-  constructor(error: ServiceError, endpoint: string, tried: readonly string[]) {
-    const answer = detailOf(error);
+  /**
+   * `tried` has the endpoints of the nodes that the client has tried for this call. The last call went to `endpoint`. A call in
+   * a batch has its `answer` outside the trailers.
+   */
+  constructor(
+    error: ServiceError,
+    endpoint: string,
+    tried: readonly string[],
+    answer = detailOf(error),
+  ) {
     const detail = answer ?? failureOnTheWay(error, endpoint);
     const isOfNode = answer === undefined || error.code === status.UNAVAILABLE;
     const others = isOfNode && tried.length > 1 ? ` Tried: ${tried.join(", ")}.` : "";
@@ -45,6 +52,11 @@ export class CaxtonError extends Error {
     this.isAnswer = answer !== undefined;
     this.isSent = !isConnectionFailure(error.details);
   }
+}
+
+/** Returns an error like those of grpc-js. */
+export function statusError(code: status, details: string): ServiceError {
+  return Object.assign(new Error(details), { code, details, metadata: new Metadata() });
 }
 
 function detailOf(error: ServiceError): ErrorDetail | undefined {

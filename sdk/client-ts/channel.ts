@@ -8,10 +8,16 @@
  * 3. No attempt starts after the deadline of the call.
  * 4. After close(), calls in flight fail and no call is retried.
  */
-import { type ClientReadableStream, Metadata, status } from "@grpc/grpc-js";
+import {
+  type ClientDuplexStream,
+  type ClientReadableStream,
+  type Metadata,
+  status,
+} from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { setTimeout as delay } from "node:timers/promises";
-import { CaxtonError } from "./caxton-error.ts";
+import type { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
+import { CaxtonError, statusError } from "./caxton-error.ts";
 import { changingHeaders, headersOf, type Token } from "./headers.ts";
 import { type Node, Nodes, type NodesOptions } from "./nodes.ts";
 
@@ -57,12 +63,18 @@ interface Call {
 
 export interface CallPlan<Q> {
   readonly timeoutMs: number;
-  /** Additional time after the timeout. The server can use this time to answer that the timeout has passed. */
-  readonly graceMs?: number;
   /** True if making the call twice has the same effect as making it once. */
   readonly repeatable: boolean;
-  /** Creates the request of an attempt. `remainingMs` is the time until the timeout of the call. */
-  readonly request: (remainingMs: number) => Partial<Q>;
+  readonly request: Partial<Q>;
+}
+
+/** The way of an attempt. */
+export interface Route {
+  readonly node: Node;
+  /** The same object as long as the token is the same. */
+  readonly headers: Metadata;
+  /** Endpoints that an error names. */
+  readonly tried: Set<string>;
 }
 
 export interface EventStream<E> extends AsyncIterable<E> {
@@ -85,7 +97,7 @@ interface StartedStream<E> {
 /** Longest timeout that a request can contain: 49 days. */
 const TIMEOUT_MS_MAX = 0xffffffff;
 /** Longest time of an attempt: 24 days. The server reads the milliseconds of a deadline as a signed 32-bit number. */
-const ATTEMPT_MS_MAX = 24 * 86_400_000;
+export const ATTEMPT_MS_MAX = 24 * 86_400_000;
 
 export class Channel {
   readonly timeoutMs: number;
@@ -108,31 +120,72 @@ export class Channel {
     return typeof this.#headers === "function";
   }
 
+  /** The endpoint of the node that is called. */
+  get endpoint(): string {
+    return this.#nodes.current.endpoint;
+  }
+
   async call<Q, A>(method: Method<Q, A>, plan: CallPlan<Q>): Promise<A> {
-    // Refuses or shortens timeouts with which grpc-js throws an exception that nobody can catch.
-    if (!(plan.timeoutMs >= 0)) {
-      throw new RangeError(`timeoutMs must be 0 or more milliseconds, found ${plan.timeoutMs}`);
-    }
-    const endMs = Date.now() + Math.min(plan.timeoutMs, TIMEOUT_MS_MAX);
+    const endMs = endOf(plan.timeoutMs);
+    const request = completed(method, plan.request);
     const tried = new Set<string>();
     for (let attempt = 1; ; attempt++) {
       try {
-        const headers = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
-        const node = this.#nodes.ready ?? (await this.#connect(endMs, tried));
-        const remainingMs = Math.max(1, endMs - Date.now());
-        const request = completed(method, plan.request(remainingMs));
-        return await this.#once(
-          method,
-          [request, headers],
-          endMs + (plan.graceMs ?? 0),
-          node,
-          tried,
-        );
+        return await this.once(method, request, endMs, await this.route(endMs, tried));
       } catch (error) {
         const isSafe = plan.repeatable || (error instanceof CaxtonError && !error.isSent);
         if (!isSafe || !(await this.mayRepeat(error, attempt, endMs))) throw error;
       }
     }
+  }
+
+  /** Chooses the node and the token of an attempt. Adds the endpoints that it tries to `tried`. */
+  async route(endMs: number, tried: Set<string>): Promise<Route> {
+    const headers = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
+    const { signal } = this.#closing;
+    const node =
+      this.#nodes.ready ?? (signal.aborted ? undefined : await this.#nodes.connect(endMs, tried));
+    if (node !== undefined && !signal.aborted) return { node, headers, tried };
+    const error = signal.aborted
+      ? statusError(status.CANCELLED, "The client is closed.")
+      : statusError(status.UNAVAILABLE, "No connection established in time");
+    throw new CaxtonError(error, [...tried].at(-1) ?? this.endpoint, [...tried]);
+  }
+
+  /** Makes one attempt. */
+  once<Q, A>(method: Method<Q, A>, request: Q, deadline: number, route: Route): Promise<A> {
+    const { path, requestSerialize, responseDeserialize } = method;
+    return new Promise((resolve, reject) => {
+      const call = route.node.client.makeUnaryRequest(
+        ...([path, requestSerialize, responseDeserialize] as const),
+        request,
+        route.headers.clone(),
+        { deadline: Math.min(deadline, Date.now() + ATTEMPT_MS_MAX) },
+        (error, answer) => {
+          this.#inFlight.delete(call);
+          if (error === null) resolve(answer!);
+          else reject(this.failure(error, route));
+        },
+      );
+      this.#inFlight.add(call);
+    });
+  }
+
+  duplex<Q, A>(method: Method<Q, A>, { node, headers }: Route): ClientDuplexStream<Q, A> {
+    const { path, requestSerialize, responseDeserialize } = method;
+    const stream = node.client.makeBidiStreamRequest(
+      ...([path, requestSerialize, responseDeserialize] as const),
+      headers.clone(),
+    );
+    this.#inFlight.add(stream);
+    stream.once("status", () => this.#inFlight.delete(stream));
+    return stream;
+  }
+
+  /** Returns the error of an attempt. After UNAVAILABLE, the next attempt goes to another node. */
+  failure(error: ServiceError, { node, tried }: Route, answer?: ErrorDetail): CaxtonError {
+    if (error.code === status.UNAVAILABLE) this.#nodes.leave(node);
+    return new CaxtonError(error, node.endpoint, [...tried.add(node.endpoint)], answer);
   }
 
   stream<Q, E>(method: Method<Q, E>, request: Partial<Q>): EventStream<E> {
@@ -161,17 +214,24 @@ export class Channel {
     };
   }
 
-  /**
-   * Waits for the delay before the next attempt and returns true. Returns false if the call must not be retried. If a
-   * node has failed, there is one attempt for each of the other nodes, without a delay.
-   */
+  /** Waits for the delay before the next attempt and returns true. Returns false if the call must not be retried. */
   async mayRepeat(error: unknown, attempt: number, endMs: number): Promise<boolean> {
-    if (!(error instanceof CaxtonError)) return false;
+    const delayMs = this.delayBeforeRepeat(error, attempt, endMs);
+    const { signal } = this.#closing;
+    return delayMs !== undefined && delay(delayMs, true, { signal }).catch(() => false);
+  }
+
+  /**
+   * Returns undefined if the call must not be retried. If a node has failed, there is one attempt for each of the other
+   * nodes, without a delay.
+   */
+  delayBeforeRepeat(error: unknown, attempt: number, endMs: number): number | undefined {
+    if (!(error instanceof CaxtonError) || this.#closing.signal.aborted) return undefined;
     const nodes = error.status === "UNAVAILABLE" ? this.#nodes.count : 1;
     const isLastNode = attempt % nodes === 0;
-    if (isLastNode && (!error.retryable || attempt >= this.#attemptsMax * nodes)) return false;
+    if (isLastNode && (!error.retryable || attempt >= this.#attemptsMax * nodes)) return undefined;
     const delayMs = isLastNode ? backoffMs(error, attempt / nodes) : 0;
-    return Date.now() + delayMs < endMs && (await this.#pause(delayMs));
+    return Date.now() + delayMs < endMs ? delayMs : undefined;
   }
 
   close(): void {
@@ -180,55 +240,18 @@ export class Channel {
     this.#nodes.close();
   }
 
-  async #connect(endMs: number, tried: Set<string>): Promise<Node> {
-    const node = await this.#nodes.connect(endMs, tried);
-    const { aborted } = this.#closing.signal;
-    if (node !== undefined && !aborted) return node;
-    const [code, details] = aborted
-      ? [status.CANCELLED, "The client is closed."]
-      : [status.UNAVAILABLE, "No connection established in time"];
-    const error = Object.assign(new Error(details), { code, details, metadata: new Metadata() });
-    throw new CaxtonError(error, [...tried].at(-1)!, [...tried]);
-  }
-
-  #once<Q, A>(
-    method: Method<Q, A>,
-    [request, headers]: readonly [Q, Metadata],
-    deadline: number,
-    node: Node,
-    tried: Set<string>,
-  ): Promise<A> {
-    const { path, requestSerialize, responseDeserialize } = method;
-    return new Promise((resolve, reject) => {
-      const call = node.client.makeUnaryRequest(
-        ...([path, requestSerialize, responseDeserialize] as const),
-        request,
-        headers.clone(),
-        { deadline: Math.min(deadline, Date.now() + ATTEMPT_MS_MAX) },
-        (error, answer) => {
-          this.#inFlight.delete(call);
-          if (error === null) resolve(answer!);
-          else reject(this.#failure(error, node, tried));
-        },
-      );
-      this.#inFlight.add(call);
-    });
-  }
-
   async #start<Q, E>(method: Method<Q, E>, request: Q): Promise<StartedStream<E>> {
-    const tried = new Set<string>();
-    const sent = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
-    const node = this.#nodes.ready ?? (await this.#connect(Date.now() + this.timeoutMs, tried));
+    const route = await this.route(Date.now() + this.timeoutMs, new Set());
     const { path, requestSerialize, responseDeserialize } = method;
-    const events = node.client.makeServerStreamRequest(
+    const events = route.node.client.makeServerStreamRequest(
       ...([path, requestSerialize, responseDeserialize] as const),
       request,
-      sent.clone(),
+      route.headers.clone(),
     );
     this.#inFlight.add(events);
     events.once("status", () => this.#inFlight.delete(events));
     const ended = new Promise<void>((resolve, reject) => {
-      events.on("error", (error) => reject(this.#failure(error as ServiceError, node, tried)));
+      events.on("error", (error) => reject(this.failure(error as ServiceError, route)));
       // Comes after the error, if there is one.
       events.once("status", () => resolve());
     });
@@ -240,17 +263,12 @@ export class Channel {
     });
     return { events, headers, ended };
   }
+}
 
-  #failure(error: ServiceError, node: Node, tried: Set<string>): CaxtonError {
-    if (error.code === status.UNAVAILABLE) this.#nodes.leave(node);
-    return new CaxtonError(error, node.endpoint, [...tried.add(node.endpoint)]);
-  }
-
-  /** Returns true after the delay, or false as soon as the connection is closed. */
-  async #pause(ms: number): Promise<boolean> {
-    const { signal } = this.#closing;
-    return delay(ms, true, { signal }).catch(() => false);
-  }
+/** Returns the deadline of a call. Refuses or shortens timeouts with which grpc-js throws an exception that nobody can catch. */
+export function endOf(timeoutMs: number): number {
+  if (timeoutMs >= 0) return Date.now() + Math.min(timeoutMs, TIMEOUT_MS_MAX);
+  throw new RangeError(`timeoutMs must be 0 or more milliseconds, found ${timeoutMs}`);
 }
 
 /** Returns false for the error page of a proxy that can't reach a node. grpc-js reports the headers of such a page too. */

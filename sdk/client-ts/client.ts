@@ -34,11 +34,11 @@ import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
 import { Channel, type EventStream } from "./channel.ts";
 import { type Content, contentOf, encodeContent } from "./content.ts";
 import type { Token } from "./headers.ts";
+import { MessageCalls } from "./message-calls.ts";
 import { type ResumingStream, resuming } from "./resuming.ts";
 import { type CallOptions, callsOf } from "./services.ts";
 
 const TIMEOUT_MS = 30_000;
-const ANSWER_GRACE_MS = 5000;
 /** Time to wait for a first part after the reply itself. */
 const FIRST_PART_MS = 1000;
 /** Time to wait for the rest once there was a part. The events then bring the reply too, but lag after a failover. */
@@ -130,6 +130,7 @@ export class CaxtonClient {
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
+  readonly #calls: MessageCalls;
   readonly #client: string;
 
   constructor({
@@ -142,6 +143,7 @@ export class CaxtonClient {
   }: ConnectOptions) {
     const channel = new Channel({ endpoint, inOrder, timeoutMs, attemptsMax, ...login });
     this.#channel = channel;
+    this.#calls = new MessageCalls(channel);
     this.#client = client;
     this.agents = callsOf(channel, AgentServiceService);
     this.releases = callsOf(channel, ReleaseServiceService);
@@ -168,24 +170,29 @@ export class CaxtonClient {
    * Sends a message and resolves when the message is durable. Strings are sent as text, bytes unchanged, and other
    * values as JSON.
    */
-  async send(
-    to: string,
-    content: unknown,
-    options: SendOptions = {},
-  ): Promise<SendMessageResponse> {
-    const { timeoutMs = this.#channel.timeoutMs, ...fields } = options;
-    const message = this.#outgoing(to, content, fields);
-    return this.#channel.call(MessageServiceService.sendMessage, {
-      timeoutMs,
-      repeatable: true,
-      request: () => ({ message }),
-    });
+  send(to: string, content: unknown, options: SendOptions = {}): Promise<SendMessageResponse> {
+    // An async function would take three more promises for each message.
+    try {
+      const { timeoutMs = this.#channel.timeoutMs } = options;
+      return this.#calls.make(this.#outgoing(to, content, options), false, timeoutMs);
+    } catch (error) {
+      return Promise.reject(error instanceof Error ? error : new Error(String(error)));
+    }
   }
 
   /** Sends a message and resolves with the reply of the actor. */
-  async ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
-    const { onPart, ...others } = options;
-    if (onPart === undefined) return this.#ask(to, content, others);
+  ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
+    const { onPart } = options;
+    if (onPart === undefined) return this.#ask(to, content, options);
+    return this.#askWithParts(to, content, options, onPart);
+  }
+
+  async #askWithParts(
+    to: string,
+    content: unknown,
+    others: SendOptions,
+    onPart: (part: Content) => void,
+  ): Promise<Reply> {
     const id = others.id || randomUUID();
     const conversationId = others.conversationId || id;
     const { client = this.#client } = others;
@@ -212,14 +219,8 @@ export class CaxtonClient {
   }
 
   async #ask(to: string, content: unknown, options: SendOptions): Promise<Reply> {
-    const { timeoutMs = this.#channel.timeoutMs, ...fields } = options;
-    const message = this.#outgoing(to, content, fields);
-    const answer = await this.#channel.call(MessageServiceService.ask, {
-      timeoutMs,
-      graceMs: ANSWER_GRACE_MS,
-      repeatable: true,
-      request: (remainingMs) => ({ message, timeoutMs: Math.ceil(remainingMs) }),
-    });
+    const { timeoutMs = this.#channel.timeoutMs } = options;
+    const answer = await this.#calls.make(this.#outgoing(to, content, options), true, timeoutMs);
     const { id, duplicate } = answer;
     return Object.assign(contentOf(answer.reply!.content), {
       id,
@@ -246,15 +247,20 @@ export class CaxtonClient {
   /** Closes the connection. Calls in flight fail. */
   close(): void {
     this.#channel.close();
+    this.#calls.close();
   }
 
   #outgoing(receiver: string, content: unknown, fields: Partial<OutgoingMessage>): OutgoingMessage {
     // In UTF-8, all such keys would be the same.
     if (!receiver.isWellFormed()) throw new RangeError("The receiver has half of a surrogate pair");
-    const defaults = { client: this.#client, ...encodeContent(content) };
-    // Every message needs an id, because a message without one can't be sent again safely.
-    const id = fields.id || randomUUID();
-    return OutgoingMessage.create({ ...defaults, ...fields, id, receiver });
+    const encoded = encodeContent(content);
+    const message = OutgoingMessage.create(fields);
+    message.receiver = receiver;
+    // The message is encoded later, and the caller may reuse its bytes meanwhile.
+    message.content = content === encoded.content ? Buffer.from(encoded.content) : encoded.content;
+    message.contentType = fields.contentType ?? encoded.contentType;
+    message.client = fields.client ?? this.#client;
+    return message;
   }
 }
 

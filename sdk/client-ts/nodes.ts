@@ -47,11 +47,13 @@ export class Nodes {
     return this.#nodes.length;
   }
 
+  get current(): Node {
+    return this.#nodes[this.#current]!;
+  }
+
   /** The node that is called, if no other node could take its place or if it has a connection. */
   get ready(): Node | undefined {
-    const node = this.#nodes[this.#current]!;
-    if (this.count === 1) return node;
-    return stateOf(node) === connectivityState.READY ? node : undefined;
+    return this.count === 1 || isConnected(this.current) ? this.current : undefined;
   }
 
   /**
@@ -81,6 +83,11 @@ export class Nodes {
   close(): void {
     for (const { client } of this.#nodes) client.close();
   }
+}
+
+/** Returns false too if the server has asked the client to use a new connection. */
+export function isConnected(node: Node): boolean {
+  return stateOf(node) === connectivityState.READY;
 }
 
 function stateOf({ client }: Node): connectivityState {

@@ -41,5 +41,5 @@ function streamCall<Q, E>(channel: Channel, method: Method<Q, E>) {
 function unaryCall<Q, A>(channel: Channel, method: Method<Q, A>, name: string) {
   const repeatable = REPEATABLE.test(name);
   return (request: Partial<Q>, { timeoutMs = channel.timeoutMs }: CallOptions = {}) =>
-    channel.call(method, { timeoutMs, repeatable, request: () => request });
+    channel.call(method, { timeoutMs, repeatable, request });
 }

@@ -45,7 +45,8 @@ interface WatchedStream {
   end(error: CaxtonError): void;
 }
 
-const LOGIN: Access = { kind: "read", permission: undefined, resource: SERVER };
+/** The access of a call that only needs a caller whom the gate admits. */
+export const LOGIN: Access = { kind: "read", permission: undefined, resource: SERVER };
 
 export class Pipeline {
   readonly gate: Gate;

@@ -1,7 +1,7 @@
 /** Creates the trace id, the log line and the metrics of each request over gRPC, REST and NATS. */
 import type { NodeKernel } from "../actors/index.ts";
 import type { LiveConfig } from "../base/config/live-config.ts";
-import { CaxtonError } from "../base/errors.ts";
+import { CaxtonError, ERRORS } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import type { ClusterOperations } from "../cluster/index.ts";
 import type { OpenedNats, Storage } from "../storage/index.ts";
@@ -69,6 +69,8 @@ export const AGENT_ROUTE = "AgentRoute";
 export const SETTLE_EVENT = "SettleEvent";
 /** Limits the log lines of failed calls that needed no permission. Otherwise their callers could fill the disk. */
 const failedStrangers = new RateLimiter(1000);
+/** Limits the log lines of calls in batches that the client will repeat. A full mailbox can refuse thousands at once. */
+const repeatedInBatches = new RateLimiter(1000);
 const HIDDEN_REASON = "The text of this error is left out, because it contains a token.";
 
 /** Measures a request from its arrival to its answer. */
@@ -77,11 +79,13 @@ export class RequestRecord {
   readonly traceparent: string | undefined;
   readonly #api: ApiContext;
   readonly #method: string;
+  readonly #isBatched: boolean;
   readonly #startedAt = performance.now();
   /** Span of the request. Undefined if the request is not sampled. */
   readonly #span: Pick<Span, "spanId" | "parentId" | "startMs"> | undefined;
 
-  constructor(api: ApiContext, method: string, traceparent: unknown) {
+  constructor(api: ApiContext, method: string, traceparent: unknown, isBatched = false) {
+    this.#isBatched = isBatched;
     this.#api = api;
     this.#method = method;
     const sent = typeof traceparent === "string" ? traceparent : "";
@@ -122,6 +126,8 @@ export class RequestRecord {
       code === "RATE_EXCEEDED" ||
       (error !== undefined && (this.#method === AGENT_ROUTE || this.#method === SETTLE_EVENT));
     if (isStranger && !failedStrangers.isDue(performance.now())) return;
+    const isRepeated = this.#isBatched && error !== undefined && ERRORS[error.code].retryable;
+    if (isRepeated && !repeatedInBatches.isDue(performance.now())) return;
     const line = {
       method: this.#method,
       code,

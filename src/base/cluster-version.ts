@@ -32,6 +32,9 @@ export const WEB_CLUSTER_VERSION = 5;
 /** The cluster version from which all nodes keep history, and know the entries that change the past of an actor. */
 export const HISTORY_CLUSTER_VERSION = 6;
 
+/** The cluster version from which all nodes know batches of calls, series of message ids, and the host calls for vectors. */
+export const SPEED_CLUSTER_VERSION = 7;
+
 /** Throws CLUSTER_VERSION_TOO_OLD if the cluster does not allow a feature yet. `feature` begins the error's text. */
 export function requireClusterVersion(feature: string, needed: number, present: number): void {
   if (present >= needed) return;

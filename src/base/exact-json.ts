@@ -67,6 +67,23 @@ export function memberText(json: string, name: string): string | undefined {
   return found;
 }
 
+/** Returns the texts of the items of a JSON list, which must be valid. An empty list has one empty text. */
+export function itemTexts(json: string): string[] {
+  const texts: string[] = [];
+  let [depth, from] = [0, 0];
+  for (let at = 0; at < json.length; at++) {
+    const char = json[at];
+    if (char === '"') at = stringEnd(json, at);
+    else if (char === "[" || char === "{") {
+      if (++depth === 1) from = at + 1;
+    } else if (char === "," ? depth === 1 : (char === "]" || char === "}") && --depth === 0) {
+      texts.push(json.slice(from, at));
+      from = at + 1;
+    }
+  }
+  return texts;
+}
+
 /** Returns the depth of nested lists and objects. */
 export function depthOf(json: string): number {
   let depth = 0;

@@ -11,6 +11,7 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { type Client, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { readDescriptors } from "../../src/api/descriptors.ts";
 import type { HttpRule } from "../../src/api/rest/schema.ts";
+import { BatchMessagesResponse } from "../../src/gen/caxton/v1/message.ts";
 import { WireError } from "../support/wire.ts";
 
 export interface Outcome {
@@ -40,15 +41,26 @@ export function overGrpc(
   return new Promise((resolve) => {
     const failed = (error: ServiceError) =>
       resolve({ code: new WireError(error).detail?.code ?? error.message, text: error.details });
+    const answered = (answer: Buffer) => {
+      const isBatch = method.input.fields[0]?.name === "calls";
+      const [first] = isBatch ? BatchMessagesResponse.decode(answer).answers : [];
+      const error = first?.result?.$case === "failure" ? first.result.value.error : undefined;
+      if (isBatch && first === undefined) return;
+      resolve({ code: error?.code ?? "OK", text: answer.toString("latin1") });
+    };
     if (method.methodKind === "unary") {
       client.makeUnaryRequest(path, same, same, bytes, metadata, (error, answer) => {
-        if (error === null) resolve({ code: "OK", text: answer!.toString("latin1") });
+        if (error === null) answered(answer!);
         else failed(error);
       });
       return;
     }
     const stream = client.makeServerStreamRequest(path, same, same, bytes, metadata);
     stream.on("error", failed).resume();
+    if (method.methodKind === "bidi_streaming") {
+      stream.on("data", answered);
+      return;
+    }
     // A backup says only after its start that it is unavailable.
     stream.on(method.name === "CreateBackup" ? "status" : "metadata", () => {
       setImmediate(() => {
@@ -100,7 +112,9 @@ export async function overHttp(
   const text = await response.text();
   // MCP reports the failure of a tool as a result.
   const [, ofTool] = /"text":"([A-Z_]+): .*"isError":true/.exec(text) ?? [];
-  if (response.ok) return { code: ofTool ?? (text.includes('"error":{') ? text : "OK"), text };
+  const [, ofCall] = /"failure":.*"code":"(\w+)"/.exec(text) ?? [];
+  if (response.ok)
+    return { code: ofTool ?? ofCall ?? (text.includes('"error":{') ? text : "OK"), text };
   const byStatus = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED" }[response.status];
   return { code: /"code":"(\w+)"/.exec(text)?.[1] ?? byStatus ?? text, text };
 }

@@ -77,6 +77,8 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     UnpinActor: { needs: "agents.deploy", request: actor },
     SendMessage: { needs: "messages.send", request: message },
     Ask: { needs: "messages.send", request: message },
+    BatchMessages: { needs: "messages.send", request: { calls: [message] } },
+    ExchangeMessages: { needs: "messages.send", request: { calls: [message] } },
     SubscribeMessages: { needs: "contents.read", request: { address: "pay" } },
     TraceMessage: { needs: "contents.read", request: { messageId: "first" }, isFiltered: true },
     ListActors: { needs: "agents.view", isFiltered: true },

@@ -50,7 +50,7 @@ type MessageServiceClient interface {
 	//   - ends the stream with OK when the client has closed its side and all calls are answered.
 	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
-	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
 	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
@@ -181,7 +181,7 @@ type MessageServiceServer interface {
 	//   - ends the stream with OK when the client has closed its side and all calls are answered.
 	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
-	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch.
+	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
 	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and

@@ -9,6 +9,13 @@ import { checkFields, checkRequestBytes } from "../http/request-size.ts";
 import { rememberLast } from "../service/method.ts";
 import { refusal } from "../service/validate.ts";
 
+const encodedBytes = new WeakMap<object, number>();
+
+/** Returns the size that a request of a client's stream had before it was decoded. */
+export function encodedBytesOf(request: object): number {
+  return encodedBytes.get(request)!;
+}
+
 /**
  * Replaces the decoders of a service definition. The new decoders return an error instead of throwing it, and
  * `requestOf` throws it later.
@@ -20,7 +27,9 @@ export function decodedByUs(definition: ServiceDefinition, config: LiveConfig): 
       try {
         checkRequestBytes(methodName, "protobuf", bytes.length, config);
         checkFields(methodName, bytes, config);
-        return method.requestDeserialize(bytes);
+        const request = method.requestDeserialize(bytes) as object;
+        if (method.requestStream) encodedBytes.set(request, bytes.length);
+        return request;
       } catch (error) {
         if (error instanceof CaxtonError) return error;
         const message = `is malformed: ${(error as Error).message}`;
@@ -28,9 +37,10 @@ export function decodedByUs(definition: ServiceDefinition, config: LiveConfig): 
       }
     };
     // Encodes each event of a stream once, because most readers of a stream get the same events.
-    const responseSerialize = method.responseStream
-      ? rememberLast((answer: unknown) => method.responseSerialize(answer))
-      : method.responseSerialize;
+    const responseSerialize =
+      method.responseStream && !method.requestStream
+        ? rememberLast((answer: unknown) => method.responseSerialize(answer))
+        : method.responseSerialize;
     return [name, { ...method, requestDeserialize, responseSerialize }];
   });
   return Object.fromEntries(methods) as ServiceDefinition;

@@ -1,4 +1,5 @@
 /** Wraps methods of the API as gRPC handlers. The handlers add deadlines, trace context, cancellation and errors. */
+import type { Writable } from "node:stream";
 import {
   type Deadline,
   type handleServerStreamingCall,
@@ -13,18 +14,21 @@ import { announceDeprecations } from "../http/deprecation-headers.ts";
 import type { OpenCall } from "../open-calls.ts";
 import type { ApiContext, IncomingCall, RequestRecord } from "../request.ts";
 import type { GuardedStream, GuardedUnary } from "../service/guard.ts";
+import type { AnswerCall } from "../service/message-batches.ts";
 import type { ApiService } from "../service/services.ts";
 import { type Admission, admissionOf } from "./admission.ts";
 import { requestOf } from "./decode.ts";
 import { toServiceError } from "./errors.ts";
+import { Exchange, type ExchangeStream } from "./exchange.ts";
 
 export function handlersOf(
   api: ApiContext,
   { definition, methods }: ApiService,
 ): UntypedServiceImplementation {
   const handlers = Object.keys(methods).map((name) => {
-    const { path, responseStream } = definition[name]!;
+    const { path, requestStream, responseStream } = definition[name]!;
     const method = path.split("/").at(-1)!;
+    if (requestStream) return [name, exchanging(api, method, methods[name] as AnswerCall)];
     const handler = responseStream
       ? streaming(api, method, methods[name] as GuardedStream<unknown, unknown>)
       : unary(api, method, methods[name] as GuardedUnary<unknown, unknown>);
@@ -136,11 +140,20 @@ function streaming<Q, A>(
   return (stream) => void serve(stream);
 }
 
+function exchanging(api: ApiContext, method: string, answerCall: AnswerCall) {
+  const unread = { bytes: 0 };
+  return (stream: ExchangeStream): void => {
+    const admission = admissionOf(api, method, stream);
+    // The calls continue the client's trace, or each begins its own. The stream's span lasts too long to be their parent.
+    const traceparent = stream.metadata.get("traceparent")[0]?.toString();
+    const incoming = (): IncomingCall => ({ ...callInfo(admission, stream), traceparent });
+    const end = endOnce(stream, admission.record);
+    new Exchange(stream, { api, answerCall, unread, incoming, end }).start();
+  };
+}
+
 /** Returns a function. Its first call ends the stream and writes the log line of the request. */
-function endOnce<Q, A>(
-  stream: ServerWritableStream<Q, A>,
-  record: RequestRecord,
-): (error: Error | undefined) => void {
+function endOnce(stream: Writable, record: RequestRecord): (error: Error | undefined) => void {
   let isEnded = false;
   return (error) => {
     if (isEnded) return;

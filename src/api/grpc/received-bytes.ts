@@ -6,7 +6,9 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { CaxtonError } from "../../base/errors.ts";
 import { newTraceId } from "../../base/tracing/trace.ts";
+import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import type { Receiving } from "../http/receiving.ts";
+import { refusal } from "../service/validate.ts";
 import { toServiceError } from "./errors.ts";
 
 const STREAMS = "http2.server.stream.created";
@@ -17,6 +19,7 @@ const DEFLATE_FACTOR = 1032;
  * complete by then.
  */
 const HELD_AFTER_MS = 1000;
+const NOT_COMPRESSED = "must be identity: turn compression off for this stream";
 
 interface StreamCreated {
   readonly stream: ServerHttp2Stream;
@@ -30,9 +33,18 @@ interface StreamCreated {
 export function countReceivedBytes(receiving: Receiving, requestBytesMax: number): () => void {
   const begin = (message: unknown): void => {
     const { stream, headers } = message as StreamCreated;
+    // Ends a request that was answered before it was complete, such as the request of a caller without a token.
+    stream.once("finish", () => {
+      if (!stream.readableEnded) closeSoon(stream);
+    });
+    const isCompressed = (headers["grpc-encoding"] ?? "identity") !== "identity";
+    if (headers[":path"] === MessageServiceService.exchangeMessages.path) {
+      // exchange.ts counts the bytes of this stream. It could not know what they become.
+      if (isCompressed) refuse(stream, refusal({ at: "grpc-encoding", message: NOT_COMPRESSED }));
+      return;
+    }
     const body = receiving.begin((error) => refuse(stream, error));
     stream.on("data", (chunk: Buffer) => body.add(chunk.length));
-    const isCompressed = (headers["grpc-encoding"] ?? "identity") !== "identity";
     const unpacked = (): void => body.add(Math.min(body.bytes * DEFLATE_FACTOR, requestBytesMax));
     const held = isCompressed ? setTimeout(unpacked, HELD_AFTER_MS) : undefined;
     const end = (): void => {
@@ -41,10 +53,6 @@ export function countReceivedBytes(receiving: Receiving, requestBytesMax: number
     };
     stream.once("end", end);
     stream.once("close", end);
-    // Ends a request that was answered before it was complete, such as the request of a caller without a token.
-    stream.once("finish", () => {
-      if (!stream.readableEnded) closeSoon(stream);
-    });
   };
   subscribe(STREAMS, begin);
   return () => unsubscribe(STREAMS, begin);

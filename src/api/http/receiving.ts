@@ -67,6 +67,7 @@ export class ReceivedBody {
     return this.#bytes;
   }
 
+  /** A stream subtracts the bytes of each request that it has taken. */
   add(bytes: number): void {
     if (this.#hasEnded) return;
     this.#bytes += bytes;

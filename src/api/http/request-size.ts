@@ -16,11 +16,16 @@ const FIELDS_BYTES = 1024 * KIB;
 const JSON_MODULE_SHARE = 1.5;
 /** Maximum number of values in a request except those in the content of a message. A source bundle has the most. */
 const FIELDS_MAX = 10_000;
-/** Number of the field that contains all other fields of a request, by method. */
-const OUTER_FIELD: ReadonlyMap<string, number> = new Map([
-  ["DeployAgent", 3],
-  ["SendMessage", 1],
-  ["Ask", 1],
+export const BATCH_CALLS_MAX = 1000;
+/** A valid call has fewer than 100 fields, with its headers. */
+const BATCH_FIELDS_MAX = 100 * BATCH_CALLS_MAX;
+const BATCHES: ReadonlySet<string> = new Set(["BatchMessages", "ExchangeMessages"]);
+/** Numbers of the nested fields that contain all other fields of a request, by method. */
+const OUTER_FIELDS = new Map<string, readonly number[]>([
+  ["DeployAgent", [3]],
+  ["SendMessage", [1]],
+  ["Ask", [1]],
+  ...Array.from(BATCHES, (method) => [method, [1, 2]] as const),
 ]);
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -39,6 +44,17 @@ interface SizeLimit {
 /** Returns the maximum size of a protobuf request over all methods. */
 export function largestRequestBytes({ moduleBytesMax, messageBytesMax }: NodeLimits): number {
   return Math.max(moduleBytesMax, messageBytesMax) + FIELDS_BYTES;
+}
+
+/** Returns the maximum size of a batch in protobuf. It has space for the largest message. */
+export function batchBytesMax({ messageBytesMax }: NodeLimits): number {
+  return messageBytesMax + FIELDS_BYTES;
+}
+
+export function checkBatchCalls(calls: number): void {
+  if (calls <= BATCH_CALLS_MAX) return;
+  const text = `A batch can have ${BATCH_CALLS_MAX} calls, and this one has more. Split it.`;
+  throw new CaxtonError("REQUEST_TOO_LARGE", text);
 }
 
 /** Throws if a request is larger than its method allows. */
@@ -73,26 +89,37 @@ export function checkJsonValues(method: string, json: Uint8Array, config: LiveCo
 
 /** Throws if a protobuf request has more fields than any valid request. Also throws if it is malformed. */
 export function checkFields(method: string, request: Uint8Array, config: LiveConfig): void {
-  if (request.length <= FIELDS_MAX) return;
+  const fieldsMax = BATCHES.has(method) ? BATCH_FIELDS_MAX : FIELDS_MAX;
+  if (BATCHES.has(method)) checkBatchCalls(callsIn(request));
+  // A field has two bytes or more.
+  if (request.length < 2 * fieldsMax) return;
   const reader = new BinaryReader(request);
-  const left = fieldsLeft(reader, request.length, OUTER_FIELD.get(method), FIELDS_MAX);
-  if (left === 0) throw tooManyValues(method, FIELDS_MAX, config.current.limits);
+  const left = fieldsLeft(reader, request.length, OUTER_FIELDS.get(method) ?? [], fieldsMax);
+  if (left === 0) throw tooManyValues(method, fieldsMax, config.current.limits);
+}
+
+/** Counts the fields of a batch, up to one more than it may have. */
+function callsIn(request: Uint8Array): number {
+  const most = BATCH_CALLS_MAX + 1;
+  return most - fieldsLeft(new BinaryReader(request), request.length, [], most);
 }
 
 /** Reads fields up to the position `end`. Stops after `left` fields. Returns how many of them are left. */
 function fieldsLeft(
   reader: BinaryReader,
   end: number,
-  outer: number | undefined,
+  [outer, ...inner]: readonly number[],
   left: number,
 ): number {
   let rest = left;
   while (reader.pos < end && rest > 0) {
     const [field, type] = reader.tag();
     rest--;
-    if (field === outer && type === WireType.LengthDelimited) {
+    if (type === WireType.LengthDelimited) {
       const length = reader.uint32();
-      rest = fieldsLeft(reader, reader.pos + length, undefined, rest);
+      if (field === outer) rest = fieldsLeft(reader, reader.pos + length, inner, rest);
+      // `skip` would make a view of the bytes. The decoder finds a length that is too large.
+      else reader.pos += length;
     } else reader.skip(type, field);
   }
   return rest;
@@ -118,6 +145,13 @@ function limitOf(method: string, encoding: Encoding, limits: NodeLimits): SizeLi
         ? messageBytesMax * JSON_TEXT_SHARE + SMALL_BYTES
         : messageBytesMax + FIELDS_BYTES;
       return { bytesMax, code: "MESSAGE_TOO_LARGE" };
+    }
+    case "BatchMessages":
+    case "ExchangeMessages": {
+      const bytesMax = isJson
+        ? limits.messageBytesMax * JSON_TEXT_SHARE + FIELDS_BYTES
+        : batchBytesMax(limits);
+      return { bytesMax, code: "REQUEST_TOO_LARGE" };
     }
     default:
       return { bytesMax: SMALL_BYTES, code: "REQUEST_TOO_LARGE" };

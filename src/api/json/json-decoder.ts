@@ -7,13 +7,20 @@
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { type Finding, FINDINGS_MAX } from "../../base/errors.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
+import { checkBatchCalls } from "../http/request-size.ts";
 import { isJsonType, refuse } from "../service/validate.ts";
-import { memberText } from "../../base/exact-json.ts";
+import { itemTexts, memberText } from "../../base/exact-json.ts";
 import { BASE64, enumName, isBytes } from "./json-fields.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 /** A request as an object with the field names of the generated code. */
 export type RequestMessage = Record<string, unknown>;
+
+/** The path of a value in the request, and its original JSON. */
+interface Source {
+  readonly at: string;
+  readonly text: string;
+}
 
 const DEFAULT_JSON_TYPE = "application/json";
 const DEFAULT_TEXT_TYPE = "text/plain; charset=utf-8";
@@ -53,7 +60,7 @@ function emptyScalar(type: ScalarType): unknown {
 
 /**
  * Decodes a JSON value to a message. Adds invalid values to `findings`, and then the result must not be used. `text` is
- * the original JSON if the message is the whole body.
+ * the original JSON of the message, which only a message with a content needs.
  */
 export function decodeJsonMessage(
   desc: DescMessage,
@@ -68,7 +75,7 @@ export function decodeJsonMessage(
     return message;
   }
   const fields = fieldsByName(desc);
-  const hasContent = takeContent(desc, json as Json, text, message, findings);
+  const hasContent = takeContent(desc, json as Json, { text, at }, message, findings);
   for (const [name, value] of Object.entries(json)) {
     const path = inside(at, name);
     const field = fields.get(name);
@@ -80,10 +87,16 @@ export function decodeJsonMessage(
         ...(hint !== undefined && { hint }),
       });
     } else if (value !== null && !(hasContent && field.name === "content")) {
-      put(message, field, decodeField(field, name, value, path, findings));
+      const source = carriesContent(field.message) ? (memberText(text, name) ?? "") : "";
+      put(message, field, decodeField(field, name, value, { text: source, at: path }, findings));
     }
   }
   return message;
+}
+
+/** Whether a message is one to an actor, or a call of a batch, which has one. */
+function carriesContent(desc: DescMessage | undefined): boolean {
+  return desc?.name === "OutgoingMessage" || desc?.name === "MessageCall";
 }
 
 /** Adds a finding. Throws all findings when there are FINDINGS_MAX of them. */
@@ -117,24 +130,25 @@ function fieldsByName(desc: DescMessage): Map<string, DescField> {
 function takeContent(
   desc: DescMessage,
   json: Json,
-  text: string,
+  { text, at: path }: Source,
   message: RequestMessage,
   findings: Finding[],
 ): boolean {
+  const at = inside(path, "content");
   const hasType = desc.fields.some(({ name }) => name === "content_type");
   const { content, contentType } = json;
   if (!hasType || content === undefined) return false;
   if (json[`content${BASE64}`] !== undefined) {
-    complain(findings, { at: "content", message: `is given twice, also as content${BASE64}` });
+    complain(findings, { at, message: `is given twice, also as content${BASE64}` });
   }
   const byDefault = typeof content === "string" ? DEFAULT_TEXT_TYPE : DEFAULT_JSON_TYPE;
   const type = typeof contentType === "string" && contentType !== "" ? contentType : byDefault;
   const isText = typeof content === "string" && !isJsonType(type);
-  const source = isText ? decodeString(content, "content", findings) : memberText(text, "content");
+  const source = isText ? decodeString(content, at, findings) : memberText(text, "content");
   message["content"] = Buffer.from(source ?? "");
   message["contentType"] = type;
   if (!isText && !isJsonType(type)) {
-    complain(findings, { at: "content", message: `must be a string when contentType is ${type}` });
+    complain(findings, { at, message: `must be a string when contentType is ${type}` });
   }
   return true;
 }
@@ -143,16 +157,16 @@ function decodeField(
   field: DescField,
   name: string,
   value: unknown,
-  at: string,
+  { at, text }: Source,
   findings: Finding[],
 ): unknown {
   switch (field.fieldKind) {
     case "list":
-      return decodeList(field, value, at, findings);
+      return decodeList(field, value, { at, text }, findings);
     case "map":
       return decodeMap(field, value, at, findings);
     case "message":
-      return decodeJsonMessage(field.message, value, at, findings);
+      return decodeJsonMessage(field.message, value, at, findings, text);
     case "enum":
       return decodeEnum(field, value, at, findings);
     case "scalar":
@@ -166,17 +180,20 @@ function decodeField(
 function decodeList(
   field: Extract<DescField, { fieldKind: "list" }>,
   value: unknown,
-  at: string,
+  { at, text }: Source,
   findings: Finding[],
 ): unknown {
   if (!Array.isArray(value)) {
     complain(findings, { at, message: "must be a list" });
     return [];
   }
+  // An empty call has 3 bytes, and its decoded form a hundred times as many.
+  if (field.message?.name === "MessageCall") checkBatchCalls(value.length);
+  const texts = itemTexts(text);
   return value.map((item, i) => {
     const place = `${at}[${i}]`;
     if (field.listKind === "message")
-      return decodeJsonMessage(field.message, item, place, findings);
+      return decodeJsonMessage(field.message, item, place, findings, texts[i]);
     if (field.listKind === "enum") return decodeEnum(field, item, place, findings);
     return decodeScalar(field.scalar, item, place, findings);
   });

@@ -106,6 +106,17 @@ function hasSpaceForId(
   );
 }
 
+/** Returns a refusal for a message whose id is unknown, if that is because a later id of its series has replaced it. */
+export function supersededOf(
+  { clients }: PartitionState,
+  message: ClientMessage,
+): Refusal | undefined {
+  if (!clients.isSuperseded(message)) return undefined;
+  const reason =
+    "A client library has generated this id, has got its result, and has used the next id of its series. To send a new message, choose an id that does not begin with cx.";
+  return { code: "MESSAGE_ID_REUSED", reason };
+}
+
 /**
  * Compares two messages that have the same receiver, client and message id. Returns a refusal if `again` is not a
  * repeat of `first`.

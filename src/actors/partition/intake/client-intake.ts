@@ -19,6 +19,7 @@ import {
   type Refusal,
   refusalOf,
   reuseOf,
+  supersededOf,
   unansweredOf,
 } from "./admission.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
@@ -120,6 +121,7 @@ export class ClientIntake {
       }
     }
     const refusal =
+      (message && supersededOf(this.processor.state, message)) ??
       eventRefusalOf(this.processor, envelope) ??
       refusalOf(this.processor, envelope, message !== undefined);
     if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
@@ -206,10 +208,13 @@ export class ClientIntake {
   ): boolean {
     const { key, wantsReply } = message;
     const { state, clock } = this.processor;
-    const isWebhook = state.clients.get(key) !== undefined && isKeyOfWebhook(key);
+    let entry = state.clients.get(key);
+    const isWebhook = entry !== undefined && isKeyOfWebhook(key);
     // Otherwise ids expire only when a new one comes, and an idle partition would repeat a failure for ever.
-    if (isWebhook) state.clients.expire(clock.servedMs());
-    const entry = state.clients.get(key);
+    if (isWebhook) {
+      state.clients.expire(clock.servedMs());
+      entry = state.clients.get(key);
+    }
     const first = entry ?? this.unlogged.get(key);
     if (first === undefined) return false;
     // Services may change the body of a webhook between two attempts, so its id alone decides.

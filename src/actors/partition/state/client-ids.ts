@@ -8,6 +8,8 @@
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
+ * 4. The next id of a series replaces the earlier one, whose client has its result. A late copy of the earlier message is
+ *    recognised by its lower number, for at least as long as its own entry would have been kept.
  */
 import { namespaceOf } from "../../message/address.ts";
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
@@ -18,6 +20,7 @@ import {
   isKeyOfActor,
   isKeyOfAgent,
   isUnscoped,
+  seriesPlaceOf,
   unscopedKeyOf,
 } from "./client-message.ts";
 import { RoutedSends } from "./routed-sends.ts";
@@ -41,6 +44,10 @@ export class ClientIds {
   readonly routed = new RoutedSends();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
+  /** The entry with the highest number of each series. */
+  private readonly newest = new Map<string, ClientEntry>();
+  /** No entry expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
+  private expiresFromMs = 0;
   private bytes = 0;
   /** What the entries of each namespace use. */
   private readonly used = new Map<string, { count: number; bytes: number }>();
@@ -79,6 +86,11 @@ export class ClientIds {
     yield* this.entries.values();
   }
 
+  /** Whether a later id of the message's series was accepted. */
+  isSuperseded({ place }: ClientMessage): boolean {
+    return place !== undefined && place.n < (this.newest.get(place.series)?.place!.n ?? 0);
+  }
+
   /** Deletes expired ids. Returns whether there is space for a new id. */
   hasSpace(nowMs: number): boolean {
     this.expire(nowMs);
@@ -105,15 +117,24 @@ export class ClientIds {
     this.bytes += bytes;
   }
 
-  accept({ key, digest, wantsReply }: ClientMessage, nowMs: number, frame: number): void {
+  /** With `supersedes`, deletes the earlier id of the message's series. */
+  accept(message: ClientMessage, nowMs: number, frame: number, supersedes = false): void {
+    const { key, digest, wantsReply, place = seriesPlaceOf(key) } = message;
+    const entry = { key, digest, wantsReply, place, keptFromMs: nowMs, frame, outcome: undefined };
     // Deletes an older entry with the same key. Such an entry can exist only during recovery, which expires ids
     // slightly later than live processing did.
     const before = this.entries.get(key);
     if (before !== undefined) this.forget(before);
+    const last = place && this.newest.get(place.series);
+    if (place !== undefined && place.n > (last?.place!.n ?? 0)) {
+      this.newest.set(place.series, entry);
+      if (supersedes && last !== undefined) this.remove(last);
+    }
     if (this.entries.size >= this.countMax) this.forgetOldest();
-    const entry = { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined };
+    this.expiresFromMs = Math.min(this.expiresFromMs, nowMs + this.windowMs);
     this.entries.set(key, entry);
     this.count(key, 1, ENTRY_BYTES + key.length);
+    if (place !== undefined) return;
     this.hasUnscoped ||= isUnscoped(key);
     this.hasErased ||= isErased(key);
   }
@@ -166,7 +187,7 @@ export class ClientIds {
       this.hasErased = true;
       if (this.entries.get(entry.key) === entry) {
         this.forget(entry);
-        this.accept({ ...entry, key }, nowMs, entry.frame);
+        this.accept({ ...entry, key, place: undefined }, nowMs, entry.frame);
         if (entry.wantsReply) this.complete(key, failure, nowMs);
       } else {
         this.webhooks?.forget(entry);
@@ -187,7 +208,13 @@ export class ClientIds {
     }
   }
 
-  private forget({ key, outcome }: ClientEntry): void {
+  private forget(entry: ClientEntry): void {
+    const series = entry.place?.series;
+    if (series !== undefined && this.newest.get(series) === entry) this.newest.delete(series);
+    this.remove(entry);
+  }
+
+  private remove({ key, outcome }: ClientEntry): void {
     this.entries.delete(key);
     this.count(key, -1, -(ENTRY_BYTES + key.length + (outcome ? outcomeBytes(outcome) : 0)));
   }
@@ -200,9 +227,11 @@ export class ClientIds {
   /** Deletes the entries whose window has passed. Entries with a pending ask are moved to the end instead. */
   expire(nowMs: number): void {
     this.webhooks?.expire(nowMs);
+    if (nowMs < this.expiresFromMs) return;
     let looks = this.entries.size;
     for (const entry of this.entries.values()) {
-      if (looks-- === 0 || entry.keptFromMs + this.windowMs > nowMs) return;
+      this.expiresFromMs = entry.keptFromMs + this.windowMs;
+      if (looks-- === 0 || this.expiresFromMs > nowMs) return;
       if (isPending(entry)) this.moveToEnd(entry);
       else {
         this.forget(entry);

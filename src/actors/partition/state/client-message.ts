@@ -5,6 +5,7 @@
  */
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { uint16At } from "../../../base/bytes.ts";
 import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import {
   AT_CONTENT_TYPE,
@@ -20,6 +21,8 @@ export interface ClientMessage {
   /** Distinguishes a repeat from another message with the same key. */
   readonly digest: number;
   readonly wantsReply: boolean;
+  /** Spares `seriesPlaceOf` a second look at the key. */
+  readonly place?: SeriesPlace | undefined;
 }
 
 const SEPARATOR = "\0";
@@ -27,6 +30,10 @@ const SEPARATOR = "\0";
 const ROUTE_LENGTH = 16;
 /** Characters of the hash that replaces the actor's key and the message id. */
 const ERASED_LENGTH = 22;
+/** Cache of the checksums of a performative and a content type, by their two bytes. */
+const KIND_DIGESTS = new Uint32Array(0x10000);
+/** Space for a key, whose three parts have lengths of 16 bits. */
+const KEY = Buffer.allocUnsafeSlow(3 * 0x10000);
 
 /** Part of the partition's state that decides the form of a key. */
 interface KeyContext {
@@ -50,9 +57,14 @@ export function clientKeyOf(bytes: Buffer, offset: number, state?: KeyContext): 
 /** Addresses and client names never contain the separator. */
 function keyWithoutRoute(bytes: Buffer, offset: number): string {
   const { id, sender, receiver, extensions } = envelopeParts(bytes, offset);
-  const parts = [bytes.toString("latin1", receiver, extensions)];
-  parts.push(bytes.toString("latin1", sender, receiver), bytes.toString("latin1", id, sender));
-  return parts.join(SEPARATOR);
+  // One string from reordered bytes takes a third of the time of three strings that are joined.
+  let length = 0;
+  for (let at = receiver; at < extensions; at++) KEY[length++] = bytes[at]!;
+  KEY[length++] = 0;
+  for (let at = sender; at < receiver; at++) KEY[length++] = bytes[at]!;
+  KEY[length++] = 0;
+  for (let at = id; at < sender; at++) KEY[length++] = bytes[at]!;
+  return KEY.toString("latin1", 0, length);
 }
 
 /**
@@ -91,6 +103,22 @@ export function isErased(key: string): boolean {
   return key.charAt(key.indexOf(SEPARATOR) - 1) === "/";
 }
 
+/** The position of a message id in its series. `OutgoingMessage.id` in message.proto describes series. */
+export interface SeriesPlace {
+  /** The client and the id up to its number. */
+  readonly series: string;
+  readonly n: number;
+}
+
+const IN_SERIES = /\0([^\0]*\0cx\.[0-9a-f]{24})\.([1-9]\d{0,14})$/y;
+
+/** Returns undefined if the id in the key is not of a series. */
+export function seriesPlaceOf(key: string): SeriesPlace | undefined {
+  IN_SERIES.lastIndex = key.indexOf(SEPARATOR);
+  const match = IN_SERIES.exec(key);
+  return match === null ? undefined : { series: match[1]!, n: Number(match[2]) };
+}
+
 /** Returns the name of the client in the key. */
 export function clientIn(key: string): string {
   return key.split(SEPARATOR, 2)[1] ?? "";
@@ -102,10 +130,14 @@ export function clientIn(key: string): string {
  */
 export function clientMessageOf(bytes: Buffer, offset: number, state?: KeyContext): ClientMessage {
   const { content, end } = envelopeParts(bytes, offset);
-  const kind = bytes.subarray(offset + AT_PERFORMATIVE, offset + AT_CONTENT_TYPE + 1);
+  const key = clientKeyOf(bytes, offset, state);
+  const kindDigest = (KIND_DIGESTS[uint16At(bytes, offset + AT_PERFORMATIVE)] ||= crc32(
+    bytes.subarray(offset + AT_PERFORMATIVE, offset + AT_CONTENT_TYPE + 1),
+  ));
   return {
-    key: clientKeyOf(bytes, offset, state),
-    digest: crc32(bytes.subarray(content, end), crc32(kind)),
+    key,
+    place: seriesPlaceOf(key),
+    digest: crc32(bytes.subarray(content, end), kindDigest),
     wantsReply: (envelopeFlags(bytes, offset) & FLAG_WANTS_REPLY) !== 0,
   };
 }

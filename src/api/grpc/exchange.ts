@@ -1,0 +1,242 @@
+/**
+ * Serves a stream of ExchangeMessages. message.proto has the protocol.
+ *
+ * Owns the unanswered calls of one stream, and its answers until they have left.
+ * 1. Calls reach the kernel in the order of the stream.
+ * 2. The stream is not read while it has too many calls, too many bytes of sends, or too many unread answers. Bytes that
+ *    have arrived meanwhile count against limits.receivingBytesMax.
+ * 3. Replies that clients do not read take at most limits.inflightBytesMax, and UNREAD_BYTES_MAX more for each stream.
+ *    A further reply is replaced by a failure.
+ */
+import type { ServerHttp2Stream } from "node:http2";
+import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { CaxtonError } from "../../base/errors.ts";
+import type {
+  ExchangeLimits,
+  ExchangeMessagesRequest,
+  ExchangeMessagesResponse,
+  MessageAnswer,
+} from "../../gen/caxton/v1/message.ts";
+import type { ReceivedBody } from "../http/receiving.ts";
+import { BATCH_CALLS_MAX, batchBytesMax } from "../http/request-size.ts";
+import type { OpenCall } from "../open-calls.ts";
+import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.ts";
+import { encodeFailure } from "../service/encode-failure.ts";
+import type { AnswerCall } from "../service/message-batches.ts";
+import { LOGIN } from "../pipeline.ts";
+import { encodedBytesOf } from "./decode.ts";
+
+/** Size at which a response takes no further answer. Clients of gRPC accept 4 MiB by default. */
+const RESPONSE_BYTES = 1024 * 1024;
+const UNREAD_BYTES_MAX = 1024 * 1024;
+/** Share of limits.inflightBytesMax for the sends of one stream, so that it waits before the kernel refuses them. */
+const SEND_BYTES_SHARE = 1 / 4;
+/** Approximate sizes without content. */
+const CALL_BYTES = 128;
+const ANSWER_BYTES = 64;
+const REPLY_BYTES = 512;
+const FAILURE_BYTES = 1024;
+/** Bytes that gRPC puts before each request. */
+const PREFIX_BYTES = 5;
+const RETRY_AFTER_MS = 1000;
+
+export type ExchangeStream = ServerDuplexStream<
+  ExchangeMessagesRequest | CaxtonError,
+  ExchangeMessagesResponse
+>;
+
+export interface ExchangePorts {
+  readonly api: ApiContext;
+  readonly answerCall: AnswerCall;
+  /** Size of the answers that have not left, of all streams. */
+  readonly unread: { bytes: number };
+  /** Returns the facts of the stream's call at this moment. */
+  incoming(): IncomingCall;
+  /** Sends the status. Only its first call has an effect. */
+  end(error: CaxtonError | undefined): void;
+}
+
+export class Exchange {
+  readonly #stream: ExchangeStream;
+  readonly #ports: ExchangePorts;
+  readonly #limits: ExchangeLimits;
+  readonly #received: ReceivedBody;
+  readonly #leave: () => void;
+  #unanswered = 0;
+  #sendBytes = 0;
+  #unreadBytes = 0;
+  /** Answers for the next response. */
+  #answers: MessageAnswer[] = [];
+  #answerBytes = 0;
+  #hasAllRequests = false;
+  /** The error of all further calls, and then of the stream. */
+  #refusal: CaxtonError | undefined;
+  #isEnded = false;
+
+  constructor(stream: ExchangeStream, ports: ExchangePorts) {
+    const { config, receiving, openCalls, pipeline } = ports.api;
+    this.#stream = stream;
+    this.#ports = ports;
+    this.#limits = {
+      callsMax: config.current.api.grpc.streamsMax,
+      batchCallsMax: BATCH_CALLS_MAX,
+      batchBytesMax: batchBytesMax(config.current.limits),
+    };
+    const http2 = http2StreamOf(stream);
+    this.#received = receiving.begin((error) => {
+      this.#end(error);
+      // The status can't leave if the client does not read, and grpc-js would keep the requests until then.
+      setTimeout(() => http2.close(), RETRY_AFTER_MS).unref();
+    });
+    http2.on("data", (chunk: Buffer) => this.#received.add(chunk.length));
+    // When the node stops, the first of these is ended at once, and the second after api.drainMs.
+    const taking: OpenCall = { isStream: true, end: (error) => this.#refuse(error) };
+    const answering: OpenCall = { isStream: false, end: (error) => this.#end(error) };
+    openCalls.add(taking);
+    openCalls.add(answering);
+    const unwatch = pipeline.watch(LOGIN, ports.incoming(), (error) => this.#refuse(error));
+    this.#leave = () => {
+      this.#received.end();
+      unwatch();
+      openCalls.remove(taking);
+      openCalls.remove(answering);
+    };
+  }
+
+  start(): void {
+    const stream = this.#stream;
+    // grpc-js would read 16 requests ahead of a paused stream, and has no option for that.
+    (stream as unknown as ReadAhead)._readableState.highWaterMark = 1;
+    stream.once("close", () => {
+      this.#end(undefined);
+      this.#addUnread(-this.#unreadBytes);
+    });
+    if (this.#ports.api.openCalls.isDraining) {
+      this.#end(nodeIsStopping());
+      return;
+    }
+    stream.write({ answers: [], limits: this.#limits });
+    stream.on("data", (request: ExchangeMessagesRequest | CaxtonError) => this.#take(request));
+    stream.once("end", () => {
+      this.#hasAllRequests = true;
+      this.#endIfDone();
+    });
+  }
+
+  #take(request: ExchangeMessagesRequest | CaxtonError): void {
+    if (this.#isEnded) return;
+    if (request instanceof CaxtonError) {
+      this.#end(request);
+      return;
+    }
+    const { api, answerCall } = this.#ports;
+    this.#received.add(-(PREFIX_BYTES + encodedBytesOf(request)));
+    const batch = this.#ports.incoming();
+    this.#refusal ??= api.gate.refusalOf(batch.caller);
+    for (const call of request.calls) {
+      // An ask may wait for a later call, so its bytes must not stop the stream.
+      const bytes = call.ask ? 0 : CALL_BYTES + (call.message?.content.length ?? 0);
+      this.#unanswered++;
+      this.#sendBytes += bytes;
+      void answerCall(call, batch, this.#refusal).then((answer) => this.#answered(answer, bytes));
+    }
+    this.#regulate();
+    this.#endIfDone();
+  }
+
+  #answered(made: MessageAnswer, sendBytes: number): void {
+    this.#unanswered--;
+    this.#sendBytes -= sendBytes;
+    if (this.#isEnded) return;
+    const answer = made.result?.$case === "replied" ? this.#unlessUnread(made) : made;
+    // The results of one commit arrive in one chain of microtasks, which a tick follows.
+    if (this.#answers.push(answer) === 1) process.nextTick(() => this.#flush());
+    const bytes = bytesOf(answer);
+    this.#addUnread(bytes);
+    this.#answerBytes += bytes;
+    if (this.#answerBytes >= RESPONSE_BYTES) this.#flush();
+  }
+
+  #unlessUnread(answer: MessageAnswer): MessageAnswer {
+    const { api, unread } = this.#ports;
+    const max = api.config.current.limits.inflightBytesMax;
+    if (this.#unreadBytes < UNREAD_BYTES_MAX || unread.bytes < max) return answer;
+    const text = `The ask was handled, but its reply is dropped: the client has not read ${this.#unreadBytes} bytes of answers, and limits.inflightBytesMax is ${max}.`;
+    const error = new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
+    const value = encodeFailure(error, this.#ports.incoming().origin.traceId);
+    return { callId: answer.callId, result: { $case: "failure", value } };
+  }
+
+  #flush(): void {
+    if (this.#isEnded) return;
+    this.#write();
+    this.#regulate();
+    this.#endIfDone();
+  }
+
+  #write(): void {
+    const [answers, bytes] = [this.#answers, this.#answerBytes];
+    if (answers.length === 0) return;
+    [this.#answers, this.#answerBytes] = [[], 0];
+    this.#stream.write({ answers, limits: undefined }, () => {
+      // The handler of "close" subtracts all that is left.
+      if (this.#stream.destroyed) return;
+      this.#addUnread(-bytes);
+      this.#regulate();
+    });
+  }
+
+  #addUnread(bytes: number): void {
+    this.#unreadBytes += bytes;
+    this.#ports.unread.bytes += bytes;
+  }
+
+  #regulate(): void {
+    const { inflightBytesMax } = this.#ports.api.config.current.limits;
+    const isFull =
+      this.#unanswered >= this.#limits.callsMax ||
+      this.#sendBytes >= inflightBytesMax * SEND_BYTES_SHARE ||
+      this.#unreadBytes >= UNREAD_BYTES_MAX;
+    if (isFull) this.#stream.pause();
+    else this.#stream.resume();
+  }
+
+  #refuse(error: CaxtonError): void {
+    this.#refusal ??= error;
+    this.#endIfDone();
+  }
+
+  #endIfDone(): void {
+    if (this.#unanswered > 0) return;
+    if (this.#hasAllRequests) this.#end(undefined);
+    else if (this.#refusal !== undefined) this.#end(this.#refusal);
+  }
+
+  #end(error: CaxtonError | undefined): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    if (!this.#stream.destroyed) this.#write();
+    this.#ports.end(error);
+    this.#leave();
+  }
+}
+
+interface ReadAhead {
+  readonly _readableState: { highWaterMark: number };
+}
+
+interface InnerCall {
+  readonly stream?: ServerHttp2Stream;
+  readonly nextCall: InnerCall;
+}
+
+/** grpc-js has no public way to the bytes of a call. With an interceptor, there is one more call in between. */
+function http2StreamOf(stream: ExchangeStream): ServerHttp2Stream {
+  const { call } = stream as unknown as { call: InnerCall };
+  return call.stream ?? call.nextCall.stream!;
+}
+
+function bytesOf({ result }: MessageAnswer): number {
+  if (result?.$case === "replied") return REPLY_BYTES + result.value.reply!.content.length;
+  return result?.$case === "sent" ? ANSWER_BYTES : FAILURE_BYTES;
+}
