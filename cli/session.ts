@@ -6,7 +6,7 @@ import { type ConnectionOptions, connectTo } from "./connection.ts";
 import type { Output } from "./output-format.ts";
 import { Printer } from "./output.ts";
 
-const CALL_TIMEOUT_MS = 60_000;
+export const CALL_TIMEOUT_MS = 60_000;
 const WATCH_INTERVAL_MS = 2000;
 
 export interface Session {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { CaxtonError, type Content } from "../../sdk/client-ts/index.ts";
 import { ensureError, shorten } from "../../src/base/errors.ts";
 import { printableCell } from "../../src/base/printable.ts";
@@ -9,6 +9,8 @@ import type {
   SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
 import { collectPair, collectText, durationMs, positiveInteger } from "../arguments.ts";
+import type { Defaults } from "../lines/line-message.ts";
+import type { LinesOptions } from "../lines/send-lines.ts";
 import { UsageError } from "../usage-error.ts";
 import { GrowingText, note } from "../output.ts";
 import { textOf } from "../plain.ts";
@@ -17,10 +19,11 @@ import { printEvents } from "../stream.ts";
 import { addTraceCommand } from "./message-trace.ts";
 
 const ASK_TIMEOUT_MS = 30_000;
+const TO = "namespace/agent/key; without a key: default";
 const STREAMED_CONTENT_LENGTH_MAX = 120;
 
 interface MessageOptions {
-  readonly to: string;
+  readonly to?: string;
   readonly content?: string;
   readonly contentFile?: string;
   readonly contentType?: string;
@@ -44,6 +47,8 @@ interface StreamOptions {
   readonly count?: number;
 }
 
+type SendOptions = MessageOptions & Partial<LinesOptions>;
+
 interface AskOptions extends MessageOptions {
   readonly timeout: number;
   readonly stream?: boolean;
@@ -51,12 +56,12 @@ interface AskOptions extends MessageOptions {
 
 export function messageCommand(): Command {
   const command = new Command("message").description("send, ask, stream and trace messages");
-  withMessageOptions(command.command("send"))
-    .description("send a message; returns when it is durable")
-    .action((stdin: string | undefined, options: MessageOptions, own: Command) =>
-      inSession(own, (session) => send(session, outgoing(options, stdin))),
+  withLinesOptions(withMessageOptions(command.command("send").option("--to <address>", TO)))
+    .description("send a message, or many as JSON lines; returns when all are durable")
+    .action((stdin: string | undefined, options: SendOptions, own: Command) =>
+      inSession(own, (session) => send(session, options, stdin)),
     );
-  withMessageOptions(command.command("ask"))
+  withMessageOptions(command.command("ask").requiredOption("--to <address>", TO))
     .description("send a message and print the reply")
     .option("--timeout <duration>", "how long to wait, e.g. 500ms, 30s", durationMs, ASK_TIMEOUT_MS)
     .option("--stream", "print the parts that the agent sends before its reply, to standard error")
@@ -90,7 +95,6 @@ export function messageCommand(): Command {
 function withMessageOptions(command: Command): Command {
   return command
     .argument("[-]", "read the content from standard input")
-    .requiredOption("--to <address>", "namespace/agent/key; without a key: default")
     .option("--content <text>", "the content")
     .option("--content-file <file>", "read the content from a file")
     .option(
@@ -109,8 +113,45 @@ function withMessageOptions(command: Command): Command {
     .option("--client <name>", "name of the sender", "");
 }
 
-async function send({ client, printer }: Session, message: OutgoingMessage): Promise<void> {
-  const { receiver, content, ...fields } = message;
+function withLinesOptions(command: Command): Command {
+  const lines =
+    "send each JSON line of a file, or of standard input with -: a message, or with --to a content; see docs/sending-many.md";
+  const uncertain =
+    "with --lines: what to do with lines that the server may have accepted and has forgotten";
+  return command
+    .addOption(new Option("--lines <file>", lines).conflicts(["content", "contentFile", "id"]))
+    .option(
+      "--progress <file>",
+      "with --lines: where to record the sent lines; by default FILE.progress, until all are sent",
+    )
+    .option("--any-order", "with --lines: send lines to the same actor at once too")
+    .option("--keep-going", "with --lines: report and skip lines that are invalid or refused")
+    .addOption(new Option("--uncertain <action>", uncertain).choices(["send", "skip"]));
+}
+
+async function send(
+  session: Session,
+  options: SendOptions,
+  stdin: string | undefined,
+): Promise<void> {
+  const { client, printer } = session;
+  const { lines, progress, anyOrder, keepGoing, uncertain } = options;
+  if (lines !== undefined) {
+    if (stdin !== undefined) {
+      throw new UsageError(
+        `Unexpected argument "${stdin}".`,
+        "Give one file to --lines, or - for standard input.",
+      );
+    }
+    const { sendLines } = await import("../lines/send-lines.ts");
+    return sendLines(session, fieldsOf(options), { ...options, lines });
+  }
+  if ((progress ?? anyOrder ?? keepGoing ?? uncertain) !== undefined) {
+    throw new UsageError("--progress, --any-order, --keep-going and --uncertain need --lines.");
+  }
+  if (options.to === undefined)
+    throw new UsageError("Name the receiver with --to, or send a file with --lines.");
+  const { receiver, content, ...fields } = outgoing(options, stdin);
   const answer = await repeatable(fields.id, client.send(receiver, content, fields));
   const outcome = answer.duplicate ? "was already accepted" : "is accepted";
   const place = `partition ${answer.partition}, frame ${answer.frame}`;
@@ -185,12 +226,16 @@ function eventText({ message, partition, frame }: SubscribeMessagesResponse): st
 
 function outgoing(options: MessageOptions, stdin: string | undefined): OutgoingMessage {
   const content = readContent(options, stdin);
+  const contentType = options.contentType ?? contentTypeOf(content);
+  return { ...fieldsOf(options), id: options.id || randomUUID(), contentType, content };
+}
+
+function fieldsOf(options: MessageOptions): Defaults {
   return {
-    receiver: options.to,
-    id: options.id || randomUUID(),
+    receiver: options.to ?? "",
+    id: options.id,
     performative: options.performative,
-    contentType: options.contentType ?? contentTypeOf(content),
-    content,
+    contentType: options.contentType ?? "",
     conversationId: options.conversation,
     replyWith: options.replyWith,
     inReplyTo: options.inReplyTo,

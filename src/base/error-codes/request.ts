@@ -30,6 +30,27 @@ export const REQUEST_ERRORS = define({
     text: "The message is larger than limits.messageBytesMax.",
     hint: "Send less, or put the content elsewhere and send a reference to it.",
   },
+  INVALID_LINE: {
+    grpc: "INVALID_ARGUMENT",
+    http: 400,
+    retryable: false,
+    text: "A line for 'caxton message send --lines' is not a message in JSON.",
+    hint: "Correct the line and run the command again, or skip such lines with --keep-going. jq -c '.[]' makes lines of a JSON array.",
+  },
+  INPUT_CHANGED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "Lines that 'caxton message send --lines' has already sent are changed or missing.",
+    hint: "Give the same lines with the same numbers again. To send all lines of a new input, delete the progress file.",
+  },
+  SEND_OUTCOME_UNKNOWN: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "Lines were in flight when the command ended, and limits.dedupWindowMs has passed since.",
+    hint: "Add '--uncertain send' if they may arrive twice, or '--uncertain skip' if they may be missing.",
+  },
   UNKNOWN_PATH: {
     grpc: "UNIMPLEMENTED",
     http: 404,

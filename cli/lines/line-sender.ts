@@ -1,0 +1,216 @@
+/**
+ * Sends lines in rounds. A round saves its lines in the progress file, sends them at once and waits for all answers.
+ *
+ * 1. A round has one line for each receiver at most, unless any order is allowed. Otherwise a line could overtake one that
+ *    the server has refused.
+ * 2. Lines that an earlier run left in flight are the first round. They keep their ids, so the server recognises repeats.
+ */
+import { randomBytes } from "node:crypto";
+import { type CaxtonClient, CaxtonError as CallError } from "../../sdk/client-ts/index.ts";
+import { CaxtonError, ensureError, shorten } from "../../src/base/errors.ts";
+import type { OutgoingMessage } from "../../src/gen/caxton/v1/message.ts";
+import { note } from "../output.ts";
+import { CALL_TIMEOUT_MS } from "../session.ts";
+import { type Defaults, messageOf } from "./line-message.ts";
+import type { ProgressFile } from "./progress-file.ts";
+import { ReadAhead } from "./read-ahead.ts";
+import type { Line } from "./read-lines.ts";
+
+const ROUND_LINES_MAX = 1000;
+/** Distance from the first unsettled line up to which later lines are sent. Limits the size of the progress file. */
+const WINDOW_LINES = 4000;
+const WINDOW_BYTES = 16 * 1024 * 1024;
+const LISTED_LENGTH_MAX = 2000;
+/** Statuses which say that the line itself is wrong. */
+const WRONG_LINE = ["INVALID_ARGUMENT", "NOT_FOUND", "ALREADY_EXISTS"];
+/** Codes with which a partition refuses a message only after it has looked for its id. */
+const FULL = ["MAILBOX_FULL", "QUOTA_EXHAUSTED", "DEDUP_WINDOW_FULL"];
+const DENIED = ["PERMISSION_DENIED", "UNAUTHENTICATED"];
+
+export interface SenderOptions {
+  readonly defaults: Defaults;
+  readonly anyOrder: boolean;
+  readonly keepGoing: boolean;
+  readonly uncertain: "send" | "skip" | undefined;
+  /** Time for which the server remembers an id. */
+  readonly dedupWindowMs: number;
+  /** Ends the work after the current round. */
+  readonly signal: AbortSignal;
+  readonly progressed: () => void;
+}
+
+interface Pending extends Line {
+  message?: OutgoingMessage;
+  isSettled?: boolean;
+}
+
+/** Ids of a series don't fill `limits.clientIdsMax`: see OutgoingMessage.id. */
+interface Series {
+  readonly name: string;
+  used: number;
+}
+
+export class LineSender {
+  readonly #client: CaxtonClient;
+  readonly #progress: ProgressFile;
+  readonly #options: SenderOptions;
+  readonly #freeSeries: Series[] = [];
+  /** The lines that were read and are not settled, in their order. */
+  #pending: Pending[] = [];
+
+  constructor(client: CaxtonClient, progress: ProgressFile, options: SenderOptions) {
+    this.#client = client;
+    this.#progress = progress;
+    this.#options = options;
+  }
+
+  /** Resolves with true when all lines are settled, or with false after the signal. The progress is saved in any case. */
+  async send(input: AsyncIterator<Line[]>): Promise<boolean> {
+    const { signal } = this.#options;
+    const reader = new ReadAhead(input, signal);
+    let isSaved = true;
+    try {
+      while (!signal.aborted) {
+        const lines = this.#isWindowFull ? undefined : await reader.available();
+        if (lines !== undefined) this.#pending = this.#pending.concat(lines);
+        else if (this.#pending.length > 0) {
+          isSaved = false;
+          await this.#round();
+          this.#options.progressed();
+        } else if (reader.hasEnded) return true;
+        else {
+          // A pipe can be silent for longer than the server remembers ids.
+          if (!isSaved) this.#save();
+          isSaved = true;
+          await reader.wait();
+        }
+      }
+      return false;
+    } finally {
+      if (!isSaved) this.#save();
+    }
+  }
+
+  get #isWindowFull(): boolean {
+    if (this.#pending.length >= WINDOW_LINES) return true;
+    return this.#pending.reduce((sum, { bytes }) => sum + bytes.length, 0) >= WINDOW_BYTES;
+  }
+
+  #save(): void {
+    this.#progress.save(this.#pending.find(({ isSettled }) => isSettled !== true)?.number);
+  }
+
+  async #round(): Promise<void> {
+    const progress = this.#progress;
+    const isRepeat = progress.inFlight.size > 0;
+    const timeoutMs = isRepeat ? this.#timeForRepeats() : CALL_TIMEOUT_MS;
+    const lines = isRepeat ? this.#repeats(timeoutMs) : this.#nextLines();
+    const calls = lines.map((line) => {
+      const message = this.#messageOf(line);
+      const earlierId = progress.inFlight.get(line.number) ?? message.id;
+      const series = earlierId === "" ? this.#takeSeries() : undefined;
+      const id = series === undefined ? earlierId : `cx.${series.name}.${++series.used}`;
+      progress.sending(line, id);
+      return { line, series, message: { ...message, id } };
+    });
+    this.#save();
+    const failures = await Promise.all(
+      calls.map(async ({ line, series, message: { receiver, content, ...fields } }) => {
+        try {
+          await this.#client.send(receiver, content, { ...fields, timeoutMs });
+        } catch (error) {
+          return this.#failed(line, ensureError(error), isRepeat);
+        }
+        if (series !== undefined) this.#freeSeries.push(series);
+        this.#settle(line, "accepted");
+        return undefined;
+      }),
+    );
+    this.#pending = this.#pending.filter(({ isSettled }) => isSettled !== true);
+    const failure = failures.find((error) => error !== undefined);
+    if (failure !== undefined) throw failure;
+  }
+
+  /** Returns the time in which the server still recognises the lines in flight. */
+  #timeForRepeats(): number {
+    const { dedupWindowMs, uncertain } = this.#options;
+    const leftMs = this.#progress.inFlightSinceMs + dedupWindowMs - Date.now();
+    return uncertain === "send" ? CALL_TIMEOUT_MS : Math.min(leftMs, CALL_TIMEOUT_MS);
+  }
+
+  #repeats(timeoutMs: number): Pending[] {
+    const { inFlight } = this.#progress;
+    const lines = this.#pending.filter(({ number }) => inFlight.has(number));
+    if (timeoutMs > 0) return lines;
+    const listed = shorten(lines.map(({ number }) => number).join(", "), LISTED_LENGTH_MAX);
+    if (this.#options.uncertain !== "skip") {
+      const text = `The server may have accepted these lines, and no longer remembers their ids: ${listed}.`;
+      throw new CaxtonError("SEND_OUTCOME_UNKNOWN", text);
+    }
+    note(`skipped lines that the server may have accepted: ${listed}`);
+    for (const line of lines) this.#settle(line, "skipped");
+    return [];
+  }
+
+  /** Ends before an invalid line. Throws its error when all lines before it are settled. */
+  #nextLines(): Pending[] {
+    const { anyOrder, keepGoing, defaults } = this.#options;
+    const first = this.#pending[0]!;
+    const receivers = new Set<string>();
+    const lines: Pending[] = [];
+    const linesMax = anyOrder || defaults.receiver === "" ? ROUND_LINES_MAX : 1;
+    for (const line of this.#pending) {
+      if (lines.length === linesMax || line.number >= first.number + WINDOW_LINES) break;
+      let receiver: string;
+      try {
+        receiver = actorOf(this.#messageOf(line).receiver);
+      } catch (error) {
+        if (keepGoing) this.#skip(line, ensureError(error));
+        else if (line === first) throw error;
+        else break;
+        continue;
+      }
+      if (anyOrder || !receivers.has(receiver)) lines.push(line);
+      receivers.add(receiver);
+    }
+    return lines;
+  }
+
+  #messageOf(line: Pending): OutgoingMessage {
+    return (line.message ??= messageOf(line, this.#options.defaults));
+  }
+
+  #takeSeries(): Series {
+    return this.#freeSeries.pop() ?? { name: randomBytes(12).toString("hex"), used: 0 };
+  }
+
+  /** Returns the error if it ends the command. The line stays in flight unless the server certainly does not have it. */
+  #failed(line: Pending, error: Error, isRepeat: boolean): Error | undefined {
+    error.message = `Line ${line.number}: ${error.message}`;
+    if (!(error instanceof CallError) || !error.isAnswer) return error;
+    const isWrong = WRONG_LINE.includes(error.status);
+    if (isWrong && this.#options.keepGoing) {
+      this.#skip(line, error);
+      return undefined;
+    }
+    if (isWrong || FULL.includes(error.code) || (!isRepeat && DENIED.includes(error.status))) {
+      this.#progress.refused(line);
+    }
+    return error;
+  }
+
+  #skip(line: Pending, { message }: Error): void {
+    note(`skipped: ${message}`);
+    this.#settle(line, "skipped");
+  }
+
+  #settle(line: Pending, outcome: "accepted" | "skipped"): void {
+    line.isSettled = true;
+    this.#progress.settle(line, outcome);
+  }
+}
+
+/** An address without a key means the key "default". */
+function actorOf(receiver: string): string {
+  return receiver.indexOf("/") === receiver.lastIndexOf("/") ? `${receiver}/default` : receiver;
+}

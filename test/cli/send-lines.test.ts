@@ -1,0 +1,247 @@
+/** `caxton message send --lines` against a real server. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { LINE_BYTES_MAX } from "../../cli/lines/read-lines.ts";
+import { EXIT } from "../../src/base/exit-codes.ts";
+import { runCommand } from "../support/command-line.ts";
+import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
+import { manifest, Wire } from "../support/wire.ts";
+
+const AGENT = `const seen = [];
+export function onMessage(m) {
+  if (m.text === "seen?") return JSON.stringify(seen);
+  seen.push(m.headers.show ? [m.performative, m.contentType, m.headers.show, m.text].join(" ") : m.text);
+}`;
+const POLL = { timeout: 30_000 };
+const folder = mkdtempSync(join(tmpdir(), "caxton-lines-"));
+let server: ServerProcess;
+let wire: Wire;
+let files = 0;
+
+beforeAll(async () => {
+  server = await startServerProcess();
+  wire = new Wire(server.endpoint);
+  await wire.deployTypeScript(manifest("list"), { "index.ts": AGENT });
+});
+
+afterEach(() => vi.restoreAllMocks());
+
+afterAll(async () => {
+  wire.close();
+  await server.dispose();
+  rmSync(folder, { recursive: true });
+});
+
+const line = (key: string, content: unknown, agent = "list"): string =>
+  `${JSON.stringify({ receiver: `default/${agent}/${key}`, content })}\n`;
+const seen = async (key: string): Promise<unknown> =>
+  JSON.parse(await wire.askText(`default/list/${key}`, "seen?"));
+const send = (file: string, ...options: string[]) =>
+  runCommand(["message", "send", "--lines", file, ...options], {
+    CAXTON_ENDPOINT: server.endpoint,
+  });
+
+function fileWith(content: string | Buffer): string {
+  const file = join(folder, `${files++}.jsonl`);
+  writeFileSync(file, content);
+  return file;
+}
+
+function startOnPipe(endpoint: string, ...options: string[]) {
+  const env = { ...process.env, CAXTON_ENDPOINT: endpoint, TMPDIR: folder };
+  const child = spawn(LAUNCHER, ["message", "send", "--lines", "-", ...options], { env });
+  let stderr = "";
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
+  return {
+    child,
+    ended: once(child, "close").then(([code]) => ({ code: code as number, stderr })),
+  };
+}
+
+test("gives each actor its lines in order, and deletes the progress file", async () => {
+  const numbers = Array.from({ length: 4500 }, (_, i) => i);
+  const file = fileWith(numbers.map((i) => line(`k${i % 100}`, i)).join(""));
+  const { code, stdout } = await send(file, "-o", "json");
+  expect([code, JSON.parse(stdout)]).toEqual([EXIT.ok, { accepted: 4500, earlier: 0, skipped: 0 }]);
+  expect(await seen("k7")).toEqual(numbers.filter((i) => i % 100 === 7).map(String));
+  expect(existsSync(`${file}.progress`)).toBe(false);
+});
+
+test("sends no line to an actor after one that the server has refused", async () => {
+  const lines = [
+    line("default", "a".repeat(300_000)),
+    '{"receiver":"default/list","content":2}\n',
+    line("other", 3),
+  ];
+  const file = fileWith(lines.join(""));
+  const { code, stderr } = await send(file);
+  expect(code).toBe(EXIT.invalid);
+  expect(stderr).toMatch(/error: Line 1: .*MESSAGE_TOO_LARGE/s);
+  expect(await seen("default")).toEqual([]);
+  writeFileSync(file, lines.with(0, line("default", 1)).join(""));
+  expect(await send(file)).toMatchObject({ stdout: "3 lines accepted, 1 of them earlier\n" });
+  expect([await seen("default"), await seen("other")]).toEqual([["1", "2"], ["3"]]);
+});
+
+test("reads the fields of REST, exact numbers, and files of Windows", async () => {
+  const to = '"receiver": "default/list/fields"';
+  const lines = [
+    `\uFEFF{${to}, "content": {"id": 9007199254740993, "price": 1.10}}`,
+    " \t",
+    `{${to}, "content": "tschüß", "performative": "request", "headers": {"show": "own"}}`,
+    `{${to}, "content": "quoted", "contentType": "application/json"}`,
+    `{${to}, "contentBase64": "aGk="}`,
+  ];
+  await send(fileWith(lines.join("\r\n")), "--header", "show=all");
+  await send(fileWith('{"receiver": 1}\n"text"\n'), "--to", "default/list/fields");
+  expect(await seen("fields")).toEqual([
+    'inform application/json all {"id": 9007199254740993, "price": 1.10}',
+    "request text/plain own tschüß",
+    'inform application/json all "quoted"',
+    "inform application/octet-stream all hi",
+    '{"receiver": 1}',
+    "text",
+  ]);
+});
+
+test("stops before an invalid line, and continues when it is corrected", async () => {
+  const file = fileWith(`${line("fix", 1)}\n{"receiver"\n${line("fix", 3)}`);
+  const { code, stderr } = await send(file);
+  expect(code).toBe(EXIT.invalid);
+  expect(stderr).toMatch(/Line 3 is not one JSON value.*INVALID_LINE/s);
+  expect(await seen("fix")).toEqual(["1"]);
+  writeFileSync(file, `${line("fix", 1)}\n${line("fix", 2)}${line("fix", 3)}`);
+  expect(await send(file)).toMatchObject({ code: EXIT.ok });
+  expect(await seen("fix")).toEqual(["1", "2", "3"]);
+});
+
+test("reports each wrong line with --keep-going", async () => {
+  const to = '"receiver":"default/list/skip"';
+  const wrong: [string, string][] = [
+    ["[1]", 'is not an object with a "receiver"'],
+    [`{${to},"contnet":1}`, 'has the unknown field "contnet"'],
+    [`{${to},"id":1}`, 'has a "id" that is not a text'],
+    [`{${to},"headers":{"a":1}}`, 'has "headers" that are not'],
+    [`{${to},"content":1,"contentBase64":""}`, "has both"],
+    [`{${to},"contentBase64":"a b"}`, 'has a "contentBase64" that is not base64'],
+    [`{${to},"content":"\xfc"}`, "is not UTF-8"],
+    [`{${to},"content":"${"a".repeat(LINE_BYTES_MAX + 200_000)}"}`, "has more than"],
+  ];
+  const lines = `${wrong.map(([text]) => text).join("\n")}\n${line("a", 1, "missing")}${line("skip", 1)}`;
+  const { code, stdout, stderr } = await send(
+    fileWith(Buffer.from(lines, "latin1")),
+    "--keep-going",
+  );
+  expect([code, stdout]).toEqual([EXIT.invalid, "1 line accepted, 9 skipped\n"]);
+  for (const [i, [, text]] of wrong.entries()) expect(stderr).toContain(`Line ${i + 1} ${text}`);
+  expect(stderr).toContain("Line 9: No agent is deployed");
+  expect(await seen("skip")).toEqual(["1"]);
+});
+
+test("refuses an input whose sent lines have changed", async () => {
+  const options = [
+    "--to",
+    "default/list/grows",
+    "--any-order",
+    "--progress",
+    join(folder, "grows"),
+  ];
+  await send(fileWith("1\n2\n"), ...options);
+  for (const changed of ["1\n5\n3\n", "2\n1\n3\n", "1\n", ""]) {
+    const { code, stderr } = await send(fileWith(changed), ...options);
+    expect([code, /code: (\w+)/.exec(stderr)?.[1]]).toEqual([EXIT.conflict, "INPUT_CHANGED"]);
+  }
+  expect(await send(fileWith("1\n2\n3\n"), ...options, "--to", "default/list/b")).toMatchObject({
+    code: EXIT.conflict,
+  });
+  await send(fileWith("1\r\n2\r\n3\r\n"), ...options);
+  expect(((await seen("grows")) as string[]).toSorted()).toEqual(["1", "2", "3"]);
+});
+
+test("sends the lines of a pipe as they come, and continues long after Ctrl-C", async () => {
+  const { child, ended } = startOnPipe(server.endpoint);
+  child.stdin.write(line("pipe", 1));
+  await expect.poll(() => seen("pipe"), POLL).toEqual(["1"]);
+  child.kill("SIGINT");
+  const { code, stderr } = await ended;
+  expect(code).toBe(EXIT.interrupted);
+  passAnHour();
+  await send(
+    fileWith(line("pipe", 1) + line("pipe", 2)),
+    "--progress",
+    /--progress (\S+)/.exec(stderr)![1]!,
+  );
+  expect(await seen("pipe")).toEqual(["1", "2"]);
+});
+
+function passAnHour(): void {
+  const { now } = Date;
+  vi.spyOn(Date, "now").mockImplementation(() => now() + 3_600_000);
+}
+
+test("sends a line once although a kill has lost its answer", async () => {
+  let dropsAnswers = false;
+  const proxy = createServer((client) => {
+    const upstream = connect(server.grpcPort, "127.0.0.1");
+    client.on("error", () => undefined).on("close", () => upstream.destroy());
+    client.pipe(upstream).on("error", () => undefined);
+    upstream.on("data", (chunk) => dropsAnswers || client.write(chunk));
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  const progress = join(folder, "killed");
+  const file = fileWith([1, 2, 3].map((n) => line("kill", n)).join(""));
+  const { child, ended } = startOnPipe(
+    `127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    "--progress",
+    progress,
+  );
+  child.stdin.write(line("kill", 1));
+  // Reads the file as bytes, because it is locked.
+  await expect
+    .poll(() => existsSync(progress) && readFileSync(progress, "latin1"), POLL)
+    .toContain('"accepted":1');
+  dropsAnswers = true;
+  child.stdin.write(line("kill", 2));
+  await expect.poll(() => seen("kill"), POLL).toEqual(["1", "2"]);
+  expect((await send(file, "--progress", progress)).stderr).toContain("Another command uses");
+  child.kill("SIGKILL");
+  await ended;
+  proxy.close();
+  const killed = readFileSync(progress);
+  const again = (...options: string[]) => send(file, "--progress", fileWith(killed), ...options);
+
+  expect(await again()).toMatchObject({ code: EXIT.ok });
+  expect(await seen("kill")).toEqual(["1", "2", "3"]);
+  passAnHour();
+  expect((await again()).stderr).toMatch(/their ids: 2\..*SEND_OUTCOME_UNKNOWN/s);
+  expect(await seen("kill")).toEqual(["1", "2", "3"]);
+  expect((await again("--uncertain", "skip")).stdout).toContain(
+    "2 lines accepted, 1 of them earlier, 1 skipped",
+  );
+  expect((await again("--uncertain", "send")).stdout).toContain("3 lines accepted");
+});
+
+test("refuses wrong options, and leaves a file alone that is no progress file", async () => {
+  const file = fileWith(line("never", 1));
+  for (const options of [
+    ["--progress", file],
+    ["--progress", join(folder, "no/folder")],
+    ["--id", "1"],
+    ["-"],
+  ]) {
+    expect(await send(file, ...options)).toMatchObject({ code: EXIT.usage });
+  }
+  for (const input of [folder, join(folder, "missing")])
+    expect((await send(input)).stderr).toContain("Can't read");
+  for (const options of [[], ["--to", "default/list/never", "--keep-going"]]) {
+    expect(
+      await runCommand(["message", "send", ...options], { CAXTON_ENDPOINT: server.endpoint }),
+    ).toMatchObject({ code: EXIT.usage });
+  }
+  expect([readFileSync(file, "utf8"), await seen("never")]).toEqual([line("never", 1), []]);
+});
