@@ -39,6 +39,7 @@ export function messageOf({ number, bytes }: Line, defaults: Defaults): Outgoing
   try {
     value = JSON.parse(json);
   } catch (error) {
+    if (json.includes("\r")) throw invalid("has a CR without an LF. End the lines with LF or CRLF");
     throw invalid(`is not one JSON value: ${ensureError(error).message}`);
   }
   if (defaults.receiver !== "") return withContent(defaults, json);

@@ -123,6 +123,7 @@ test("stops before an invalid line, and continues when it is corrected", async (
 test("reports each wrong line with --keep-going", async () => {
   const to = '"receiver":"default/list/skip"';
   const wrong: [string, string][] = [
+    ["1\r2", "has a CR without an LF"],
     ["[1]", 'is not an object with a "receiver"'],
     [`{${to},"contnet":1}`, 'has the unknown field "contnet"'],
     [`{${to},"id":1}`, 'has a "id" that is not a text'],
@@ -137,9 +138,9 @@ test("reports each wrong line with --keep-going", async () => {
     fileWith(Buffer.from(lines, "latin1")),
     "--keep-going",
   );
-  expect([code, stdout]).toEqual([EXIT.invalid, "1 line accepted, 9 skipped\n"]);
+  expect([code, stdout]).toEqual([EXIT.invalid, "1 line accepted, 10 skipped\n"]);
   for (const [i, [, text]] of wrong.entries()) expect(stderr).toContain(`Line ${i + 1} ${text}`);
-  expect(stderr).toContain("Line 9: No agent is deployed");
+  expect(stderr).toContain("Line 10: No agent is deployed");
   expect(await seen("skip")).toEqual(["1"]);
 });
 
