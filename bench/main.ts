@@ -25,6 +25,7 @@ import { realAgents } from "./scenarios/real-agents.ts";
 import { recover } from "./scenarios/recover.ts";
 import { remoteAsk } from "./scenarios/remote-ask.ts";
 import { rest } from "./scenarios/rest.ts";
+import { retrieval } from "./scenarios/retrieval.ts";
 import { sizing } from "./scenarios/sizing.ts";
 import { soak } from "./scenarios/soak.ts";
 import { tellDurable } from "./scenarios/tell-durable.ts";
@@ -113,6 +114,7 @@ const SCENARIOS = [
     density({ ...options, actors: options }),
   ),
   scenario("real-agents", "chats with the SDKs of models", flags.realAgents, realAgents),
+  scenario("retrieval", "nearest neighbours in the host and in the agent", {}, retrieval),
   scenario("fan-out", "many asks of one handler at once", flags.fanOut, fanOut),
   scenario("sizing", "what a message and an actor cost", flags.sizing, sizing),
   scenario("activate", "loading actors back into memory", flags.counter(10_000, 1000), (options) =>

@@ -11,7 +11,8 @@ if [ "$(cat $environment/installed 2>/dev/null)" != "$tools" ]; then
   $environment/bin/pip install --quiet --disable-pip-version-check $tools
   echo "$tools" >$environment/installed
 fi
-set -- script runtime/caxton/upgrade runtime/caxton/adapters runtime/caxton/web runtime/caxton/json_values.py runtime/caxton/library.py
+set -- script runtime/caxton/upgrade runtime/caxton/adapters runtime/caxton/web runtime/caxton/json_values.py runtime/caxton/library.py \
+  runtime/caxton/vectors.py
 $environment/bin/ruff format --check --no-cache "$@"
 $environment/bin/ruff check --no-cache "$@"
 $environment/bin/mypy --cache-dir $environment/cache "$@"

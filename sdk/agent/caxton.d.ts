@@ -253,6 +253,41 @@ declare module "caxton" {
   export function address(namespace: string, agent: string, key: string): string;
 }
 
+/** Similarity of vectors, such as embeddings. The node computes it, with the same result on every machine. */
+declare module "caxton/vectors" {
+  /** A Float32Array is read in place. Other vectors are converted to one for each call, which takes much longer. */
+  export type Vector = Float32Array | Float64Array | readonly number[];
+
+  export interface Neighbour {
+    /** Position of the vector in the list, or its row in the matrix. */
+    readonly index: number;
+    readonly score: number;
+  }
+
+  export interface NearestOptions {
+    /** The most neighbours to return: 10 by default, and at most 10,000. */
+    readonly k?: number;
+    /** "cosine" by default. With "euclidean" the score is a distance, so the lowest comes first. */
+    readonly metric?: "cosine" | "dot" | "euclidean";
+  }
+
+  /** Like the other functions, it throws a RangeError if the lengths differ or a number is not finite. */
+  export function dot(a: Vector, b: Vector): number;
+  /** Returns the cosine similarity, from -1 to 1. It is 0 if a vector has only zeros. */
+  export function cosine(a: Vector, b: Vector): number;
+  /** Returns the Euclidean distance. */
+  export function distance(a: Vector, b: Vector): number;
+  /**
+   * Returns the vectors that are most similar to the query, the best first. Of equal ones, the lower index comes first.
+   * `vectors` is a list, or a matrix that has one vector after the other.
+   */
+  export function nearest(
+    query: Vector,
+    vectors: Float32Array | readonly Vector[],
+    options?: NearestOptions,
+  ): Neighbour[];
+}
+
 /** Files of these kinds are imported as text. */
 declare module "*.html" {
   const text: string;

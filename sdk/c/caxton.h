@@ -57,6 +57,20 @@ int32_t caxton_config_get(const void *key, size_t key_bytes, void *buffer, size_
 CAXTON_HOST("flag_get") int32_t caxton_flag_get(const void *key, size_t key_bytes);
 CAXTON_HOST("self") int32_t caxton_self(void *buffer, size_t buffer_bytes);
 
+typedef struct {
+  double score;
+  uint32_t index;
+} caxton_neighbour;
+/* Metrics. With CAXTON_EUCLIDEAN the score is a distance, so the lowest comes first. */
+enum { CAXTON_COSINE, CAXTON_DOT, CAXTON_EUCLIDEAN };
+/*
+ * Finds the k vectors that are most similar to the query, the best first. `matrix` has `count` vectors, one after the
+ * other. Returns the number of results, or a negative number if a vector has a NaN or an infinity.
+ */
+CAXTON_HOST("nearest")
+int32_t caxton_nearest(const float *query, size_t dimensions, const float *matrix, size_t count, int32_t metric,
+                       caxton_neighbour *results, size_t k);
+
 enum { CAXTON_DEBUG, CAXTON_INFO, CAXTON_WARN, CAXTON_ERROR };
 
 /* Results of on_message: the handler is done, or it stays open to wait for a reply or a timer. */

@@ -78,6 +78,10 @@ func HostFlagGet(key unsafe.Pointer, keyBytes uint32) int32
 //go:noescape
 func hostSelf(buffer unsafe.Pointer, bytes uint32) int32
 
+//go:wasmimport caxton nearest
+//go:noescape
+func hostNearest(query unsafe.Pointer, dimensions uint32, matrix unsafe.Pointer, count, metric uint32, results unsafe.Pointer, k uint32) int32
+
 // Flags of a message.
 const (
 	WantsReply uint16 = 1 << iota
@@ -300,6 +304,35 @@ func Outcome(name []byte) { Emit(append([]byte("caxton.outcome."), name...), nil
 func Self() []byte {
 	own, _ := answer(hostSelf)
 	return own
+}
+
+// Metric says how Nearest compares vectors. With Euclidean the score is a distance, so the lowest comes first.
+type Metric uint32
+
+const (
+	Cosine Metric = iota
+	Dot
+	Euclidean
+)
+
+type Neighbour struct {
+	Score float64
+	Index uint32
+}
+
+// Nearest returns the k vectors that are most similar to the query, the best first. The matrix has one vector after the
+// other. It fails the turn if the lengths don't fit, or a vector has a NaN or an infinity.
+func Nearest(query, matrix []float32, k int, metric Metric) []Neighbour {
+	if len(query) == 0 || len(matrix)%len(query) != 0 {
+		Fail([]byte("nearest: the length of the matrix is not a multiple of the query's"))
+	}
+	rows := len(matrix) / len(query)
+	results := make([]Neighbour, min(k, rows))
+	from, to := unsafe.Pointer(unsafe.SliceData(matrix)), unsafe.Pointer(unsafe.SliceData(results))
+	if hostNearest(unsafe.Pointer(&query[0]), uint32(len(query)), from, uint32(rows), uint32(metric), to, uint32(len(results))) < 0 {
+		Fail([]byte("nearest: a vector has a NaN or an infinity"))
+	}
+	return results
 }
 
 // Memory that the host accesses by its address. These variables keep it from being garbage-collected.

@@ -1,9 +1,10 @@
 """Types for agents in Python, for editors and type checkers. The guide is docs/python.md."""
 
 import builtins
-from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping
+from array import array
+from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping, Sequence
 from logging import Logger
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 # A str is sent as text/plain, bytes as application/octet-stream, and anything else as application/json. That may have
 # dataclasses, pydantic models, enums, sets, dates, UUIDs and Decimals.
@@ -200,3 +201,27 @@ class Context:
         """Returns this actor's variant of a flag, or None if the agent has no such flag with variants."""
     def outcome(self, name: str) -> None:
         """Reports an outcome, such as "ordered". `caxton flag report` counts it for this actor's variants."""
+
+class vectors:
+    """A module: `from caxton import vectors`. An `array("f")` is read in place; other vectors are converted for each call.
+
+    The functions raise a ValueError if the lengths differ or a number is not finite.
+    """
+
+    @staticmethod
+    def dot(a: Sequence[float], b: Sequence[float]) -> float: ...
+    @staticmethod
+    def cosine(a: Sequence[float], b: Sequence[float]) -> float:
+        """Returns the cosine similarity, from -1 to 1. It is 0 if a vector has only zeros."""
+    @staticmethod
+    def distance(a: Sequence[float], b: Sequence[float]) -> float:
+        """Returns the Euclidean distance."""
+    @staticmethod
+    def nearest(
+        query: Sequence[float],
+        vectors: array[float] | Sequence[Sequence[float]],
+        k: int = 10,
+        *,
+        metric: Literal["cosine", "dot", "euclidean"] = "cosine",
+    ) -> list[tuple[int, float]]:
+        """Returns index and score of the k most similar vectors, the best first. An array has one vector after the other."""

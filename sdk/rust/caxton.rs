@@ -26,6 +26,15 @@ pub mod host {
         pub fn flag_get(key: *const u8, key_bytes: usize) -> i32;
         #[link_name = "self"]
         pub fn own_address(buffer: *mut u8, bytes: usize) -> i32;
+        pub fn nearest(
+            query: *const f32,
+            dimensions: usize,
+            matrix: *const f32,
+            count: usize,
+            metric: u32,
+            results: *mut super::Neighbour,
+            k: usize,
+        ) -> i32;
     }
 }
 
@@ -296,6 +305,36 @@ pub fn now_ms() -> f64 {
 /// Returns a random number, at least 0 and below 1.
 pub fn random() -> f64 {
     unsafe { host::random() }
+}
+
+/// With `Euclidean` the score is a distance, so the lowest comes first.
+#[derive(Clone, Copy)]
+pub enum Metric {
+    Cosine,
+    Dot,
+    Euclidean,
+}
+
+#[repr(C)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Neighbour {
+    pub score: f64,
+    pub index: u32,
+}
+
+/// Returns the k vectors that are most similar to the query, the best first. `matrix` has one vector after the other.
+/// Fails the turn if the lengths don't fit, or a vector has a NaN or an infinity.
+pub fn nearest(query: &[f32], matrix: &[f32], k: usize, metric: Metric) -> Vec<Neighbour> {
+    if query.is_empty() || matrix.len() % query.len() != 0 {
+        fail(b"nearest: the length of the matrix is not a multiple of the query's");
+    }
+    let count = matrix.len() / query.len();
+    let mut results = vec![Neighbour::default(); k.min(count)];
+    let to = results.as_mut_ptr();
+    if unsafe { host::nearest(query.as_ptr(), query.len(), matrix.as_ptr(), count, metric as u32, to, results.len()) } < 0 {
+        fail(b"nearest: a vector has a NaN or an infinity");
+    }
+    results
 }
 
 pub fn config_get(key: &[u8]) -> Option<Vec<u8>> {

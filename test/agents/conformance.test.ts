@@ -20,6 +20,7 @@
  * | now, random, self                   | random is multiplied by 2 ** 32 and cut                       |                          |
  * | config NAME, flag NAME              |                                                               | value or none; true or false |
  * | variant FLAG, outcome NAME          | a component has no kit, and uses `config` and `emit`          | variant or none; ok      |
+ * | nearest METRIC                      | searches 2 of (6 8) (3 0) (24 7) for (3 4); not in a component | `INDEX:SCORE `, the score times 10 |
  * | count N                             | adds to a number in memory                                    | the number               |
  * | count-fail N                        | adds, then fails                                              |                          |
  * | refuse TEXT                         | refuses the message for good                                  |                          |
@@ -76,6 +77,13 @@ describe.each(PROBES)("%s", (name) => {
     }
     throw new Error(`"${content}" did not fail`);
   };
+
+  if (!isComponent) {
+    test("finds the nearest vectors by each metric", () => {
+      const answers = [0, 1, 2].map((metric) => ask(`nearest ${metric}`));
+      expect(answers).toEqual(["0:10 2:8 ", "2:1000 0:500 ", "1:40 0:50 "]);
+    });
+  }
 
   describe("a message", () => {
     test("arrives field by field", () => {

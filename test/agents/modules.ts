@@ -26,6 +26,7 @@ export const BUNDLED: readonly string[] = [
   "model-sdks",
   "ai-chat",
   "hono",
+  "retrieval",
   "hono-streams",
 ];
 

@@ -149,6 +149,13 @@ const EXPRESSIONS = {
     "[new Intl.RelativeTimeFormat('en').formatToParts(-3, 'days'), new Intl.RelativeTimeFormat('en').format(1, 'score')]",
     "new Intl.RelativeTimeFormat('en').formatToParts(-3, 'days')",
   ],
+  searching: [
+    String.raw`[/"b"\s*:/, /"c"/, /x|b/, /x?b/, /x{0}b/, /B/i, /a(x|")b/, /x[(]|b/, /x\(|b/, /x[|]b/, /b$/m, /a(?<=^a)/, /-\u{1F600}/u].map((e) =>
+      [0, 8190, 8191, 8192, 20000].flatMap((n) => ["a", '"'].map((fill) => +e.test(fill.repeat(n) + '"b" : b\n-😀' + "z".repeat(9000)))).join(""))`,
+    "[/b/g, /b/y].map((e) => [e.test('a'.repeat(9000) + 'b'), e.lastIndex])",
+    "Object.assign(/b/, { exec: () => [] }).test('a'.repeat(9000))",
+    "[/a(b)/.test('-'.repeat(9000) + 'ab'), RegExp.$1, /1/.test(1), RegExp.prototype.test.name]",
+  ],
   sorting: [
     "[0, 1, 2, 3, 5, 12, 40, 63].map((n) => { const items = () => Array.from({ length: n }, (_, i) => ({ i, r: (i * 7) % 5 })); return [(a, b) => (a.r < b.r ? 1 : -1), (a, b) => a.r > b.r, () => 1, (a, b) => b.r - a.r, () => NaN].map((f) => [items().sort(f).map((x) => x.i).join(), items().toSorted(f).map((x) => x.i).join()]); })",
     "(() => { const a = [3, undefined, , 1, undefined, 2]; a.sort((x, y) => x - y); return [a, a.length, 4 in a, 5 in a, a.toSorted((x, y) => y - x)]; })()",

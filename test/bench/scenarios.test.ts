@@ -133,6 +133,10 @@ test("a chat is measured live, passivated and in plain Node.js", async () => {
   expect(report.figures["agents_plain_verified_messages"]).toBe(20);
 });
 
+test("a search of vectors is measured beside a loop", async () => {
+  expectFigures(await bench("retrieval"), ["loop_cpu_ms", "list_cpu_ms", "matrix_cpu_ms"]);
+});
+
 test("asks at once are measured beside asks in groups", async () => {
   const report = await bench("fan-out", "--asks", "200", "--rounds", "1", "--before", "");
   expectFigures(report, ["grouped_cpu_ms", "at_once_cpu_ms"]);

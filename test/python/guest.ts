@@ -36,7 +36,7 @@ def handle(message, ctx):
 `;
 
 const runtime = collectPython(
-  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : ""])),
+  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : "import caxton.vectors"])),
   Infinity,
 );
 if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);

@@ -90,6 +90,15 @@ export interface HostFunctions {
    * Without `rules`, the order of `localeCompare` without arguments applies.
    */
   compare(a: string, b: string, rules?: string): number;
+  /** Fills `results` like the host call of this name, and has its result. Nodes have it from cluster version 7. */
+  nearest(
+    query: Float32Array,
+    vectors: Float32Array | readonly Float32Array[],
+    results: Uint8Array,
+    dimensions: number,
+    count: number,
+    metric: number,
+  ): number;
 }
 
 const NAME = "__caxtonHost";

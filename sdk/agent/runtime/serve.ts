@@ -52,6 +52,9 @@ const TOP_LEVEL_TIMERS = 1000;
 const ONLY_REQUESTS =
   "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage too.";
 
+/** Features of the runtime, which the server reads at deployment. Optional parts of the runtime add theirs. */
+export const features = [LARGE_BODIES_FEATURE];
+
 export function serve(agent: AgentModule): void {
   const onMessage = typeof agent.onMessage === "function" ? agent.onMessage : undefined;
   const app = typeof agent.default?.fetch === "function" ? (agent.default as App) : undefined;
@@ -80,9 +83,7 @@ export function serve(agent: AgentModule): void {
   host.serve(
     // The server reads the names at deployment.
     Object.assign(deliver, {
-      exports: [...Object.keys(agent), LARGE_BODIES_FEATURE, ...(app ? [APP_FEATURE] : [])].join(
-        ",",
-      ),
+      exports: [...Object.keys(agent), ...features, ...(app ? [APP_FEATURE] : [])].join(","),
     }),
     finish,
     (request) => {

@@ -197,6 +197,43 @@ export function self(): string {
   return String.UTF8.decodeUnsafe(answer.at, host.self(answer.at, 1024));
 }
 
+/** With `Euclidean` the score is a distance, so the lowest comes first. */
+export enum Metric {
+  Cosine,
+  Dot,
+  Euclidean,
+}
+
+export class Neighbour {
+  index: i32 = 0;
+  score: f64 = 0;
+}
+
+/**
+ * Returns the k vectors that are most similar to the query, the best first. `matrix` has one vector after the other. Fails the
+ * turn if the lengths don't fit, or a vector has a NaN or an infinity.
+ */
+export function nearest(
+  query: Float32Array,
+  matrix: Float32Array,
+  k: i32,
+  metric: Metric = Metric.Cosine,
+): Neighbour[] {
+  if (query.length == 0 || matrix.length % query.length != 0) {
+    fail("nearest: the length of the matrix is not a multiple of the query's");
+  }
+  const count = matrix.length / query.length;
+  const results = new Float64Array(2 * min(k, count));
+  const to = results.dataStart;
+  const found = host.nearest(query.dataStart, query.length, matrix.dataStart, count, metric, to, min(k, count));
+  if (found < 0) fail("nearest: a vector has a NaN or an infinity");
+  const neighbours = new Array<Neighbour>();
+  for (let i = 0; i < found; i++) {
+    neighbours.push({ index: i32(reinterpret<u64>(results[2 * i + 1])), score: results[2 * i] });
+  }
+  return neighbours;
+}
+
 let exported: Uint8Array | null = null;
 
 /** Returns the result of `caxton_export_state`: the address and the length of the state in one number. */

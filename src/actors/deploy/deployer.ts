@@ -5,6 +5,7 @@
 import {
   HISTORY_CLUSTER_VERSION,
   requireClusterVersion,
+  SPEED_CLUSTER_VERSION,
   TEAMS_CLUSTER_VERSION,
   WEB_CLUSTER_VERSION,
 } from "../../base/cluster-version.ts";
@@ -41,6 +42,7 @@ import { manifestOf, type Trial, trialCodeOf } from "./trial-code.ts";
 import type { RehearsalReport, RehearsalSample } from "../contract/rehearsal.ts";
 import { Succession } from "./succession.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
+import { VECTORS_FEATURE } from "../wasm/host/vector-form.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 
 export interface DeployerPorts {
@@ -201,6 +203,17 @@ export class Deployer {
       sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
+    if (
+      outcome.kind === "built" &&
+      outcome.built.code.features?.includes(VECTORS_FEATURE) === true
+    ) {
+      const { clusterVersion } = this.ports.controller;
+      requireClusterVersion(
+        "An agent that searches vectors",
+        SPEED_CLUSTER_VERSION,
+        clusterVersion,
+      );
+    }
     return outcome;
   }
 

@@ -19,6 +19,16 @@ export const RUNTIME_VARIABLE = "__caxton";
 /** Names that agents can import from "caxton", besides types. They are the exports of sdk/agent/runtime/index.ts. */
 const RUNTIME_NAMES = ["address", "AskError", "isInterrupted", "TerminalError"];
 
+/** The expression by which a bundle finds "caxton/vectors". The node adds that module only if the bundle has this text. */
+export const VECTORS_MODULE = `${RUNTIME_VARIABLE}.vectors`;
+
+/** The sources of the modules that the runtime provides, by their files in sdk/agent/runtime. */
+const RUNTIME_MODULES: Readonly<Record<string, string>> = {
+  "index.ts": `export const { ${RUNTIME_NAMES.join(", ")} } = ${RUNTIME_VARIABLE};`,
+  "vectors.ts": `if (!${VECTORS_MODULE}) throw new Error('This server has no "caxton/vectors": upgrade it');
+export const { cosine, distance, dot, nearest } = ${VECTORS_MODULE};`,
+};
+
 /** Name that the bundler uses for the agent runtime. */
 const CAXTON = "caxton";
 
@@ -133,17 +143,17 @@ async function buildAgent(
   return { ...bundle, text: text.slice(0, at) + enums.sort().join("") + text.slice(at) };
 }
 
-/** Replaces "caxton" by the runtime that the node puts before the bundle. */
+/** Replaces "caxton" and "caxton/vectors" by the runtime that the node puts before the bundle. */
 const agentRuntime: Plugin = {
   name: "agent-runtime",
   setup(build) {
-    build.onResolve({ filter: /^caxton$/ }, () => ({
-      path: "index.ts",
+    build.onResolve({ filter: /^caxton(\/vectors)?$/ }, ({ path }) => ({
+      path: path === CAXTON ? "index.ts" : "vectors.ts",
       namespace: CAXTON,
       sideEffects: false,
     }));
-    build.onLoad({ filter: /.*/, namespace: CAXTON }, () => ({
-      contents: `export const { ${RUNTIME_NAMES.join(", ")} } = ${RUNTIME_VARIABLE};`,
+    build.onLoad({ filter: /.*/, namespace: CAXTON }, ({ path }) => ({
+      contents: RUNTIME_MODULES[path]!,
     }));
   },
 };

@@ -7,7 +7,7 @@ import { join, posix } from "node:path";
 import { parse, type Program } from "acorn";
 import type { Plugin } from "esbuild";
 import { asset, packageFile } from "../../../base/assets.ts";
-import { RUNTIME_VARIABLE, runBundler } from "../../../base/bundling/bundling.ts";
+import { RUNTIME_VARIABLE, runBundler, VECTORS_MODULE } from "../../../base/bundling/bundling.ts";
 import { wrapAwaits, WRAPPERS } from "./awaits.ts";
 import { Insertions } from "./insertions.ts";
 import { localeModule } from "./locale-data.ts";
@@ -88,6 +88,7 @@ function runtimeFor(code: string, files: readonly string[], hasOwners: boolean):
   const globals = files.map((file) => `import "${file}";`);
   // Comes first, because the package for streams keeps the method `then` that it finds.
   if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
+  if (code.includes(VECTORS_MODULE)) globals.push('export * as vectors from "caxton:vectors.ts";');
   const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;
   const locales = localeModule(code);
   const key = entry + locales;

@@ -7,6 +7,7 @@ import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
 import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
+import { VECTORS_FEATURE } from "../../wasm/host/vector-form.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
 type ProgramResult =
@@ -28,6 +29,10 @@ const INTERPRETERS = [asset(".cache/python/python.wasm"), asset("libexec/python.
 const RUNTIME = asset("sdk/python/runtime/");
 /** The runtime reads a library if the program has this file. */
 const LIBRARY_READER = "caxton/library.py";
+/** Only programs that import this module get it, because they need nodes that have its host call. */
+const VECTORS = "caxton/vectors.py";
+const VECTORS_IMPORT =
+  /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
 const FILES_MAX = 50_000;
 
 /** Functions with a meaning for the server, by their names in Python. */
@@ -74,7 +79,10 @@ export function collectPython(
   const library = dataFiles && libraryOf(files, new Set([entry, ...own]), dataFiles);
   const inProgram = [...files].filter(([path]) => library?.modules.has(path) !== true);
   const ownList = `OWN = {*${JSON.stringify(own)}}\nGUESSED = ${JSON.stringify(guessed)}\n`;
-  const runtime = runtimeFiles(library);
+  const hasVectors = [...files.values()].some(
+    (source) => source.includes("caxton") && VECTORS_IMPORT.test(source),
+  );
+  const runtime = runtimeFiles(library).filter(([path]) => hasVectors || path !== VECTORS);
   const program = packed([
     [entry, text],
     ...inProgram,
@@ -94,6 +102,7 @@ export function collectPython(
   );
   const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
   const features = [LARGE_BODIES_FEATURE, ...(hasHandle ? [] : [APP_FEATURE])];
+  if (hasVectors) features.push(VECTORS_FEATURE);
   const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
   return {
     kind: "collected",

@@ -25,6 +25,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
   "intl/time-zones.ts": ["timeZone"],
   "message-channel.ts": ["MessageChannel", "MessageEvent", "MessagePort"],
   "performance.ts": ["performance"],
+  "regexp-search.ts": ["test"],
   "regexp-statics.ts": ["lastMatch"],
   "serving.ts": ["fetch", "Request", "Response"],
   "sockets.ts": ["onOpen", "onSocketMessage", "onClose", "sockets"],

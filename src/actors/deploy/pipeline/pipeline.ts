@@ -10,6 +10,7 @@ import { PAGE_BYTES } from "../../../base/size-advice.ts";
 import type { DeployStage, DeployStageName } from "../../contract/kernel.ts";
 import type { AgentLimits } from "../../agent/manifest.ts";
 import { OPTIONAL_EXPORTS } from "../../wasm/host/abi-exports.ts";
+import { VECTORS_FEATURE } from "../../wasm/host/vector-form.ts";
 import { OPTIONAL_FUNCTIONS } from "../../wasm/component/world.ts";
 import { type GuestKind, mapTrace } from "../../wasm/guest-adapters.ts";
 import { encodeDelta } from "../../wasm/memory-delta.ts";
@@ -164,9 +165,14 @@ export function deployPipeline(
       plainSha256: createHash("sha256").update(bytes).digest("hex"),
       migrations: seen.migrations,
       importsTimers: exported.includes("importTimers"),
-      features: exported.filter((name) => name.startsWith(FEATURE_PREFIX)),
+      features: featuresOf(exported, module.info),
     },
   };
+}
+
+function featuresOf(exported: readonly string[], { imports }: ModuleInfo): string[] {
+  const named = exported.filter((name) => name.startsWith(FEATURE_PREFIX));
+  return imports.some(({ name }) => name === "nearest") ? [...named, VECTORS_FEATURE] : named;
 }
 
 /** Changes the limit of an interpreter without rewriting it again. */

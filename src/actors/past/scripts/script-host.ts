@@ -26,7 +26,7 @@ const READING = new Set([
     "flag_get",
   ],
   ...["self", "now", "random", "log", "fail", "refuse", "serve", "promiseState", "promiseResult"],
-  ...["encode", "decode", "parseUrl", "changeUrl", "digest", "compare"],
+  ...["encode", "decode", "parseUrl", "changeUrl", "digest", "compare", "nearest"],
 ]);
 
 const FIELDS = { flags: 0, id: "", sender: "", receiver: "", content: Buffer.alloc(0) };

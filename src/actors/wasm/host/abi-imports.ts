@@ -31,6 +31,7 @@ export const CAXTON_IMPORTS = {
   refuse: type(i32s(2)),
   ask64: type(["i32", "i32", "i64"], "i64"),
   timer_set64: type(["i64", "i64", "i32", "i32"]),
+  nearest: type(i32s(7), "i32"),
 } as const satisfies ImportTable;
 
 export const WASI_IMPORTS = {

@@ -11,6 +11,7 @@ import {
 } from "../../message/effects.ts";
 import { HostMessages } from "./host-messages.ts";
 import { HostState } from "./host-state.ts";
+import { nearestImport } from "./host-vectors.ts";
 import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
@@ -211,6 +212,7 @@ export function caxtonImports(turn: TurnContext) {
     timer_set64: (id: bigint, delayMs: bigint, p: number, l: number) => {
       calls.timerSet(id, Number(delayMs), p, l);
     },
+    nearest: nearestImport(turn),
   };
 }
 

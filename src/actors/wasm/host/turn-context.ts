@@ -51,6 +51,9 @@ export const HOST_FUEL = {
   /** Fuel for each key that `state_list` reads, and for each key that `state_list` returns. */
   keySeen: 200,
   keyListed: 5000,
+  /** Fuel for each vector that `nearest` reads, and for each of its numbers. */
+  vector: 500,
+  vectorNumber: 12,
 } as const;
 /**
  * Minimum fuel that is taken from the guest for host calls. Smaller amounts are added up first, so that most host calls

@@ -7,13 +7,14 @@ import { handlerImports } from "./handler-imports.ts";
 import { withLibrary } from "./library.ts";
 import { PYTHON_EXPORT_NAMES, PythonGuest } from "./python-guest.ts";
 import { addSourceLines } from "./traceback.ts";
+import { withVectors } from "./vector-calls.ts";
 
 export const pythonAdapter = {
   ownExports: PYTHON_EXPORT_NAMES,
   imports: (turn) => {
     const caxton = caxtonImports(turn);
     return {
-      caxton: { ...caxton, config_get: withLibrary(turn, caxton.config_get) },
+      caxton: { ...caxton, config_get: withLibrary(turn, withVectors(turn, caxton)) },
       caxton_handlers: handlerImports(turn, caxton),
       wasi_snapshot_preview1: wasiImports(turn, WASI_IMPORT_NAMES),
     };

@@ -39,6 +39,7 @@ export const HOST_FUNCTION_NAMES = [
   "promiseResult",
   "evaluate",
   "collectGarbage",
+  "nearest",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

@@ -13,6 +13,7 @@ import { collationOf, compareTexts } from "./collation.ts";
 import { HOST_FUNCTION_NAMES, type HostFunctionName, indexOf } from "./host-function-names.ts";
 import { changeUrl, digest, parseUrl } from "./standards.ts";
 import type { QuickJsGuest } from "./quickjs-guest.ts";
+import { nearestOf } from "./vector-arguments.ts";
 
 /**
  * A host function. `args` contains the addresses of the arguments, which are JSValues in the guest's memory. Returns
@@ -70,6 +71,7 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
       return undefined;
     },
     ...standardFunctions(turn),
+    nearest: (guest, args) => nearestOf(guest, args, caxton.nearest),
     serve: (guest, functions) => {
       guest.serve(functions);
       return undefined;

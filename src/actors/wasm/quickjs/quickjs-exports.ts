@@ -51,6 +51,16 @@ export interface QuickJsExports {
   readonly qjs_get_string_len: (value: Address, bytesOut: Address) => Address;
   readonly qjs_free_cstring: (utf8: Address) => void;
   readonly qjs_new_uint8_array: (at: Address, bytes: number) => Address;
+  readonly qjs_is_array: (value: Address) => number;
+  readonly qjs_get_prop_uint32: (object: Address, index: number) => Address;
+  readonly qjs_get_typed_array_buffer: (
+    array: Address,
+    offsetOut: Address,
+    bytesOut: Address,
+    elementBytesOut: Address,
+  ) => Address;
+  /** Returns the address of an ArrayBuffer's bytes. */
+  readonly qjs_get_array_buffer: (buffer: Address, bytesOut: Address) => Address;
   readonly qjs_get_context_ptr: () => Address;
   /** Returns the address of a Uint8Array's bytes. `value` is the 64-bit JSValue itself and not its address. */
   readonly JS_GetUint8Array: (context: Address, bytesOut: Address, value: bigint) => Address;
@@ -92,6 +102,10 @@ const NAMES: Readonly<Record<keyof QuickJsExports, true>> = {
   qjs_get_string_len: true,
   qjs_free_cstring: true,
   qjs_new_uint8_array: true,
+  qjs_is_array: true,
+  qjs_get_prop_uint32: true,
+  qjs_get_typed_array_buffer: true,
+  qjs_get_array_buffer: true,
   qjs_get_context_ptr: true,
   JS_GetUint8Array: true,
   JS_SetContextOpaque: true,

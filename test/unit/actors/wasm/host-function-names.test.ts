@@ -7,7 +7,7 @@ const STORED_ORDER = [
   ...["timerSet", "timerCancel", "log", "now", "random", "config", "flag", "self"],
   ...["encode", "decode", "fail", "serve", "parseUrl", "changeUrl", "digest", "compare"],
   ...["ownHandler", "actFor", "endHandler", "eventPath", "write"],
-  ...["carried", "promiseState", "promiseResult", "evaluate", "collectGarbage"],
+  ...["carried", "promiseState", "promiseResult", "evaluate", "collectGarbage", "nearest"],
 ];
 
 test("host functions keep the numbers that stored programs call them by", () => {
