@@ -39,6 +39,7 @@ import { MemoryWatch } from "./pool/health/memory-watch.ts";
 import { MessageFeed } from "./pool/calls/message-feed.ts";
 import { NodeHealth } from "./pool/health/node-health.ts";
 import { OwnershipCheck } from "./pool/calls/ownership-check.ts";
+import { templateSharing } from "./pool/workers/template-sharing.ts";
 import { residentBytes } from "./pool/health/resident-bytes.ts";
 import { ScheduleRunner } from "./pool/calls/schedule-runner.ts";
 import { SingleNode } from "./pool/single-node.ts";
@@ -325,15 +326,17 @@ export class NodeRuntime {
     const storage = { ...retrying, blobs, log: { ...retrying.log, usage } };
     const retention = this.#createRetention(storage, registry);
     const dropped = (bytes: number): void => this.#memory.dropped(bytes);
+    const workers = Math.min(config.workers.count, config.partitions.count);
     return {
       ...TIME,
-      workers: Math.min(config.workers.count, config.partitions.count),
+      workers,
       start: {
         partitions: config.partitions.count,
         incarnation: identity.incarnation,
         eventKey: identity.eventKey,
         sendNoMin: sendNoMinOf(identity),
         limits: config.limits,
+        sharing: templateSharing(config, workers, log),
         snapshots: config.snapshots,
         slowTurnMs: config.log.slowTurnMs,
         tracing: spans !== undefined,

@@ -10,6 +10,7 @@ const AGENT = `
 import { TerminalError, type Context, type Message } from "caxton";
 
 let count = 0;
+const grown: Uint8Array[] = [];
 
 function compute(): number {
   let sum = 0;
@@ -21,11 +22,12 @@ export async function onMessage({ text }: Message, ctx: Context) {
   if (text === "forever") for (;;);
   compute();
   count++;
+  grown.push(new Uint8Array(300_000).fill(count));
   ctx.state.put("count", String(count));
   if (text === "fail") throw new TerminalError("failed after its work");
   const echoed = await ctx.ask("default/echo/" + ctx.self, String(count));
   compute();
-  return [count, ctx.state.getText("count"), echoed.text].join(" ");
+  return [grown.filter((bytes, i) => bytes.at(-1) === i + 1).length, ctx.state.getText("count"), echoed.text].join(" ");
 }
 `;
 
@@ -33,8 +35,9 @@ const directory = mkdtempSync(join(tmpdir(), "caxton-long-turns-"));
 let server: ServerProcess;
 let wire: Wire;
 
-async function start(): Promise<void> {
-  server = await startServerProcess({ directory, sets: ["workers.count=1"] });
+async function start(shares = true): Promise<void> {
+  const sets = ["workers.count=1", "snapshots.intervalMs=100", `workers.shareTemplates=${shares}`];
+  server = await startServerProcess({ directory, sets });
   wire = new Wire(server.endpoint);
 }
 
@@ -58,16 +61,25 @@ async function round(number: number): Promise<void> {
   expect(await Promise.all(answers)).toEqual([expected, expected]);
 }
 
-test("memory, state and effects of long turns are exact, also after a failure and a crash", async () => {
-  await round(1);
-  await round(2);
-  const failure = await refusal(wire.askText("default/computer/a", "fail"));
-  expect(failure.message).toMatch(/failed after its work/);
-  await round(3);
-  await server.kill("SIGKILL");
-  wire.close();
-  await start();
-  await round(4);
+async function sharedBytes(): Promise<number> {
+  const metrics = await (await fetch(`http://127.0.0.1:${server.httpPort}/metrics`)).text();
+  return Number(/^caxton_shared_template_bytes (\d+)/m.exec(metrics)![1]);
+}
+
+test("memory, state and effects of long turns are exact, with shared templates and with copies", async () => {
+  let number = 0;
+  for (const shares of [true, false]) {
+    await round(++number);
+    await round(++number);
+    const failure = await refusal(wire.askText("default/computer/a", "fail"));
+    expect(failure.message).toMatch(/failed after its work/);
+    await round(++number);
+    expect((await sharedBytes()) > 0).toBe(shares && process.platform === "linux");
+    await server.kill("SIGKILL");
+    wire.close();
+    await start(!shares);
+  }
+  await round(++number);
 }, 120_000);
 
 test("others are served while a turn computes", async () => {

@@ -51,6 +51,7 @@ const IS_LONG = 0.0005;
 
 class ScriptedMemory implements LiveMemory {
   readonly memoryBytes = 65_536;
+  readonly copiedBytes = 65_536;
   memory: Memory;
   undo: Memory | undefined;
 
@@ -187,7 +188,7 @@ export class ScriptedExecutor implements TurnExecutor {
   /** Runs one turn in a batch of its own, with a copy of its actor. */
   runAlone(turn: LongTurn, memory: Memory): LongTurnResult {
     const { batch } = this;
-    const job = structuredClone(jobOf(turn, undefined, undefined));
+    const job = structuredClone(jobOf(turn));
     const actor = planAlone(batch, job);
     setLive(actor, new ScriptedMemory(memory));
     batch.fuel[0] = LONG_TURN_FUEL;

@@ -25,6 +25,7 @@ import type { NodeHealth } from "../pool/health/node-health.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 import { CountSums } from "./count-sums.ts";
 import { flagReports } from "./flag-report.ts";
+import { residentBytes, sharedTemplateBytes } from "../pool/health/resident-bytes.ts";
 import { ProcessWatch } from "./process-watch.ts";
 import type { ServerPause } from "../pause/server-pause.ts";
 
@@ -263,10 +264,15 @@ export class NodeAdmin implements NodeOperations {
 }
 
 function processStatus(): ProcessStatus {
-  const { rss, heapUsed } = process.memoryUsage();
+  const { heapUsed } = process.memoryUsage();
   const { user, system } = process.cpuUsage();
   const cgroups = nodeCgroup()?.usage();
-  return { rssBytes: rss, heapBytes: heapUsed, cpuSeconds: (user + system) / 1e6, cgroups };
+  const memory = {
+    rssBytes: residentBytes(),
+    heapBytes: heapUsed,
+    sharedTemplateBytes: sharedTemplateBytes(),
+  };
+  return { ...memory, cpuSeconds: (user + system) / 1e6, cgroups };
 }
 
 function noCounts(partition: number): PartitionCounts {

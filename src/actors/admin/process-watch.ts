@@ -2,6 +2,7 @@
 import { usableCores } from "../../base/config/usable-cores.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import type { ProcessPeaks } from "../contract/observations.ts";
+import { peakResidentBytes } from "../pool/health/resident-bytes.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -22,7 +23,7 @@ export class ProcessWatch extends PeriodicCheck {
 
   peaks(): ProcessPeaks {
     return {
-      rssBytes: process.resourceUsage().maxRSS * 1024,
+      rssBytes: peakResidentBytes(),
       busyCores: this.#busiest ?? this.#busyCores(),
       usableCores: this.#usableCores,
     };

@@ -414,7 +414,9 @@ export interface NotReadyReason {
 
 /** Memory and processor time of the server's process, with all its threads. */
 export interface ProcessStatus {
+  /** Counts the pages that actors share once. */
   readonly rssBytes: number;
+  readonly sharedTemplateBytes: number;
   readonly heapBytes: number;
   /** Processor time since the process started. */
   readonly cpuSeconds: number;

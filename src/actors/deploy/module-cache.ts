@@ -37,7 +37,7 @@ export class ModuleCache {
     const template =
       templateSha256 === undefined
         ? undefined
-        : decodeDelta(await this.#blob(templateSha256), moduleSha256);
+        : decodeDelta(shared(await this.#blob(templateSha256)), moduleSha256);
     const sourceMap =
       sourceMapSha256 === undefined
         ? undefined

@@ -72,7 +72,7 @@ export class PastMemory {
       this.release();
       throw error;
     }
-    return (built.live = executor.instanceOf(actor, actor.revision));
+    return (built.live = executor.memories.instanceOf(actor, actor.revision));
   }
 
   /** Returns the result of the actor's newest turn. */

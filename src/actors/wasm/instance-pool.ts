@@ -1,22 +1,24 @@
 /**
  * Keeps instances of actors that were evicted from memory, so that other actors can use them. Resetting an instance
- * takes far less time than creating a new one. In addition, V8 collects its whole heap when many WebAssembly memories
- * are created and dropped.
+ * takes far less time than creating a new one, whose pages the system has to allocate. In addition, V8 collects its whole
+ * heap when many WebAssembly memories are created and dropped.
  *
- * An instance in the pool is in the same state as a newly initialised one: its memory and globals are equal to the
- * template. Modules that change anything else, such as tables, have no template, and their instances are not kept.
+ * An instance in the pool is in the same state as a newly initialised one, except that its memory may have grown by zeros.
+ * Modules that change anything but memory and globals, such as tables, have no template, and their instances are not kept.
  */
 import type { WasmInstance } from "./instance.ts";
-import { instanceBytes, templateImage } from "./loaded-module.ts";
 import type { LoadedModule } from "./loaded-module.ts";
+
+/** Number of the newest instances of a module among which one of a suitable size is searched. */
+const SEARCHED_MAX = 64;
 
 export class InstancePool {
   private readonly byModule = new Map<LoadedModule, WasmInstance[]>();
   count = 0;
   bytes = 0;
 
-  has(loaded: LoadedModule): boolean {
-    return this.byModule.has(loaded);
+  has(loaded: LoadedModule, memoryBytes = 0): boolean {
+    return this.indexOf(loaded, memoryBytes) >= 0;
   }
 
   /**
@@ -24,24 +26,37 @@ export class InstancePool {
    * failed in the instance.
    */
   give(loaded: LoadedModule, instance: WasmInstance): boolean {
-    if (loaded.template === undefined) return false;
-    if (!instance.resetTo(templateImage(loaded, loaded.template))) return false;
+    if (loaded.template === undefined || instance.module !== loaded.module) return false;
+    if (instance.isLent) return false;
+    instance.reset();
+    instance.undo = undefined;
+    instance.isUsed = true;
+    instance.recountMs = 0;
     const instances = this.byModule.get(loaded);
     if (instances === undefined) this.byModule.set(loaded, [instance]);
     else instances.push(instance);
     this.count++;
-    this.bytes += instanceBytes(loaded);
+    instance.countedBytes = instance.usedBytes;
+    this.bytes += instance.countedBytes;
     return true;
   }
 
-  take(loaded: LoadedModule): WasmInstance | undefined {
-    const instances = this.byModule.get(loaded);
-    const instance = instances?.pop();
-    if (instance === undefined) return undefined;
-    if (instances!.length === 0) this.byModule.delete(loaded);
+  /** Takes an instance whose memory is no larger than `memoryBytes` or the template. A program would notice a larger one. */
+  take(loaded: LoadedModule, memoryBytes = 0): WasmInstance | undefined {
+    const index = this.indexOf(loaded, memoryBytes);
+    if (index < 0) return undefined;
+    const instances = this.byModule.get(loaded)!;
+    const [instance] = instances.splice(index, 1);
+    if (instances.length === 0) this.byModule.delete(loaded);
     this.count--;
-    this.bytes -= instanceBytes(loaded);
+    this.bytes -= instance!.countedBytes;
     return instance;
+  }
+
+  private indexOf(loaded: LoadedModule, memoryBytes: number): number {
+    const instances = this.byModule.get(loaded);
+    if (instances === undefined) return -1;
+    return largestWithin(instances, Math.max(memoryBytes, loaded.template!.memoryBytes));
   }
 
   clear(): void {
@@ -49,4 +64,15 @@ export class InstancePool {
     this.count = 0;
     this.bytes = 0;
   }
+}
+
+/** Returns the index of the instance whose memory is closest to `bytesMax` without being larger, or -1. */
+export function largestWithin(instances: readonly WasmInstance[], bytesMax: number): number {
+  let [best, bestBytes] = [-1, 0];
+  const oldest = Math.max(0, instances.length - SEARCHED_MAX);
+  for (let i = instances.length - 1; i >= oldest && bestBytes < bytesMax; i--) {
+    const { memoryBytes } = instances[i]!;
+    if (memoryBytes <= bytesMax && memoryBytes > bestBytes) [best, bestBytes] = [i, memoryBytes];
+  }
+  return best;
 }

@@ -3,34 +3,66 @@ import { invariant } from "../../base/assert.ts";
 import type { LiveMemory } from "../partition/state/actor.ts";
 import { GUEST_ADAPTERS } from "./guest-adapters.ts";
 import type { GuestAdapter } from "./host/guest-adapter.ts";
+import { INSTANCE_BYTES, instanceBytes, templateImage } from "./loaded-module.ts";
 import type { LoadedModule } from "./loaded-module.ts";
-import { copyChanges, writeDelta } from "./memory-delta.ts";
+import {
+  changedAmong,
+  changedPages,
+  copyChanges,
+  DELTA_PAGE_BYTES,
+  deltaOfPages,
+  resetPages,
+  writeDelta,
+} from "./memory-delta.ts";
 import type { DeltaEncoder, GlobalValue, MemoryDelta, MemoryImage } from "./memory-delta.ts";
+import { type MovedPages, SharedPages } from "./sharing/shared-pages.ts";
 import type { GuestMemory } from "./host/turn-context.ts";
 import { HOST_EXPORT, globalSetter } from "./rewrite/host-exports.ts";
 
 export const PAGE_BYTES = 65536;
 
+/** Bytes of memory for each byte of the system's page tables. */
+const BYTES_PER_TABLE_BYTE = 512;
+
+/** A memory on its way to an instance on another thread. Plain data. */
+export interface TravellingMemory {
+  /** Absent if the instance did not share its template. */
+  readonly moved?: MovedPages;
+  /** Copies of the changed pages that were not moved, the size and the globals. */
+  readonly rest: MemoryDelta;
+}
+
 export class WasmInstance implements LiveMemory, GuestMemory {
   readonly loaded: LoadedModule;
+  readonly module: WebAssembly.Module;
   /** Revision whose module the instance is known to have. It spares a look-up in each turn. */
   checkedRevision = 0;
   bytes: Buffer;
-  /** A copy of the memory before the latest turn. It exists only if a turn of the actor has failed recently. */
-  undo: MemoryImage | undefined;
+  /**
+   * The changes of the memory before the latest turn. They are kept only if a turn of the actor has failed recently, and
+   * during a turn on another thread.
+   */
+  undo: MemoryDelta | undefined;
+  /** True from the start of a turn on another thread until its result is applied. The actor's memory is `undo` then. */
+  isLent = false;
+  /** Fuel of the turns on other threads since the last image. */
+  lentFuel = 0;
   /** Index of the instance in the list of LiveInstances; -1 if the instance is not in the list. */
   place = -1;
-  /**
-   * Bytes that LiveInstances counts for this instance. `countedMemoryBytes` is the size of the memory at the time of
-   * this count.
-   */
+  /** Bytes that LiveInstances or its pool count for this instance. */
   countedBytes = 0;
-  countedMemoryBytes = 0;
+  /** Duration of the turns since the instance's own pages were counted, and the duration at which that is due again. */
+  uncountedMs = 0;
+  recountMs = 0;
   /** True if the instance was used since LiveInstances last considered evicting it. */
   isUsed = true;
   readonly exports: WebAssembly.Exports;
   private readonly globals: readonly string[];
   private readonly memory: WebAssembly.Memory;
+  private sharedPages: SharedPages | undefined;
+  /** Bytes that the instance uses apart from its memory's growth beyond `baseMemoryBytes`. */
+  private baseBytes = 0;
+  private baseMemoryBytes = 0;
   readonly adapter: GuestAdapter;
   /** Refills the fuel. Called before each turn. */
   readonly begin: (fuel: bigint) => void;
@@ -42,6 +74,7 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   /** `module` differs from that of `loaded` if the instance has another memory limit. */
   constructor(loaded: LoadedModule, imports: WebAssembly.Imports, module = loaded.module) {
     this.loaded = loaded;
+    this.module = module;
     this.globals = loaded.globals;
     this.exports = new WebAssembly.Instance(module, imports).exports;
     this.memory = this.exports[HOST_EXPORT.memory] as WebAssembly.Memory;
@@ -56,6 +89,50 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   get memoryBytes(): number {
     if (this.bytes.length === 0) this.refresh();
     return this.bytes.length;
+  }
+
+  /** Bytes of the process's memory that the instance uses, as of the last `recount`. Counts all growth since then as used. */
+  get usedBytes(): number {
+    if (this.baseBytes === 0) this.recount();
+    const undoBytes = this.undo?.content.buffer.byteLength ?? 0;
+    return this.baseBytes + this.memoryBytes - this.baseMemoryBytes + undoBytes;
+  }
+
+  /** Bytes that an undo copy has to read. */
+  get copiedBytes(): number {
+    return this.isShared ? this.usedBytes : this.memoryBytes;
+  }
+
+  get isShared(): boolean {
+    return this.sharedPages !== undefined;
+  }
+
+  /** Counts the pages that were written to, if the instance shares its template. */
+  recount(): void {
+    const { shared, memoryBytes, loaded } = this;
+    if (shared !== undefined) {
+      const ownBytes = shared.own(memoryBytes).length * DELTA_PAGE_BYTES;
+      this.baseBytes = INSTANCE_BYTES + ownBytes + memoryBytes / BYTES_PER_TABLE_BYTE;
+      this.baseMemoryBytes = memoryBytes;
+    } else {
+      this.baseBytes = instanceBytes(loaded);
+      this.baseMemoryBytes = loaded.template?.memoryBytes ?? (this.baseMemoryBytes || memoryBytes);
+    }
+  }
+
+  private get shared(): SharedPages | undefined {
+    if (this.bytes.length === 0) this.refresh();
+    if (this.sharedPages?.isAt(this.bytes) === false) this.sharedPages = undefined;
+    return this.sharedPages;
+  }
+
+  private get template(): MemoryImage {
+    return templateImage(this.loaded, this.loaded.template!);
+  }
+
+  /** Returns the offsets of pages that may differ from the template. All others do not. */
+  private writtenPages(): number[] {
+    return this.shared?.own(this.memoryBytes) ?? changedPages(this.template.pages, this.bytes);
   }
 
   /** Renews `bytes`. Growing the memory detaches the old buffer, whose length becomes 0. */
@@ -75,15 +152,10 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     };
   }
 
-  /** Copies the memory to `undo`. An older copy there makes this fast, because only the differences are copied. */
-  keepUndo(): void {
-    const pages = this.undo?.pages;
-    if (pages === undefined || pages.length !== this.memoryBytes) {
-      this.undo = this.image();
-      return;
-    }
-    copyChanges(this.bytes, pages);
-    this.undo = { pages, globals: this.globalValues() };
+  /** Returns the difference from the template, in whole pages. May overwrite the buffer `spare`. */
+  changes(spare?: ArrayBufferLike): MemoryDelta {
+    const pages = this.writtenPages();
+    return deltaOfPages(this.bytes, pages, this.globalValues(), spare);
   }
 
   globalValues(): GlobalValue[] {
@@ -93,17 +165,55 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     });
   }
 
-  /** Restores an image into this instance, which must be new. */
+  /** Restores an image. The instance's memory must not be larger. */
   restore(image: MemoryImage): void {
     this.growTo(image.pages.length);
-    this.bytes.set(image.pages);
+    copyChanges(image.pages, this.bytes);
     this.setGlobals(image.globals);
   }
 
-  /** Encodes the difference between the memory image `base` and the current memory, see DeltaEncoder. */
-  encodeChanges(encoder: DeltaEncoder, base: MemoryImage, baseSha256: string): Uint8Array {
-    this.refresh();
-    return encoder.encode(base.pages, this.bytes, this.globalValues(), baseSha256);
+  /** Gives a new instance the state of its template. `map` replaces the memory's pages by those of the template. */
+  share(bytes: number, globals: readonly GlobalValue[], map: (to: Buffer) => SharedPages): void {
+    this.growTo(bytes);
+    this.sharedPages = map(this.bytes);
+    this.setGlobals(globals);
+  }
+
+  /** Encodes the difference from the template, see DeltaEncoder. */
+  encodeChanges(encoder: DeltaEncoder, templateKey: string): Uint8Array {
+    const base = this.template.pages;
+    const written = this.writtenPages();
+    const pages = this.isShared ? changedAmong(base, this.bytes, written) : written;
+    return encoder.encode(base, this.bytes, pages, this.globalValues(), templateKey);
+  }
+
+  /**
+   * Gives the memory away, for `receive` on another thread. Pages that can't be moved are copied. The instance's own
+   * content is undefined afterwards.
+   */
+  send(): TravellingMemory {
+    const { shared, memoryBytes } = this;
+    if (shared === undefined) return { rest: this.changes() };
+    const { movableBytes } = shared;
+    const written = memoryBytes > movableBytes ? this.writtenPages() : [];
+    const grown = written.filter((page) => page >= movableBytes);
+    const rest = deltaOfPages(this.bytes, grown, this.globalValues());
+    return { moved: shared.moveOut(memoryBytes), rest };
+  }
+
+  /** Like `send`, but only for the pages that `receive` has moved here, and with the size that the memory had then. */
+  sendBack(): TravellingMemory | undefined {
+    const moved = this.shared?.moveOut(this.memoryBytes);
+    const kept = this.bytes.subarray(0, moved?.bytes);
+    return moved && { moved, rest: deltaOfPages(kept, [], this.globalValues()) };
+  }
+
+  /** Takes the memory that another instance has sent. The instance's memory must not be larger. */
+  receive({ moved, rest }: TravellingMemory): void {
+    this.growTo(rest.memoryBytes);
+    if (moved === undefined) this.reset();
+    else this.sharedPages = SharedPages.of(this.bytes, moved);
+    this.advance(rest);
   }
 
   /** Applies a delta. The instance's memory must equal the delta's base. */
@@ -113,15 +223,12 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     this.setGlobals(delta.globals);
   }
 
-  /** Resets memory and globals to an image, whatever they were before. Returns false if the memory has another size. */
-  resetTo(image: MemoryImage): boolean {
-    this.refresh();
-    if (this.bytes.length !== image.pages.length) return false;
-    copyChanges(image.pages, this.bytes);
-    this.setGlobals(image.globals);
-    this.undo = undefined;
-    this.isUsed = true;
-    return true;
+  /** Resets memory and globals to the template. Memory beyond the template becomes zeros, because it can't shrink. */
+  reset(): void {
+    const { pages, globals } = this.template;
+    const written = this.writtenPages();
+    resetPages(pages, this.bytes, written);
+    this.setGlobals(globals);
   }
 
   /** Takes the memory and globals of another instance of the same code. Memory beyond the other's stays as it is. */

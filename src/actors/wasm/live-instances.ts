@@ -45,12 +45,20 @@ const RELIEF_SHARE = 0.25;
 const LIMIT_SHARE_MIN = 0.125;
 /** The share of its size by which an actor that gets memory raises the limit again after a relief. */
 const RISE_SHARE = 0.125;
+/**
+ * The pages that an instance has written to are counted after its first turns, and then after turns of this duration, or
+ * of a millisecond for each RECOUNT_BYTES_PER_MS of its memory. The first write to a page takes time, so few are missed.
+ */
+const RECOUNT_MS = 2;
+const RECOUNT_BYTES_PER_MS = 4 * 1024 * 1024;
 
 export class LiveInstances {
   private readonly bounds: LiveInstanceBounds;
   private readonly ports: LiveInstancePorts;
   private readonly actors: Actor[] = [];
   private readonly pool = new InstancePool();
+  /** Bytes of the last counted instance that shares the module's template. The next one will probably need as many. */
+  private readonly expectedBytes = new WeakMap<LoadedModule, number>();
   /** Bytes of all instances in the list. */
   private bytes = 0;
   /**
@@ -73,22 +81,29 @@ export class LiveInstances {
   add(actor: Actor): void {
     const instance = actor.live as WasmInstance | undefined;
     if (instance === undefined) return;
-    const { memoryBytes } = instance;
+    const { usedBytes } = instance;
     if (instance.place < 0) {
       if (this.garbageBytes > this.bounds.bytesMax * GARBAGE_SHARE) this.collectGarbage();
-      const { loaded } = instance;
       instance.place = this.actors.push(actor) - 1;
-      instance.countedBytes = instanceBytes(loaded);
-      instance.countedMemoryBytes = loaded.template?.memoryBytes ?? memoryBytes;
-      this.bytes += instance.countedBytes;
-      const risen = this.bytesMax + instance.countedBytes * RISE_SHARE;
-      this.bytesMax = Math.min(this.bounds.bytesMax, risen);
+      instance.countedBytes = 0;
+      this.bytesMax = Math.min(this.bounds.bytesMax, this.bytesMax + usedBytes * RISE_SHARE);
     }
-    const grown = memoryBytes - instance.countedMemoryBytes;
-    instance.countedBytes += grown;
-    instance.countedMemoryBytes = memoryBytes;
-    this.bytes += grown;
-    countMemory(actor, memoryBytes);
+    this.bytes += usedBytes - instance.countedBytes;
+    instance.countedBytes = usedBytes;
+    countMemory(actor, instance.memoryBytes);
+  }
+
+  /** Like `add`, after guest code has run for `tookMs`. Infinity has the actor's pages counted in any case. */
+  ran(actor: Actor, tookMs: number): void {
+    const instance = actor.live as WasmInstance | undefined;
+    if (instance?.isShared === true && (instance.uncountedMs += tookMs) >= instance.recountMs) {
+      const afterMs = Math.max(RECOUNT_MS, instance.memoryBytes / RECOUNT_BYTES_PER_MS);
+      instance.recountMs = Math.min(afterMs, 2 * instance.uncountedMs);
+      instance.uncountedMs = 0;
+      instance.recount();
+      this.expectedBytes.set(instance.loaded, instance.usedBytes);
+    }
+    this.add(actor);
   }
 
   /** Drops the actor's memory. */
@@ -111,9 +126,12 @@ export class LiveInstances {
   recycle(actor: Actor): void {
     const instance = actor.live as WasmInstance | undefined;
     this.drop(actor);
-    if (instance !== undefined && this.pool.give(instance.loaded, instance)) {
-      this.garbageBytes -= instance.countedBytes;
-    }
+    if (instance !== undefined && this.give(instance)) this.garbageBytes -= instance.countedBytes;
+  }
+
+  /** Keeps an instance that no actor has. Returns false if the pool does not take it. */
+  give(instance: WasmInstance): boolean {
+    return this.pool.give(instance.loaded, instance);
   }
 
   /** Called after buffers of this size were dropped. */
@@ -122,26 +140,31 @@ export class LiveInstances {
   }
 
   /** Takes an instance of this module from the pool. Returns undefined if the pool has none. */
-  take(loaded: LoadedModule): WasmInstance | undefined {
-    return this.pool.take(loaded);
+  take(loaded: LoadedModule, memoryBytes = 0): WasmInstance | undefined {
+    return this.pool.take(loaded, memoryBytes);
   }
 
-  /** Frees space for one more instance of the module. Returns false if no actor can be evicted. */
-  makeSpace(loaded: LoadedModule): boolean {
-    for (let looks = 2 * this.actors.length; !this.hasSpace(loaded); looks--) {
-      if (this.pool.count > 1 || (this.pool.count === 1 && !this.pool.has(loaded))) {
+  /**
+   * Frees space for one more instance of the module, whose memory will have `memoryBytes` or the size of the template.
+   * Returns false if no actor can be evicted.
+   */
+  makeSpace(loaded: LoadedModule, memoryBytes = 0): boolean {
+    const { pool } = this;
+    for (let looks = 2 * this.actors.length; !this.hasSpace(loaded, memoryBytes); looks--) {
+      if (pool.count > 1 || (pool.count === 1 && !pool.has(loaded, memoryBytes))) {
         this.clearPool();
       } else if (looks <= 0) return false;
-      else this.letNextLeave((left) => left === loaded && this.pool.count === 0);
+      else this.letNextLeave((left) => left === loaded && pool.count === 0);
     }
     return true;
   }
 
-  private hasSpace(loaded: LoadedModule): boolean {
+  private hasSpace(loaded: LoadedModule, memoryBytes: number): boolean {
     const { actors, pool, bounds } = this;
-    const isNew = !pool.has(loaded);
+    const isNew = !pool.has(loaded, memoryBytes);
+    const newBytes = isNew ? (this.expectedBytes.get(loaded) ?? instanceBytes(loaded)) : 0;
     const count = actors.length + pool.count + (isNew ? 1 : 0);
-    const bytes = this.bytes + pool.bytes + (isNew ? instanceBytes(loaded) : 0);
+    const bytes = this.bytes + pool.bytes + newBytes;
     return count <= bounds.actorsMax && bytes <= this.bytesMax;
   }
 

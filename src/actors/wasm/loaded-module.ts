@@ -64,17 +64,22 @@ export function templateImage(loaded: LoadedModule, template: MemoryDelta): Memo
   return image;
 }
 
+/** Has `templateImage` return other pages with the same content. */
+export function replaceTemplateImage(template: MemoryDelta, pages: Buffer): void {
+  images.set(template, { pages, globals: template.globals });
+}
+
 const SYSTEM_PAGE_BYTES = 4096;
 /**
  * Bytes that one instance uses in addition to its WebAssembly memory, for tables, compiled wrappers and objects.
  * Measured with QuickJS.
  */
-const INSTANCE_BYTES = 128 * 1024;
+export const INSTANCE_BYTES = 128 * 1024;
 
 const sizes = new WeakMap<LoadedModule, number>();
 
 /**
- * Returns the number of bytes that a new instance uses. Counts only memory pages that were written to, because the
+ * Returns the number of bytes that a new instance with a copy of its template uses. Counts only memory pages that were written to, because the
  * operating system allocates no others. Later growth is counted separately.
  */
 export function instanceBytes(loaded: LoadedModule): number {

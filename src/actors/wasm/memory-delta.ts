@@ -33,7 +33,7 @@ export interface MemoryDelta {
  * words, because most of a memory does not change.
  */
 const BLOCK_BYTES = 65_536;
-const PAGE_BYTES = 4096;
+export const DELTA_PAGE_BYTES = 4096;
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 const WORD_BYTES = 4;
 /**
@@ -41,6 +41,8 @@ const WORD_BYTES = 4;
  * separate copy.
  */
 const GAP_BYTES_MAX = 32;
+/** Most ranges are a few words. Up to this size, a loop copies them faster than a call. */
+const SHORT_BYTES_MAX = 256;
 
 const MAGIC = 0x444d5843;
 const VERSION = 2;
@@ -58,7 +60,7 @@ export function deltaOf(
   memory: Buffer,
   globals: readonly GlobalValue[],
 ): MemoryDelta {
-  const ranges = changedRanges(base, memory);
+  const ranges = changedRanges(base, memory, changedPages(base, memory));
   const content = Buffer.alloc(contentBytes(ranges));
   copyRanges(ranges, memory, content, 0);
   return { memoryBytes: memory.length, ranges: ranges.slice(), content, globals };
@@ -68,10 +70,10 @@ export function deltaOf(
 let rangeList = new Uint32Array(1024);
 
 /**
- * Returns the ranges in which a memory differs from its base, as alternating offsets and lengths. Each range consists
- * of whole words. The result is valid until the next call.
+ * Returns the ranges of these pages in which a memory differs from its base, as alternating offsets and lengths. Each range
+ * consists of whole words. The result is valid until the next call.
  */
-function changedRanges(base: Buffer, memory: Buffer): Uint32Array {
+function changedRanges(base: Buffer, memory: Buffer, pages: readonly number[]): Uint32Array {
   let count = 0;
   const add = (from: number, to: number): void => {
     if (to <= from) return;
@@ -87,8 +89,8 @@ function changedRanges(base: Buffer, memory: Buffer): Uint32Array {
   const known = wordsOf(base);
   let from = 0;
   let to = -Infinity;
-  for (const page of changedPages(base, memory)) {
-    const end = (page + PAGE_BYTES) / WORD_BYTES;
+  for (const page of pages) {
+    const end = (page + DELTA_PAGE_BYTES) / WORD_BYTES;
     for (let i = page / WORD_BYTES; i < end; i++) {
       if (words[i] === (i < known.length ? known[i] : 0)) continue;
       const at = i * WORD_BYTES;
@@ -104,18 +106,60 @@ function changedRanges(base: Buffer, memory: Buffer): Uint32Array {
 }
 
 /** Returns the offsets of the pages in which a memory differs from its base. */
-function changedPages(base: Buffer, memory: Buffer): number[] {
+export function changedPages(base: Buffer, memory: Buffer): number[] {
   const pages: number[] = [];
   for (let block = 0; block < memory.length; block += BLOCK_BYTES) {
     const known = block < base.length ? base.subarray(block, block + BLOCK_BYTES) : ZEROS;
     if (memory.compare(known, 0, BLOCK_BYTES, block, block + BLOCK_BYTES) === 0) continue;
-    for (let at = 0; at < BLOCK_BYTES; at += PAGE_BYTES) {
+    for (let at = 0; at < BLOCK_BYTES; at += DELTA_PAGE_BYTES) {
       const from = block + at;
-      const end = at + PAGE_BYTES;
-      if (memory.compare(known, at, end, from, from + PAGE_BYTES) !== 0) pages.push(from);
+      const end = at + DELTA_PAGE_BYTES;
+      if (memory.compare(known, at, end, from, from + DELTA_PAGE_BYTES) !== 0) pages.push(from);
     }
   }
   return pages;
+}
+
+/** Returns those of the given pages in which a memory differs from its base. */
+export function changedAmong(base: Buffer, memory: Buffer, pages: readonly number[]): number[] {
+  return pages.filter((page) => {
+    const [known, at] = page < base.length ? [base, page] : [ZEROS, 0];
+    return memory.compare(known, at, at + DELTA_PAGE_BYTES, page, page + DELTA_PAGE_BYTES) !== 0;
+  });
+}
+
+/** Returns the ranges that these pages form. */
+function rangesOf(pages: readonly number[]): Uint32Array {
+  const ranges: number[] = [];
+  for (const page of pages) {
+    const last = ranges.length - 1;
+    if (last > 0 && ranges[last - 1]! + ranges[last]! === page) ranges[last]! += DELTA_PAGE_BYTES;
+    else ranges.push(page, DELTA_PAGE_BYTES);
+  }
+  return Uint32Array.from(ranges);
+}
+
+/** Returns a delta with these whole pages of a memory. Its content overwrites `spare` if that is large enough. */
+export function deltaOfPages(
+  memory: Buffer,
+  pages: readonly number[],
+  globals: readonly GlobalValue[],
+  spare?: ArrayBufferLike,
+): MemoryDelta {
+  const ranges = rangesOf(pages);
+  const bytes = pages.length * DELTA_PAGE_BYTES;
+  const fits = spare !== undefined && spare.byteLength >= bytes;
+  const content = fits ? Buffer.from(spare, 0, bytes) : Buffer.allocUnsafeSlow(bytes);
+  copyRanges(ranges, memory, content, 0);
+  return { memoryBytes: memory.length, ranges, content, globals };
+}
+
+/** Makes these pages of a memory equal to the base. */
+export function resetPages(base: Buffer, memory: Buffer, pages: readonly number[]): void {
+  for (const page of pages) {
+    if (page < base.length) base.copy(memory, page, page, page + DELTA_PAGE_BYTES);
+    else ZEROS.copy(memory, page, 0, DELTA_PAGE_BYTES);
+  }
 }
 
 /**
@@ -134,24 +178,48 @@ function contentBytes(ranges: Uint32Array): number {
 
 /** Copies ranges of a memory to `out`, one directly after the other. `at` is the offset of the first one in `out`. */
 function copyRanges(ranges: Uint32Array, memory: Buffer, out: Buffer, at: number): void {
+  const [source, target] = [viewOf(memory), viewOf(out)];
   for (let i = 0, to = at; i < ranges.length; i += 2) {
     const from = ranges[i]!;
-    to += memory.copy(out, to, from, from + ranges[i + 1]!);
+    const bytes = ranges[i + 1]!;
+    if (isShort(bytes)) copyWords(source, from, target, to, bytes);
+    else memory.copy(out, to, from, from + bytes);
+    to += bytes;
+  }
+}
+
+function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+function isShort(bytes: number): boolean {
+  return bytes <= SHORT_BYTES_MAX && bytes % WORD_BYTES === 0;
+}
+
+function copyWords(
+  source: DataView,
+  from: number,
+  target: DataView,
+  to: number,
+  bytes: number,
+): void {
+  for (let at = 0; at < bytes; at += WORD_BYTES) {
+    target.setInt32(to + at, source.getInt32(from + at, true), true);
   }
 }
 
 /** Makes a memory equal to `source`, which has the same length. Writes only the pages that differ. */
 export function copyChanges(source: Buffer, memory: Buffer): void {
-  for (const from of changedPages(source, memory)) {
-    source.copy(memory, from, from, from + PAGE_BYTES);
-  }
+  resetPages(source, memory, changedPages(source, memory));
 }
 
 /** Applies a delta to a memory. The memory must be equal to the delta's base and long enough. */
 export function writeDelta({ ranges, content }: MemoryDelta, memory: Buffer): void {
+  const [source, target] = [viewOf(content), viewOf(memory)];
   for (let i = 0, at = 0; i < ranges.length; i += 2) {
     const bytes = ranges[i + 1]!;
-    memory.set(content.subarray(at, at + bytes), ranges[i]);
+    if (isShort(bytes)) copyWords(source, at, target, ranges[i]!, bytes);
+    else memory.set(content.subarray(at, at + bytes), ranges[i]);
     at += bytes;
   }
 }
@@ -171,14 +239,18 @@ export function encodeDelta(delta: MemoryDelta, base: string): Buffer {
 export class DeltaEncoder {
   private out = Buffer.alloc(BLOCK_BYTES);
 
-  /** Encodes the delta from `base` to `memory` like `encodeDelta`. The result is valid until the next call. */
+  /**
+   * Encodes the delta from `base` to `memory` like `encodeDelta`. `pages` has all pages that differ. The result is valid
+   * until the next call.
+   */
   encode(
     base: Buffer,
     memory: Buffer,
+    pages: readonly number[],
     globals: readonly GlobalValue[],
     baseSha256: string,
   ): Uint8Array {
-    const ranges = changedRanges(base, memory);
+    const ranges = changedRanges(base, memory, pages);
     const bytes = headBytes(globals.length, ranges.length) + contentBytes(ranges);
     if (bytes > this.out.length) this.out = Buffer.alloc(Math.max(bytes, 2 * this.out.length));
     const at = writeHead(this.out, memory.length, globals, ranges, baseSha256);

@@ -5,13 +5,11 @@
  * 1. Guest code ends when its fuel is used up, never because of time. With a time limit, a turn could end differently
  *    in a replay or on a busy machine.
  * 2. While a turn runs, it changes only its batch, the batch's ring buffer of effects, and its instance.
- * 3. After a failed turn, the actor's memory is restored from a copy that was made before the turn, or by replay.
  */
 import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
-import { hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
 import { PendingMessage } from "../partition/state/pending-message.ts";
@@ -41,31 +39,29 @@ import type {
   RehearsalOutcome,
   ReplayBase,
 } from "../partition/turns/turn-batch.ts";
-import { GUEST_ADAPTERS, mapTrace } from "./guest-adapters.ts";
-import type { GuestKind } from "./guest-adapters.ts";
+import { ActorMemories } from "./actor-memories.ts";
+import { mapTrace } from "./guest-adapters.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { digestInFrame2 } from "../message/older-effects.ts";
 import { explainFailure, isFinal } from "./explain-failure.ts";
 import { HostTrap, TurnContext } from "./host/turn-context.ts";
-import { PAGE_BYTES, WasmInstance } from "./instance.ts";
-import { largerModule, templateImage } from "./loaded-module.ts";
+import type { WasmInstance } from "./instance.ts";
 import type { LoadedModule } from "./loaded-module.ts";
-import { DeltaEncoder, decodeDelta } from "./memory-delta.ts";
-import type { MemoryImage } from "./memory-delta.ts";
+import type { SharedTemplates } from "./sharing/shared-templates.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
 import { describeLoss } from "./upgrade-form.ts";
 import { Upgrader } from "./upgrader.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
 
-/**
- * Number of turns after a failed one before which the actor's memory is copied. If such a turn fails as well, the
- * memory is restored from the copy instead of by a replay.
- */
-const GUARDED_TURNS = 16;
-
 /** Maximum number of turns to replay after a turn was stopped because it is long. */
 const REPLAYED_TURNS_MAX = 100;
+
+/**
+ * Fuel of turns on other threads after which the actor gets an image before its next turn in a batch. If that turn is
+ * stopped or fails, the worker's thread would otherwise have to replay them.
+ */
+const LENT_FUEL_MAX = 10 * LONG_TURN_FUEL;
 
 const OK: ReplayResult = { kind: "ok" };
 
@@ -92,6 +88,8 @@ export interface ExecutorOptions {
   readonly liveInstances: LiveInstanceBounds;
   /** Runs long turns. If undefined, these turns run in batches like all others. */
   readonly longTurnThread?: LongTurnThread;
+  /** If undefined, each instance gets a copy of its template. */
+  readonly templates?: SharedTemplates | undefined;
 }
 
 export class WasmExecutor implements TurnExecutor {
@@ -99,11 +97,10 @@ export class WasmExecutor implements TurnExecutor {
   private readonly clock: Clock;
   private readonly host: ExecutorHost;
   readonly turn: TurnContext;
-  private readonly imports = new Map<GuestKind, WebAssembly.Imports>();
+  readonly memories: ActorMemories;
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
   readonly upgrader: Upgrader;
-  private readonly encoder = new DeltaEncoder();
   private readonly longTurnThread: LongTurnThread | undefined;
   /** Fuel of the last turn. The next turn usually gets the same, and a conversion to a bigint is slow. */
   private lastFuel = { amount: 0, bigint: 0n };
@@ -119,15 +116,18 @@ export class WasmExecutor implements TurnExecutor {
     });
     this.turn = new TurnContext(batch.ring, batch.logs, options.askChainMax);
     this.turn.eventKey = options.eventKey;
+    this.memories = new ActorMemories({
+      turn: this.turn,
+      live: this.liveInstances,
+      templates: options.templates,
+      module: (key) => host.module(key),
+    });
     this.upgrader = new Upgrader(this.turn, {
       revision: (id) => host.revision(id),
-      instantiate: (revision, pages) => this.instantiate(revision, pages),
+      instantiate: (revision, pages) => this.memories.instantiate(revision, pages),
       mapTrace: (revision, text) => this.mapTrace(revision, text),
     });
     this.longTurnThread = options.longTurnThread;
-    for (const [kind, adapter] of Object.entries(GUEST_ADAPTERS)) {
-      this.imports.set(kind as GuestKind, adapter.imports(this.turn));
-    }
   }
 
   run(batch: TurnBatch): void {
@@ -148,7 +148,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   mapTrace(revision: AgentRevision, text: string): string {
-    const { guestKind, sourceMap } = this.moduleOf(revision);
+    const { guestKind, sourceMap } = this.memories.moduleOf(revision);
     return sourceMap === undefined ? text : mapTrace(guestKind, text, sourceMap);
   }
 
@@ -167,7 +167,7 @@ export class WasmExecutor implements TurnExecutor {
         batch.counters[i]!.freeBytes <= 0 ||
         // Runs the first turn of a batch even if there is no free space. Otherwise nothing would run while all actors
         // are busy.
-        (actor.live === undefined && !this.makeSpace(revision) && i > 0)
+        (actor.live === undefined && !this.memories.makeSpace(revision) && i > 0)
       ) {
         batch.status[i] = TURN_SKIPPED;
         batch.ringFrom[i] = batch.ringTo[i] = batch.ring.cursor;
@@ -175,8 +175,12 @@ export class WasmExecutor implements TurnExecutor {
         continue;
       }
       if (batch.long[i] !== undefined) {
-        const memory = batch.takeResult(i);
-        if (memory !== undefined) this.replaceMemory(actor, memory as MemoryImage);
+        const lent = batch.takeResult(i) as WasmInstance | undefined;
+        if (lent !== undefined) {
+          this.memories.keep(lent);
+          lent.lentFuel += batch.fuel[i]!;
+        }
+        this.liveInstances.ran(actor, batch.tookMs[i]!);
         batch.ran = i + 1;
         continue;
       }
@@ -184,6 +188,7 @@ export class WasmExecutor implements TurnExecutor {
       const beganMs = nowMs;
       nowMs = this.clock.monotonicMs();
       batch.tookMs[i] = nowMs - beganMs;
+      this.liveInstances.ran(actor, nowMs - beganMs);
       batch.ran = i + 1;
     }
   }
@@ -213,12 +218,13 @@ export class WasmExecutor implements TurnExecutor {
     const logLines = batch.logs.length;
     const fuel = this.batchFuel(actor, revision);
     try {
-      const instance = this.instanceOf(actor, revision);
+      const instance = this.memories.instanceOf(actor, revision);
+      if (instance.lentFuel >= LENT_FUEL_MAX) this.takeImage(actor, instance);
       turn.nowMs = batch.nowMs;
       turn.random.reseed(batch.seeds[i]!);
       turn.begin(actor, message, batch.handlers[i], revision);
       if (actor.guardedTurns > 0 || instance.undo !== undefined) {
-        this.guard(actor, instance, revision);
+        this.memories.guard(actor, instance, revision);
       }
       const open = this.call(instance, message, counter, fuel);
       batch.ringTo[i] = batch.ring.cursor;
@@ -235,20 +241,25 @@ export class WasmExecutor implements TurnExecutor {
     }
     const left = (actor.live as WasmInstance | undefined)?.fuelLeft() ?? fuel;
     batch.fuel[i] = fuel - Math.max(0, left);
-    // The memory may have grown.
-    this.liveInstances.add(actor);
   }
 
   runLong(turn: LongTurn, ended: (result: LongTurnResult) => void): boolean {
     // The memory of actors that can only be replayed can't be copied to another thread.
     if (this.longTurnThread === undefined || turn.revision.replayOnly) return false;
-    const module = this.moduleOf(turn.revision);
-    const memory = (turn.actor.live as WasmInstance | undefined)?.image();
-    this.longTurnThread.run(turn, module, memory, (result) => {
-      ended(result);
+    const [instance, memory] = this.memories.lend(turn.actor, turn.revision);
+    this.longTurnThread.run(turn, instance.loaded, memory, (outcome) => {
+      const hasFailed = outcome.failure !== undefined;
+      this.memories.returned(instance, outcome.memory, hasFailed);
+      ended({ ...outcome, memory: hasFailed ? undefined : instance });
       this.host.schedulePump();
     });
     return true;
+  }
+
+  private takeImage(actor: Actor, instance: WasmInstance): void {
+    this.host.leaving(actor);
+    // Tries only once, because a later turn of this batch would find the results of earlier ones unwritten.
+    instance.lentFuel = 0;
   }
 
   /** Delivers the message to the guest. Returns true if the message's handler stays open. */
@@ -277,117 +288,12 @@ export class WasmExecutor implements TurnExecutor {
     return { ...failure, isFinal: isFinal(failure.code, usedChance) };
   }
 
-  /** Frees space before an actor gets memory. Returns false if no other actor can be evicted. */
-  private makeSpace(revision: AgentRevision): boolean {
-    return this.liveInstances.makeSpace(this.moduleOf(revision));
-  }
-
-  /** Returns the actor's instance for a turn of this revision. */
-  instanceOf(actor: Actor, revision: AgentRevision): WasmInstance {
-    const live = actor.live as WasmInstance | undefined;
-    if (live === undefined) return this.create(actor, revision);
-    if (live.checkedRevision === revision.id || revision.replayOnly) return live;
-    // The same code with other limits has another module.
-    if (live.loaded !== this.moduleOf(revision)) this.recreate(actor, revision, live.image());
-    const instance = actor.live as WasmInstance;
-    instance.checkedRevision = revision.id;
-    return instance;
-  }
-
-  private create(actor: Actor, revision: AgentRevision): WasmInstance {
-    // Memory that can't be copied must be replayed with the actor's present limits from the start.
-    const isEarlier = revision.replayOnly && hasSameMemory(revision, actor.revision);
-    const instance = this.initialised(isEarlier ? actor.revision : revision);
-    actor.live = instance;
-    this.liveInstances.add(actor);
-    return instance;
-  }
-
-  private initialised(revision: AgentRevision, memoryBytes = 0): WasmInstance {
-    const loaded = this.moduleOf(revision);
-    const pages = Math.max(memoryBytes, loaded.template?.memoryBytes ?? 0) / PAGE_BYTES;
-    const fits = pages <= revision.manifest.limits.memoryPagesMax;
-    const spare = fits ? this.liveInstances.take(loaded) : undefined;
-    if (spare !== undefined) return spare;
-    const instance = this.instantiate(revision, pages);
-    if (loaded.template === undefined) {
-      this.turn.beginInitialisation(instance);
-      instance.initialize(BigInt(revision.manifest.limits.fuelPerMessage));
-    } else instance.advance(loaded.template);
-    return instance;
-  }
-
-  /** The instance can have `pages` of memory even if the limit is lower: an actor may be older than the limit. */
-  private instantiate(revision: AgentRevision, pages: number): WasmInstance {
-    const loaded = this.moduleOf(revision);
-    const { memoryPagesMax } = revision.manifest.limits;
-    const module =
-      pages > memoryPagesMax ? largerModule(loaded, memoryPagesMax, pages) : loaded.module;
-    return new WasmInstance(loaded, this.imports.get(loaded.guestKind)!, module);
-  }
-
-  private moduleOf(revision: AgentRevision): LoadedModule {
-    return this.host.module(templateKeyOf(revision));
-  }
-
-  private guard(actor: Actor, instance: WasmInstance, revision: AgentRevision): void {
-    if (actor.guardedTurns === 0 || revision.replayOnly) {
-      instance.undo = undefined;
-      return;
-    }
-    actor.guardedTurns--;
-    instance.keepUndo();
-  }
-
-  /**
-   * Restores the memory that an actor had before its failed turn. Returns false if this needs a replay, because no copy
-   * of the memory exists.
-   */
   rollBack(actor: Actor): boolean {
-    const image = (actor.live as WasmInstance | undefined)?.undo;
-    actor.guardedTurns = GUARDED_TURNS;
-    if (image === undefined) {
-      this.liveInstances.drop(actor);
-      return false;
-    }
-    this.restore(actor, image);
-    // The memory is equal to the image again, so the next copy costs little.
-    (actor.live as WasmInstance).undo = image;
-    return true;
-  }
-
-  /** Gives the actor the memory that came from another thread. The caller must not use the image again. */
-  replaceMemory(actor: Actor, image: MemoryImage): void {
-    this.restore(actor, image);
-    this.dropped(image.pages.length);
-  }
-
-  /** Gives the actor the memory of the image. */
-  private restore(actor: Actor, image: MemoryImage): void {
-    if ((actor.live as WasmInstance | undefined)?.resetTo(image) === true) return;
-    this.recreate(actor, actor.revision, image);
-  }
-
-  private recreate(actor: Actor, revision: AgentRevision, image: MemoryImage): void {
-    this.liveInstances.drop(actor);
-    const restored = this.instantiate(revision, image.pages.length / PAGE_BYTES);
-    restored.restore(image);
-    actor.live = restored;
-    this.liveInstances.add(actor);
-  }
-
-  /** Returns a copy of the actor's live memory. */
-  memoryOf(actor: Actor): MemoryImage {
-    return (actor.live as WasmInstance).image();
+    return this.memories.rollBack(actor);
   }
 
   image(actor: Actor): Uint8Array | undefined {
-    const instance = actor.live as WasmInstance | undefined;
-    const key = templateKeyOf(actor.revision);
-    const loaded = this.host.module(key);
-    if (instance === undefined || loaded.template === undefined) return undefined;
-    const base = templateImage(loaded, loaded.template);
-    return instance.encodeChanges(this.encoder, base, key);
+    return this.memories.image(actor);
   }
 
   startReplay(actor: Actor, idPrefix: Buffer, base: ReplayBase | undefined): void {
@@ -398,14 +304,7 @@ export class WasmExecutor implements TurnExecutor {
       idPrefix,
     });
     if (base === undefined) return;
-    const revision = this.host.revision(base.revision);
-    this.makeSpace(revision);
-    const delta = decodeDelta(base.memory, templateKeyOf(revision));
-    // Runs no guest code, because only modules with a template have images.
-    const instance = this.initialised(revision, delta.memoryBytes);
-    instance.advance(delta);
-    actor.live = instance;
-    this.liveInstances.add(actor);
+    this.memories.load(actor, this.host.revision(base.revision), base.memory);
   }
 
   replay(actor: Actor, replayed: ReplayTurn): ReplayResult {
@@ -419,9 +318,9 @@ export class WasmExecutor implements TurnExecutor {
     const { handlers } = replay;
     const from = (batch.ring.cursor = 0);
     turn.replayState = replay.state;
-    if (actor.live === undefined) this.makeSpace(revision);
+    if (actor.live === undefined) this.memories.makeSpace(revision);
     try {
-      const instance = this.instanceOf(actor, revision);
+      const instance = this.memories.instanceOf(actor, revision);
       turn.nowMs = replayed.nowMs;
       turn.random.reseed(replayed.seed);
       turn.begin(actor, message, replayedHandler(handlers, message), revision, handlers);
@@ -455,6 +354,7 @@ export class WasmExecutor implements TurnExecutor {
     this.turn.replayState = undefined;
     // The image becomes the actor's restore point, or restores its memory after a failure.
     this.host.leaving(actor);
+    this.memories.recall(actor);
     let state: Buffer | undefined;
     try {
       state = this.upgrader.export(actor, request, false);
@@ -469,11 +369,12 @@ export class WasmExecutor implements TurnExecutor {
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
     this.turn.replayState = undefined;
+    this.memories.recall(actor);
     const { memoryBytes } = actor.live!;
     let state: Buffer | undefined;
     try {
       state = this.upgrader.export(actor, request, true);
-      const instance = this.initialised(this.host.revision(request.revision));
+      const instance = this.memories.initialised(this.host.revision(request.revision));
       return { kind: "done", report: this.upgrader.import(instance, actor, { ...request, state }) };
     } catch (thrown) {
       return this.upgrader.failure(thrown, state === undefined);
@@ -488,9 +389,9 @@ export class WasmExecutor implements TurnExecutor {
   importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
     const revision = this.host.revision(imported.revision);
     this.liveInstances.drop(actor);
-    this.makeSpace(revision);
-    const report = this.upgrader.import(this.create(actor, revision), actor, imported);
-    this.liveInstances.add(actor);
+    this.memories.makeSpace(revision);
+    const report = this.upgrader.import(this.memories.create(actor, revision), actor, imported);
+    this.liveInstances.ran(actor, Infinity);
     return report;
   }
 
@@ -510,7 +411,7 @@ export class WasmExecutor implements TurnExecutor {
 
   finishReplay(actor: Actor): void {
     this.replays.delete(actor);
-    this.liveInstances.add(actor);
+    this.liveInstances.ran(actor, Infinity);
   }
 
   drop(actor: Actor): void {
@@ -524,6 +425,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   sweep(): void {
+    this.memories.dropSpare();
     this.liveInstances.sweep();
   }
 
@@ -536,6 +438,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   relieve(): void {
+    this.memories.dropSpare();
     this.liveInstances.relieve();
   }
 }

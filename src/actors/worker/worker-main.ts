@@ -7,6 +7,7 @@ import { systemScheduler } from "../../base/scheduler.ts";
 import { randomInt } from "node:crypto";
 import { Shard } from "./shard.ts";
 import { LongTurnThread } from "../wasm/long-turns/long-turn-thread.ts";
+import { SharedTemplates } from "../wasm/sharing/shared-templates.ts";
 import { WasmExecutor } from "../wasm/wasm-executor.ts";
 import { failureOf, type FromWorker, type ToWorker, type WorkerStart } from "./worker-protocol.ts";
 
@@ -26,6 +27,7 @@ const shard = new Shard(start, {
       askChainMax: start.limits.askChainMax,
       eventKey: start.eventKey,
       liveInstances: start.liveInstances,
+      templates: start.sharing && new SharedTemplates(start.sharing, start.worker),
       longTurnThread: new LongTurnThread({
         effectsBytesMax: start.limits.effectsBytesMax,
         askChainMax: start.limits.askChainMax,

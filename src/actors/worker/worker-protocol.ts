@@ -33,6 +33,7 @@ import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/queries.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";
 import type { SentTo } from "../partition/state/outbox.ts";
+import type { TemplateSharing } from "../wasm/sharing/shared-templates.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 import type { Announcement } from "./announced-agents.ts";
 import type { AfterRestore } from "../message/old-work.ts";
@@ -49,6 +50,8 @@ export interface WorkerStart {
   readonly limits: NodeLimits;
   /** This worker's share of limits.liveActorsMax and limits.liveActorBytesMax. */
   readonly liveInstances: LiveInstanceBounds;
+  /** Absent if each actor gets a copy of its template. */
+  readonly sharing?: TemplateSharing | undefined;
   /** Bytes of log frames that may stay in memory for the replay of actors. */
   readonly replayBytesMax: number;
   readonly snapshots: SnapshotConfig;

@@ -282,6 +282,16 @@ function sum(field: keyof PartitionStatus): (status: NodeStatus) => number | und
 const KERNEL_METRICS: readonly KernelMetric[] = [
   { name: "caxton_ready", help: "1 when the node is ready.", read: (s) => Number(s.ready) },
   {
+    name: "caxton_memory_bytes",
+    help: "Resident memory of the node's process, with each shared page once. process_resident_memory_bytes has a template once for each actor.",
+    read: (s) => s.process.rssBytes,
+  },
+  {
+    name: "caxton_shared_template_bytes",
+    help: "Templates whose pages actors share, summed over the node's workers. 0 if each actor has a copy.",
+    read: (s) => s.process.sharedTemplateBytes,
+  },
+  {
     name: "caxton_turns_total",
     help: "Turns committed since the process started.",
     read: (s) => s.counts.turns,

@@ -334,6 +334,10 @@ export const configSchema = z.strictObject({
         description: "Worker threads that run agents. At most partitions.count.",
         defaultText: "one per core, or per core of the container's CPU limit",
       }),
+      shareTemplates: z.boolean().default(true).meta({
+        description:
+          "Whether actors share the unchanged pages of their agent's initial memory, and long turns get their memory without a copy. Needs Linux 5.13; other systems copy.",
+      }),
     })
     .prefault({}),
   partitions: z
@@ -472,7 +476,7 @@ export interface Config {
   readonly egress: EgressConfig;
   readonly rates: RatesConfig;
   readonly backup: BackupConfig;
-  readonly workers: { readonly count: number };
+  readonly workers: { readonly count: number; readonly shareTemplates: boolean };
   readonly partitions: { readonly count: number };
   readonly limits: NodeLimits;
   readonly cgroup: CgroupConfig;

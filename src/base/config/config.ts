@@ -166,7 +166,7 @@ function compileConfig(
     node: { id: value.node.id ?? hostNodeId() },
     storage: compileStorage(value),
     cluster: compileCluster(value.cluster),
-    workers: { count: workers },
+    workers: { ...value.workers, count: workers },
     limits: {
       ...value.limits,
       ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),

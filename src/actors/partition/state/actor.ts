@@ -145,6 +145,8 @@ export interface ActorImage {
 /** Live memory of an actor. Only the executor knows its real type. */
 export interface LiveMemory {
   readonly memoryBytes: number;
+  /** Bytes that are copied before a turn on another thread. */
+  readonly copiedBytes: number;
 }
 
 /** Shared by all actors without open handlers, so that their turns need not read a map of their own. Never changed. */

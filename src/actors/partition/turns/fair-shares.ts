@@ -12,7 +12,7 @@
  */
 import { namespaceOf } from "../../message/address.ts";
 import type { Written } from "../frames/open-frame.ts";
-import { LONG_TURN_FUEL } from "./turn-batch.ts";
+import { LongTurnForecast } from "./long-turn-forecast.ts";
 
 /** Time after which a batch starts no further turn, so that other work is not delayed. */
 const SLICE_MS = 4;
@@ -20,17 +20,11 @@ const SLICE_MS = 4;
 const SHARED_SLICE_MS = 1;
 /** Unused time that an agent has after a pause. More than a shared batch, so that the agent's turns come first. */
 const SAVED_MS = 2;
-/** Number of short turns in succession after which an agent no longer counts as one that computes for a long time. */
-const SHORT_TURNS = 1000;
-/**
- * A short turn of an actor with more memory counts once more for each further LARGE_STEP_BYTES. Copying such an actor to
- * the other thread takes longer than stopping a long turn again.
- */
-const LARGE_ACTOR_BYTES = 16 * 1024 * 1024;
-const LARGE_STEP_BYTES = 256 * 1024;
+/** Number of turns after which an agent no longer counts as one with medium turns. */
+const TINY_TURNS = 1000;
 /** Fuel of about one shared batch. A turn with more is a medium one. */
 const MEDIUM_TURN_FUEL = 5_000_000;
-/** Fuel that takes as long as copying a byte of memory to the other thread and back. */
+/** Fuel that takes as long as the copies of a byte for a turn on the other thread. */
 const COPY_FUEL_PER_BYTE = 3;
 /** Number of batches in succession with ready actors after which a namespace counts as busy. */
 const BUSY_BATCHES = 16;
@@ -87,9 +81,8 @@ export interface Account {
   usedMs: number;
   /** Bytes that the agent's turns have written and that are not durable yet. */
   unsavedBytes: number;
-  /** Number of short turns after which the agent no longer counts as one that computes for a long time. */
-  shortTurnsLeft: number;
-  /** Like `shortTurnsLeft`, for medium turns. */
+  readonly forecast: LongTurnForecast;
+  /** Number of small turns after which the agent no longer counts as one with medium turns. */
   tinyTurnsLeft: number;
 }
 
@@ -124,27 +117,33 @@ export class FairShares {
     const namespace = this.namespaces.get(namespaceOf(agent)) ?? new NamespaceAccount();
     this.namespaces.set(namespaceOf(agent), namespace);
     const usedMs = namespace.agents.startMs;
-    account = { namespace, usedMs, unsavedBytes: 0, shortTurnsLeft: 0, tinyTurnsLeft: 0 };
+    const forecast = new LongTurnForecast();
+    account = { namespace, usedMs, unsavedBytes: 0, forecast, tinyTurnsLeft: 0 };
     this.accounts.set(agent, account);
     return account;
   }
 
-  /** Charges the time of a turn that has used the worker's thread. `memoryBytes` is the size of its actor. */
-  charge(agent: string, turnMs: number, fuel: number, memoryBytes: number): Account {
+  /**
+   * Charges the time of a turn that has used the worker's thread. `copiedBytes` of its actor are copied for a turn on the
+   * other thread. A turn that `continues` an open handler has its own forecast.
+   */
+  charge(
+    agent: string,
+    turnMs: number,
+    fuel: number,
+    copiedBytes: number,
+    continues = false,
+  ): Account {
     const account = this.accountOf(agent);
     const { namespace } = account;
     this.noteTurn(account);
     account.usedMs += turnMs + TURN_OVERHEAD_MS;
     namespace.usedMs += turnMs + TURN_OVERHEAD_MS;
     // Some agents can't use the other thread. Their namespace would otherwise stay the first in line for it.
-    if (account.shortTurnsLeft > 0) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
-    if (fuel >= LONG_TURN_FUEL) account.shortTurnsLeft = SHORT_TURNS;
-    else if (account.shortTurnsLeft > 0) {
-      const more = Math.floor(Math.max(0, memoryBytes - LARGE_ACTOR_BYTES) / LARGE_STEP_BYTES);
-      account.shortTurnsLeft = Math.max(0, account.shortTurnsLeft - 1 - more);
-    }
-    const isMedium = fuel >= MEDIUM_TURN_FUEL && fuel >= memoryBytes * COPY_FUEL_PER_BYTE;
-    if (isMedium) account.tinyTurnsLeft = SHORT_TURNS;
+    if (account.forecast.hasLongTurns) namespace.longMs += turnMs + TURN_OVERHEAD_MS;
+    const isMedium = fuel >= MEDIUM_TURN_FUEL && fuel >= copiedBytes * COPY_FUEL_PER_BYTE;
+    account.forecast.note(continues, fuel, isMedium, copiedBytes);
+    if (isMedium) account.tinyTurnsLeft = TINY_TURNS;
     else if (account.tinyTurnsLeft > 0) account.tinyTurnsLeft--;
     return account;
   }
@@ -184,7 +183,7 @@ export class FairShares {
 
   /** Called when a turn starts on another thread. Returns the function to call with its duration when it has ended. */
   beginLong(account: Account): (turnMs: number) => void {
-    const thread = account.shortTurnsLeft > 0 ? "long" : "medium";
+    const thread = account.forecast.hasLongTurns ? "long" : "medium";
     this[thread] = account;
     return (turnMs) => {
       this[thread] = undefined;
@@ -216,13 +215,19 @@ export class FairShares {
   }
 
   /**
-   * Whether the agent's turns run on another thread (see long-turns.ts), because it has had long turns recently, or
+   * Whether turns of the agent run on another thread (see long-turns.ts), because it has had long turns recently, or
    * medium ones while its namespace is busy beside another one.
    */
-  computesLong({ shortTurnsLeft, tinyTurnsLeft, namespace }: Account): boolean {
-    if (shortTurnsLeft > 0) return true;
+  computesLong({ forecast, tinyTurnsLeft, namespace }: Account): boolean {
+    if (forecast.hasLongTurns) return true;
     if (tinyTurnsLeft === 0 || !this.isMixed) return false;
     return namespace.lastBatch - namespace.firstBatch >= BUSY_BATCHES;
+  }
+
+  /** Whether the agent's next turn runs on another thread. */
+  movesTurn(account: Account, continues: boolean): boolean {
+    const { forecast } = account;
+    return forecast.hasLongTurns ? forecast.isLong(continues) : this.computesLong(account);
   }
 
   /**
@@ -230,7 +235,7 @@ export class FairShares {
    * bytes are its own or those of its namespace.
    */
   isWaiting(account: Account): boolean {
-    const running = account.shortTurnsLeft > 0 ? this.long : this.medium;
+    const running = account.forecast.hasLongTurns ? this.long : this.medium;
     if (running !== undefined && this.computesLong(account)) return true;
     const bytesMax = this.writtenBytesMax;
     if (this.unsavedBytes < bytesMax) return false;
@@ -248,7 +253,7 @@ export class FairShares {
     for (const account of held) this.noteReady(account);
     for (const account of ready) this.noteReady(account);
     for (const account of ready) {
-      if (account.shortTurnsLeft === 0 || this.isWaiting(account)) continue;
+      if (!account.forecast.hasLongTurns || this.isWaiting(account)) continue;
       account.namespace.longMs = this.lowestLong.compete(account.namespace.longMs);
     }
     for (const account of ready) {
@@ -259,17 +264,17 @@ export class FairShares {
     }
   }
 
-  private noteReady({ namespace, shortTurnsLeft }: Account): void {
+  private noteReady({ namespace, forecast }: Account): void {
     if (namespace.readyBatch !== this.batch) namespace.agents.reset();
     namespace.readyBatch = this.batch;
-    if (shortTurnsLeft > 0) return;
+    if (forecast.hasLongTurns) return;
     if (namespace.lastBatch < this.batch - 1) namespace.firstBatch = this.batch;
     namespace.lastBatch = this.batch;
   }
 
   private isEligible(account: Account): boolean {
     if (this.isWaiting(account)) return false;
-    return account.shortTurnsLeft === 0 || account.namespace.longMs <= this.lowestLong.ms;
+    return !account.forecast.hasLongTurns || account.namespace.longMs <= this.lowestLong.ms;
   }
 
   /**

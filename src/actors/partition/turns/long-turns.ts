@@ -41,8 +41,8 @@ export class LongTurns {
     const { state, clock, ports } = this.host;
     const { shares, executor, random } = ports;
     const account = shares.accountOf(actor.agent.name);
-    if (!shares.computesLong(account)) return false;
-    const { revision, live, handlers } = actor;
+    if (!shares.movesTurn(account, actor.handlers.has(message.rootSeq))) return false;
+    const { revision, handlers } = actor;
     const phase: ActorPhase = { kind: "running" };
     const turn: LongTurn = {
       actor,
@@ -53,13 +53,15 @@ export class LongTurns {
       idPrefix: state.idPrefix,
       sendNo: state.nextSendNo,
     };
-    const before = { phase, live, openHandlers: handlers.size, flags: actor.agent.flags };
+    const before = { phase, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = executor.runLong(turn, (result) => {
       charge(result.tookMs);
       chargeFuel(actor.agent, result.fuel);
-      this.ended.set(actor, { ...turn, ...before, result });
+      this.ended.set(actor, { ...turn, ...before, live, result });
     });
     if (!isStarted) return false;
+    // A new actor gets its memory when the turn starts.
+    const { live } = actor;
     const charge = shares.beginLong(account);
     actor.phase = phase;
     // Reserves numbers for the messages that the turn may send. Each message adds more than one byte to the effects.

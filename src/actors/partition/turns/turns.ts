@@ -246,7 +246,9 @@ export class Turns {
       const { agent, live } = batch.actors[i]!;
       const writtenBytes = agent.isEphemeral ? 0 : batch.ringTo[i]! - batch.ringFrom[i]!;
       const ownMs = batch.long[i] === undefined ? batch.tookMs[i]! : 0;
-      const account = shares.charge(agent.name, ownMs, batch.fuel[i]!, live?.memoryBytes ?? 0);
+      const copiedBytes = live?.copiedBytes ?? 0;
+      const continues = batch.handlers[i] !== undefined;
+      const account = shares.charge(agent.name, ownMs, batch.fuel[i]!, copiedBytes, continues);
       shares.wrote(account, writtenBytes, this.frames.openFrame.written);
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
@@ -268,10 +270,11 @@ export class Turns {
     }
   }
 
-  /** Restores the memory of an actor whose turn was stopped. The agent's turns then run on another thread. */
+  /** Restores the memory of an actor whose turn was stopped. The turn then starts again on another thread. */
   private startAgain(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
-    this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0);
+    const continues = batch.handlers[i] !== undefined;
+    this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0, continues);
     chargeFuel(actor.agent, batch.fuel[i]!);
     this.host.ports.executor.rollBack(actor);
   }

@@ -69,7 +69,7 @@ export class Scene {
     const { address, state, image, exported } = start;
     const actor = stage.actorFor(address, code, state);
     this.#standIn = new StandIn(stage, actor);
-    if (image !== undefined) stage.executor.replaceMemory(actor, image);
+    if (image !== undefined) stage.executor.memories.recreate(actor, actor.revision, image);
     if (exported !== undefined) {
       const way = wayBetween(exported.from, code.revision);
       const bytes = way && exported.ways[way];

@@ -126,7 +126,7 @@ async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Pro
   await code.load(revision.id);
   const exported = same === undefined ? upgrade(past, point, revision, request) : undefined;
   actor.revision = revision;
-  executor.instanceOf(actor, revision);
+  executor.memories.instanceOf(actor, revision);
   const image = executor.image(actor);
   const memory: PackedMemory = image
     ? packMemory("image", image)

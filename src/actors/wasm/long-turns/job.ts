@@ -6,8 +6,8 @@ import { PendingMessage } from "../../partition/state/pending-message.ts";
 import { TurnLog } from "../../partition/state/turn-index.ts";
 import { TURN_LEFT_OPEN } from "../../partition/turns/turn-batch.ts";
 import type { LongTurn, LongTurnResult, TurnBatch } from "../../partition/turns/turn-batch.ts";
+import type { TravellingMemory } from "../instance.ts";
 import type { LoadedModule } from "../loaded-module.ts";
-import type { MemoryImage } from "../memory-delta.ts";
 import { ActorFlags, type Variant, variantsNow } from "../../partition/state/flags/actor-flags.ts";
 
 const NO_BYTES = Buffer.alloc(0);
@@ -16,9 +16,14 @@ export interface LongTurnJob extends Pick<LongTurn, "nowMs" | "seed" | "sendNo" 
   readonly idPrefix: Uint8Array;
   readonly message: Pick<PendingMessage, "seq" | "flags" | "bytes" | "logPosition" | "rootSeq">;
   readonly actor: ActorData;
-  /** The actor's memory; undefined if it is that of a new actor. */
-  readonly memory: MemoryImage | undefined;
-  /** The module of the revision. Undefined if it is that of the previous job. */
+}
+
+export interface LongTurnRequest {
+  readonly job: LongTurnJob;
+  readonly memory: TravellingMemory;
+  /** The thread keeps the module under this number until it gets another one for it. */
+  readonly moduleSlot: number;
+  /** Undefined if the thread has the module. */
   readonly module: LoadedModule | undefined;
 }
 
@@ -34,14 +39,11 @@ interface ActorData extends Pick<Actor, "address" | "hash" | "stateBytes" | "tim
 }
 
 export interface LongTurnOutcome extends Omit<LongTurnResult, "memory"> {
-  readonly memory: MemoryImage | undefined;
+  /** After a failure, only pages that were moved come back. */
+  readonly memory: TravellingMemory | undefined;
 }
 
-export function jobOf(
-  turn: LongTurn,
-  memory: MemoryImage | undefined,
-  module: LoadedModule | undefined,
-): LongTurnJob {
+export function jobOf(turn: LongTurn): LongTurnJob {
   const { actor, message, revision, nowMs, seed, sendNo, idPrefix } = turn;
   const { seq, flags, bytes, offset, length, logPosition, rootSeq } = message;
   const { address, hash, stateBytes, timersFired } = actor;
@@ -50,7 +52,7 @@ export function jobOf(
     ([key, value]) => [key, copyOf(value, 0, value.length)] as const,
   );
   return {
-    ...{ revision, nowMs, seed, sendNo, idPrefix, memory, module },
+    ...{ revision, nowMs, seed, sendNo, idPrefix },
     message: { seq, flags, bytes: copyOf(bytes, offset, length), logPosition, rootSeq },
     actor: {
       ...{ address, hash, stateBytes, timersFired },

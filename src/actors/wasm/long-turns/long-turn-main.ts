@@ -3,27 +3,42 @@ import { setPriority } from "node:os";
 import { platform } from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../../../base/assert.ts";
-import { asBuffer } from "../../../base/bytes.ts";
 import { systemClock } from "../../../base/clock.ts";
+import { systemScheduler } from "../../../base/scheduler.ts";
 import { EffectRing } from "../../message/effects.ts";
 import { TurnBatch } from "../../partition/turns/turn-batch.ts";
+import { PAGE_BYTES, type WasmInstance } from "../instance.ts";
+import { largestWithin } from "../instance-pool.ts";
 import type { LoadedModule } from "../loaded-module.ts";
 import { WasmExecutor } from "../wasm-executor.ts";
-import { type LongTurnJob, type LongTurnOutcome, outcomeOf, planAlone } from "./job.ts";
+import { type LongTurnOutcome, type LongTurnRequest, outcomeOf, planAlone } from "./job.ts";
 import type { LongTurnThreadStart } from "./long-turn-thread.ts";
+
+/** Instances of one module that wait for a memory of their size. Their pages have left, so they cost little. */
+const EMPTY_INSTANCES_MAX = 16;
+const IDLE_MS = 10_000;
+
+interface KeptModule {
+  readonly loaded: LoadedModule;
+  empty: WasmInstance[];
+}
 
 invariant(parentPort !== null, "this file runs in a worker thread");
 const port = parentPort;
 // Requests, other turns and writes to the disk run first. On Linux, this sets the priority of this thread alone.
 if (platform === "linux") setPriority(10);
 const { effectsBytesMax, askChainMax, eventKey, liveInstances } = workerData as LongTurnThreadStart;
-let module: LoadedModule;
+const modules: KeptModule[] = [];
+let module: KeptModule;
+/** The last instance that did not share its template. It keeps its pages. */
+let filled: WasmInstance[] = [];
+let isUsed = false;
 const batch = new TurnBatch(new EffectRing(effectsBytesMax));
 const executor = new WasmExecutor(
   batch,
   systemClock,
   {
-    module: () => module,
+    module: () => module.loaded,
     // Only replays and evictions call the other functions.
     revision: unused,
     leaving: unused,
@@ -32,26 +47,59 @@ const executor = new WasmExecutor(
   { askChainMax, eventKey, liveInstances },
 );
 
-port.on("message", (job: LongTurnJob) => {
-  const outcome = run(job);
-  const { memory } = outcome;
-  port.postMessage(outcome, memory === undefined ? [] : [memory.pages.buffer as ArrayBuffer]);
+/** Frees the instances if no turn has used one for a while. */
+function freeUnused(): void {
+  if (!isUsed && filled.length + modules.flatMap(({ empty }) => empty).length > 0) {
+    filled = [];
+    for (const each of modules) each.empty = [];
+    globalThis.gc?.();
+  }
+  isUsed = false;
+  systemScheduler.after(IDLE_MS, freeUnused);
+}
+
+freeUnused();
+
+port.on("message", (request: LongTurnRequest) => {
+  const outcome = run(request);
+  const copied = outcome.memory?.rest.content.buffer;
+  port.postMessage(outcome, copied === undefined ? [] : [copied as ArrayBuffer]);
+  isUsed = true;
 });
 
 function unused(): never {
   throw new Error("This thread runs only single turns.");
 }
 
-function run(job: LongTurnJob): LongTurnOutcome {
-  const { memory } = job;
-  if (job.module !== undefined) module = job.module;
+function run(request: LongTurnRequest): LongTurnOutcome {
+  const { job, moduleSlot } = request;
+  if (request.module !== undefined) modules[moduleSlot] = { loaded: request.module, empty: [] };
+  module = modules[moduleSlot]!;
+  const instance = instanceFor(request);
+  instance.receive(request.memory);
+  // The worker counts the actor's pages.
+  instance.recountMs = Infinity;
   const actor = planAlone(batch, job);
-  if (memory !== undefined) {
-    executor.replaceMemory(actor, { ...memory, pages: asBuffer(memory.pages) });
-  }
+  actor.live = instance;
   executor.run(batch);
-  const outcome = outcomeOf(batch);
-  const after = outcome.failure === undefined ? executor.memoryOf(actor) : undefined;
   executor.drop(actor);
-  return { ...outcome, memory: after };
+  const outcome = outcomeOf(batch);
+  if (outcome.failure !== undefined) {
+    return { ...outcome, memory: instance.sendBack() };
+  }
+  const memory = instance.send();
+  if (instance.module !== module.loaded.module) return { ...outcome, memory };
+  if (memory.moved === undefined) filled = [instance];
+  else module.empty = [...module.empty, instance].slice(-EMPTY_INSTANCES_MAX);
+  return { ...outcome, memory };
+}
+
+function instanceFor({ job: { revision }, memory }: LongTurnRequest): WasmInstance {
+  const { memoryBytes } = memory.rest;
+  const pages = memoryBytes / PAGE_BYTES;
+  const kept = memory.moved === undefined ? filled : module.empty;
+  const index = largestWithin(kept, memoryBytes);
+  const fits = pages <= revision.manifest.limits.memoryPagesMax;
+  if (fits && kept[index]?.loaded === module.loaded) return kept.splice(index, 1)[0]!;
+  return executor.memories.instantiate(revision, pages);
 }

@@ -7,12 +7,15 @@ import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { templateKeyOf } from "../../agent/agent-revision.ts";
-import type { LongTurn, LongTurnResult } from "../../partition/turns/turn-batch.ts";
+import type { LongTurn } from "../../partition/turns/turn-batch.ts";
+import type { TravellingMemory } from "../instance.ts";
 import type { LiveInstanceBounds } from "../live-instances.ts";
 import type { LoadedModule } from "../loaded-module.ts";
-import type { MemoryImage } from "../memory-delta.ts";
 import { GUEST_STACK_MEGABYTES } from "../rewrite/bounds.ts";
-import { type LongTurnOutcome, jobOf } from "./job.ts";
+import { type LongTurnOutcome, type LongTurnRequest, jobOf } from "./job.ts";
+
+/** Number of modules that a thread keeps, so that agents can alternate. */
+const MODULES_MAX = 8;
 
 export interface LongTurnThreadStart {
   readonly effectsBytesMax: number;
@@ -24,11 +27,12 @@ export interface LongTurnThreadStart {
 
 export class LongTurnThread {
   readonly #start: LongTurnThreadStart;
-  /** Key of the module that the thread has. */
-  #module: string | undefined;
+  /** Keys of the modules that the thread has, and the number of all that it has got. */
+  readonly #modules: string[] = [];
+  #modulesSent = 0;
   #thread: Worker | undefined;
   #further: LongTurnThread | undefined;
-  #ended: ((result: LongTurnResult) => void) | undefined;
+  #ended: ((outcome: LongTurnOutcome) => void) | undefined;
 
   constructor(start: LongTurnThreadStart) {
     this.#start = start;
@@ -38,8 +42,8 @@ export class LongTurnThread {
   run(
     turn: LongTurn,
     module: LoadedModule,
-    memory: MemoryImage | undefined,
-    ended: (result: LongTurnResult) => void,
+    memory: TravellingMemory,
+    ended: (outcome: LongTurnOutcome) => void,
   ): void {
     if (this.#ended !== undefined) {
       (this.#further ??= new LongTurnThread(this.#start)).run(turn, module, memory, ended);
@@ -47,12 +51,13 @@ export class LongTurnThread {
     }
     this.#ended = ended;
     const key = templateKeyOf(turn.revision);
+    const known = this.#modules.indexOf(key);
+    const moduleSlot = known < 0 ? this.#modulesSent++ % MODULES_MAX : known;
+    this.#modules[moduleSlot] = key;
     // The worker maps stack traces to the author's files, so the thread needs no source map.
-    const sent = key === this.#module ? undefined : { ...module, sourceMap: undefined };
-    this.#module = key;
-    const job = jobOf(turn, memory, sent);
-    this.#thread ??= this.#startThread();
-    this.#thread.postMessage(job, memory === undefined ? [] : [memory.pages.buffer as ArrayBuffer]);
+    const sent = known < 0 ? { ...module, sourceMap: undefined } : undefined;
+    const request: LongTurnRequest = { job: jobOf(turn), memory, moduleSlot, module: sent };
+    (this.#thread ??= this.#startThread()).postMessage(request);
   }
 
   #startThread(): Worker {
@@ -61,11 +66,10 @@ export class LongTurnThread {
       name: "caxton-long-turns",
       resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },
     });
-    thread.on("message", ({ memory, effects, ...outcome }: LongTurnOutcome) => {
+    thread.on("message", (outcome: LongTurnOutcome) => {
       const ended = this.#ended!;
       this.#ended = undefined;
-      const pages = memory && asBuffer(memory.pages);
-      ended({ ...outcome, effects: asBuffer(effects), memory: pages && { ...memory, pages } });
+      ended({ ...outcome, effects: asBuffer(outcome.effects) });
     });
     thread.on("error", (error) => {
       throw error;

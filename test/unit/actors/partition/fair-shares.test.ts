@@ -147,13 +147,49 @@ describe("namespaces that have work", () => {
   });
 });
 
-test.each([
-  [16, 1000],
-  [48, 8],
-])("after a long turn, actors of %d MiB have %d short turns on the other thread", (mib, turns) => {
-  const shares = new FairShares(UNSAVED_BYTES_MAX);
-  const account = shares.charge("one/agent", 10, LONG_TURN_FUEL, 0);
-  let count = 0;
-  for (; shares.computesLong(account); count++) shares.charge("one/agent", 0, 0, mib * 2 ** 20);
-  expect(count).toBe(turns);
+describe("after a long turn", () => {
+  function agent() {
+    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const account = shares.accountOf("one/agent");
+    /** Runs turns, and returns how many of them moved to the other thread. */
+    return (turns: number, fuel: number, { continues = false, mib = 0 } = {}): number => {
+      let moved = 0;
+      for (let i = 0; i < turns; i++) {
+        if (shares.movesTurn(account, continues)) moved++;
+        shares.charge("one/agent", 0, fuel, mib * 2 ** 20, continues);
+      }
+      return moved;
+    };
+  }
+
+  test.each([
+    [16, 32],
+    [48, 1],
+  ])("actors of %d MiB have %d short turns on the other thread", (mib, turns) => {
+    const run = agent();
+    run(1, LONG_TURN_FUEL);
+    expect(run(1000, 0, { mib })).toBe(turns);
+  });
+
+  test("the answers to its asks stay on the worker's thread, and the next message moves", () => {
+    const run = agent();
+    run(1, LONG_TURN_FUEL);
+    expect(run(800, 0, { continues: true })).toBe(0);
+    expect(run(1, LONG_TURN_FUEL)).toBe(1);
+  });
+
+  test("a long turn at the end of each stream is stopped only twice", () => {
+    const run = agent();
+    const ends = Array.from({ length: 5 }, () => {
+      run(200, 0, { continues: true });
+      return run(1, LONG_TURN_FUEL, { continues: true });
+    });
+    expect(ends).toEqual([0, 0, 1, 1, 1]);
+  });
+
+  test("medium turns of both kinds move, until a thousand have followed", () => {
+    const run = agent();
+    run(1, LONG_TURN_FUEL);
+    expect(run(2000, LONG_TURN_FUEL / 2, { continues: true })).toBe(999);
+  });
 });

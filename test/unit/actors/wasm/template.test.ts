@@ -5,6 +5,7 @@ import { WasmInstance } from "../../../../src/actors/wasm/instance.ts";
 import { templateImage } from "../../../../src/actors/wasm/loaded-module.ts";
 import type { LoadedModule } from "../../../../src/actors/wasm/loaded-module.ts";
 import {
+  changedPages,
   DeltaEncoder,
   decodeDelta,
   deltaOf,
@@ -148,7 +149,8 @@ describe("a spare instance", () => {
     const pool = new InstancePool();
     pool.give(loaded, instance);
     expect(pool.take(loaded)).toBe(instance);
-    expect(instance.image()).toEqual(templateImage(loaded, loaded.template!));
+    const { pages, globals } = templateImage(loaded, loaded.template!);
+    expect([instance.bytes.equals(pages), instance.globalValues()]).toEqual([true, globals]);
     expect(pool.take(loaded)).toBe(undefined);
   });
 
@@ -159,14 +161,17 @@ describe("a spare instance", () => {
     expect(pool.take({ ...loaded })).toBe(undefined);
   });
 
-  test("is not made of memory that has grown, nor of a module without a template", async () => {
+  test("that has grown goes only to an actor that is as large, with zeros", async () => {
     const { loaded, instance } = await used();
     const pool = new InstancePool();
-    pool.give({ ...loaded, template: undefined }, instance);
+    expect(pool.give({ ...loaded, template: undefined }, instance)).toBe(false);
     const { memoryBytes } = instance;
     instance.advance({ ...loaded.template!, memoryBytes: memoryBytes + 65_536 });
+    instance.bytes.fill(1, memoryBytes);
     pool.give(loaded, instance);
     expect(pool.take(loaded)).toBe(undefined);
+    expect(pool.take(loaded, memoryBytes + 65_536)).toBe(instance);
+    expect(instance.bytes.indexOf(1, memoryBytes)).toBe(-1);
   });
 
   test("is dropped if no actor has needed it until the next sweep", async () => {
@@ -211,8 +216,8 @@ describe("a difference of memories", () => {
     const again = decodeDelta(encodeDelta(delta, BASE), BASE);
     expect(again).toEqual(delta);
     const encoder = new DeltaEncoder();
-    encoder.encode(Buffer.alloc(0), Buffer.alloc(65_536, 1), [], BASE);
-    const encoded = encoder.encode(base, memory, [1, 2n], BASE);
+    encoder.encode(Buffer.alloc(0), Buffer.alloc(65_536, 1), [0, 4096], [], BASE);
+    const encoded = encoder.encode(base, memory, changedPages(base, memory), [1, 2n], BASE);
     expect(decodeDelta(encoded, BASE)).toEqual(delta);
   });
 

@@ -13,7 +13,7 @@ function gateFor(actorsMax: number, isEphemeral = false) {
   meter.grant = ownGrant(meter.quota);
   const agent = { name: meter.name, meters: [meter], isEphemeral };
   const setLive = (actor: Actor, memoryBytes: number) => {
-    actor.live = memoryBytes === 0 ? undefined : { memoryBytes };
+    actor.live = memoryBytes === 0 ? undefined : { memoryBytes, copiedBytes: 0 };
     countMemory(actor, memoryBytes);
   };
   const gate = new MemoryGate((actor) => setLive(actor, 0));

@@ -1,0 +1,64 @@
+/**
+ * The memory of an instance that shares the pages of its template until it writes to them. The system knows which pages
+ * these are, and can move them to an instance on another thread without a copy.
+ *
+ * The memory has up to three parts: the mapping of the template, one mapping of zeros that this file has made, and the
+ * pages by which V8 has grown the memory since. Only the first two can be moved.
+ */
+import { DELTA_PAGE_BYTES } from "../memory-delta.ts";
+import { systemCalls } from "./system-calls.ts";
+
+/** Pages that belong to no instance. Plain data. `SharedPages.of` must take them exactly once, or they are never freed. */
+export interface MovedPages {
+  readonly template: bigint;
+  readonly templateBytes: number;
+  /** The mapping after the template. Undefined if `bytes` is `templateBytes`. */
+  readonly tail: bigint | undefined;
+  readonly bytes: number;
+}
+
+export class SharedPages {
+  readonly #address: bigint;
+  readonly #templateBytes: number;
+  /** Size of the part that `moveOut` moves. */
+  readonly movableBytes: number;
+
+  constructor(address: bigint, templateBytes: number, movableBytes = templateBytes) {
+    this.#address = address;
+    this.#templateBytes = templateBytes;
+    this.movableBytes = movableBytes;
+  }
+
+  /** Replaces all of a memory by moved pages, and by zeros after them. */
+  static of(memory: Buffer, { template, templateBytes, tail, bytes }: MovedPages): SharedPages {
+    const calls = systemCalls();
+    const address = calls.addressOf(memory);
+    const tailAt = address + BigInt(templateBytes);
+    const tailBytes = memory.length - templateBytes;
+    calls.moveIn(template, templateBytes, address);
+    if (tail !== undefined) calls.moveIn(tail, bytes - templateBytes, tailAt, tailBytes);
+    else if (tailBytes > 0) calls.mapZeros(tailAt, tailBytes);
+    return new SharedPages(address, templateBytes, memory.length);
+  }
+
+  /** False if V8 has grown the memory by copying it to another address. It shares nothing then. */
+  isAt(memory: Buffer): boolean {
+    return systemCalls().addressOf(memory) === this.#address;
+  }
+
+  /** Returns the offsets of the pages that were written to. All others are equal to the template, or zeros after its end. */
+  own(memoryBytes: number): number[] {
+    return systemCalls().ownPages(this.#address, memoryBytes, DELTA_PAGE_BYTES);
+  }
+
+  /** Takes the movable pages out of the memory, and frees the others. The memory is then equal to the template. */
+  moveOut(memoryBytes: number): MovedPages {
+    const calls = systemCalls();
+    const [templateBytes, bytes] = [this.#templateBytes, this.movableBytes];
+    const tailAt = this.#address + BigInt(templateBytes);
+    const template = calls.moveOut(this.#address, templateBytes);
+    const tail = bytes > templateBytes ? calls.moveOut(tailAt, bytes - templateBytes) : undefined;
+    if (memoryBytes > bytes) calls.discard(this.#address + BigInt(bytes), memoryBytes - bytes);
+    return { template, templateBytes, tail, bytes };
+  }
+}

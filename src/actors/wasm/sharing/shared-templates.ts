@@ -1,0 +1,106 @@
+/**
+ * Maps templates copy-on-write into the instances of one worker, so that an actor costs only the pages that it writes to.
+ *
+ * Owns one file in memory for each template, which ends with the last instance and the module.
+ */
+import { readFileSync } from "node:fs";
+import { invariant } from "../../../base/assert.ts";
+import { PAGE_BYTES, type WasmInstance } from "../instance.ts";
+import { type LoadedModule, replaceTemplateImage, templateImage } from "../loaded-module.ts";
+import { DELTA_PAGE_BYTES } from "../memory-delta.ts";
+import { SharedPages } from "./shared-pages.ts";
+import { systemCalls } from "./system-calls.ts";
+
+/** A smaller template is copied faster than it is mapped. */
+const TEMPLATE_BYTES_MIN = 128 * 1024;
+/** Entries of `vm.max_map_count` that any instance takes, and the further ones of an instance that shares its template. */
+const MAPS_PER_INSTANCE = 2;
+const MAPS_PER_SHARING = 2;
+/** Share of `vm.max_map_count` for instances. Threads, libraries and V8's heaps need the rest. */
+const MAPS_SHARE = 0.85;
+
+export interface TemplateSharing {
+  /** Instances of one worker that may share templates, with those that wait for the garbage collector. Further ones get copies. */
+  readonly instancesMax: number;
+  /** Each worker keeps the size of its templates there, in KiB. */
+  readonly templateKib: Int32Array;
+}
+
+export class SharedTemplates {
+  /** Two mappings of each template. The host reads the first. The second is never touched, and the source of new mappings. */
+  readonly #mappings = new WeakMap<LoadedModule, Buffer>();
+  readonly #counted: (bytes: number) => void;
+  readonly #templates = new FinalizationRegistry<number>((bytes) => this.#counted(-bytes));
+  readonly #instances = new FinalizationRegistry<void>(() => this.#left++);
+  #left: number;
+
+  constructor({ instancesMax, templateKib }: TemplateSharing, worker: number) {
+    this.#left = instancesMax;
+    Atomics.store(templateKib, worker, 0);
+    this.#counted = (bytes) => Atomics.add(templateKib, worker, bytes / 1024);
+  }
+
+  /** Whether the next instance of the module would share its template. */
+  accepts({ template }: LoadedModule): boolean {
+    return this.#left > 0 && (template?.content.length ?? 0) >= TEMPLATE_BYTES_MIN;
+  }
+
+  /** Gives a new instance the state of its template. The module must be accepted. */
+  share(instance: WasmInstance): void {
+    const { loaded } = instance;
+    const { memoryBytes, globals } = loaded.template!;
+    const mappings = this.#mappings.get(loaded) ?? this.#map(loaded);
+    instance.share(memoryBytes, globals, (memory) => mapSecond(mappings, memory));
+    this.#left--;
+    this.#instances.register(instance);
+  }
+
+  #map(loaded: LoadedModule): Buffer {
+    const template = loaded.template!;
+    const { pages } = templateImage(loaded, template);
+    const mappings = mapTwice(pages);
+    replaceTemplateImage(template, mappings.subarray(0, pages.length));
+    this.#mappings.set(loaded, mappings);
+    this.#counted(pages.length);
+    this.#templates.register(mappings, pages.length);
+    return mappings;
+  }
+}
+
+/** Returns memory that starts at a page boundary, and that the garbage collector unmaps. */
+function reserve(bytes: number): Buffer {
+  const pages = bytes / PAGE_BYTES;
+  return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer);
+}
+
+function mapTwice(content: Buffer): Buffer {
+  const mappings = reserve(2 * content.length);
+  const first = systemCalls().addressOf(mappings);
+  systemCalls().mapContent(content, [first, first + BigInt(content.length)]);
+  return mappings;
+}
+
+function mapSecond(mappings: Buffer, memory: Buffer): SharedPages {
+  const calls = systemCalls();
+  const bytes = mappings.length / 2;
+  const address = calls.addressOf(memory);
+  calls.moveOut(calls.addressOf(mappings) + BigInt(bytes), bytes, address);
+  return new SharedPages(address, bytes);
+}
+
+/**
+ * Returns how many of the process's instances may share their templates. Throws if the system can't share them. Tries all
+ * calls, because an image would lack changes if the system did not report them.
+ */
+export function sharedInstancesMax(liveActorsMax: number): number {
+  const content = Buffer.alloc(2 * PAGE_BYTES, 1);
+  const [one, other] = [reserve(content.length), reserve(content.length)];
+  const first = mapSecond(mapTwice(content), one);
+  one[PAGE_BYTES] = one[0]! + 1;
+  const own = SharedPages.of(other, first.moveOut(one.length)).own(other.length);
+  const isMoved = other[PAGE_BYTES] === 2 && one.equals(content);
+  const isReported = own[0] === PAGE_BYTES && own.length <= PAGE_BYTES / DELTA_PAGE_BYTES;
+  invariant(isMoved && isReported, "the system moves and reports written pages");
+  const maps = Number(readFileSync("/proc/sys/vm/max_map_count", "latin1")) * MAPS_SHARE;
+  return Math.max(0, Math.floor((maps - MAPS_PER_INSTANCE * liveActorsMax) / MAPS_PER_SHARING));
+}

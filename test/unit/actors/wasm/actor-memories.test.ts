@@ -1,0 +1,186 @@
+/** Random turns, failures, evictions and turns on another thread, beside plain buffers. */
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import type { AgentRevision } from "../../../../src/actors/agent/agent-revision.ts";
+import { EffectRing } from "../../../../src/actors/message/effects.ts";
+import { type Actor, IDLE } from "../../../../src/actors/partition/state/actor.ts";
+import { ActorMemories } from "../../../../src/actors/wasm/actor-memories.ts";
+import { TurnContext } from "../../../../src/actors/wasm/host/turn-context.ts";
+import { PAGE_BYTES, type WasmInstance } from "../../../../src/actors/wasm/instance.ts";
+import { LiveInstances } from "../../../../src/actors/wasm/live-instances.ts";
+import { type LoadedModule, templateImage } from "../../../../src/actors/wasm/loaded-module.ts";
+import { deltaOf } from "../../../../src/actors/wasm/memory-delta.ts";
+import { rewriteModule } from "../../../../src/actors/wasm/rewrite/rewriter.ts";
+import {
+  sharedInstancesMax,
+  SharedTemplates,
+} from "../../../../src/actors/wasm/sharing/shared-templates.ts";
+import { systemCalls } from "../../../../src/actors/wasm/sharing/system-calls.ts";
+import { SeededRandom } from "../../../../src/base/random.ts";
+import { LIMITS } from "../../../support/rewritten.ts";
+import { agentBuilder } from "../../../support/wasm-builder.ts";
+
+const TEMPLATE_BYTES = 32 * PAGE_BYTES;
+const limits = { ...LIMITS, memoryPagesMax: 256 };
+const revision = {
+  id: 1,
+  moduleSha256: "ab".repeat(32),
+  manifest: { limits },
+} as unknown as AgentRevision;
+const isLinux = process.platform === "linux";
+
+function worker(instancesMax: number, bytesMax = 1e9) {
+  const content = Buffer.alloc(TEMPLATE_BYTES).fill("template", PAGE_BYTES, 30 * PAGE_BYTES);
+  const loaded: LoadedModule = {
+    module: new WebAssembly.Module(rewriteModule(agentBuilder().build(), limits).bytes),
+    guestKind: "core",
+    globals: [],
+    template: deltaOf(Buffer.alloc(0), content, []),
+  };
+  const live = new LiveInstances({ actorsMax: 1000, bytesMax }, { leaving: () => undefined });
+  const templateKib = new Int32Array(1);
+  const memories = new ActorMemories({
+    turn: new TurnContext(new EffectRing(1024), [], 1),
+    live,
+    templates: new SharedTemplates({ instancesMax, templateKib }, 0),
+    module: () => loaded,
+  });
+  const agent = { isEphemeral: false, meters: [] };
+  const newActor = () =>
+    ({ phase: IDLE, agent, unwritten: 0, guardedTurns: 0, revision }) as unknown as Actor;
+  const fresh = () => Buffer.from(templateImage(loaded, loaded.template!).pages);
+  return { memories, live, templateKib, newActor, fresh };
+}
+
+function grow(instance: WasmInstance, pages: number): void {
+  (instance.exports["caxton:memory"] as WebAssembly.Memory).grow(pages);
+  instance.refresh();
+}
+
+/** Changes an instance as a turn would. Returns what `model` is after the same changes. */
+function turn(instance: WasmInstance, model: Buffer, random: SeededRandom): Buffer {
+  const pages = random.chance(0.15) ? 1 : 0;
+  grow(instance, pages);
+  const after = Buffer.concat([model, Buffer.alloc(pages * PAGE_BYTES)]);
+  for (let i = 0; i < 6; i++) {
+    // Half of the writes go to the end, where the memory has grown.
+    const at = after.length - 1 - (random.nextUint32() % (i % 2 ? after.length : 2 * PAGE_BYTES));
+    instance.bytes[at] = after[at] = random.nextUint32();
+  }
+  return after;
+}
+
+/** The system's entries for the mappings of a memory. */
+function mappingsOf({ bytes }: WasmInstance): string[] {
+  const from = systemCalls().addressOf(bytes);
+  const entries = readFileSync("/proc/self/smaps", "latin1").split(/^(?=[0-9a-f]+-)/m);
+  return entries.filter((entry) => {
+    const [start, end] = entry.split(/[- ]/, 2).map((hex) => BigInt(`0x${hex}`));
+    return end! > from && start! < from + BigInt(bytes.length);
+  });
+}
+
+const WAYS = [["copies", 0] as const, ...(isLinux ? [["shared pages", 1000] as const] : [])];
+
+test.for(WAYS)("each actor has exactly its own memory, with %s", ([, instancesMax]) => {
+  const { memories, live, newActor, fresh } = worker(instancesMax);
+  const random = new SeededRandom(instancesMax + 1);
+  const actors = Array.from({ length: 4 }, () => ({ actor: newActor(), model: fresh() as Buffer }));
+  const reload = (actor: Actor, image: Buffer): void => {
+    live.recycle(actor);
+    memories.load(actor, revision, image);
+  };
+  for (let step = 0; step < 400; step++) {
+    const one = actors[random.nextUint32() % actors.length]!;
+    const { actor, model } = one;
+    const instance = memories.instanceOf(actor, revision);
+    const kind = random.nextUint32() % 8;
+    if (kind === 0) one.model = turn(instance, model, random);
+    else if (kind === 1) {
+      actor.guardedTurns = 1;
+      memories.guard(actor, instance, revision);
+      turn(instance, model, random);
+      expect(memories.rollBack(actor)).toBe(true);
+    } else if (kind === 2) {
+      const image = Buffer.from(memories.image(actor)!);
+      // Another actor gets this one's instance, if it is large enough.
+      const other = actors[step % actors.length]!.actor;
+      live.recycle(actor);
+      if (other.live !== undefined) reload(other, Buffer.from(memories.image(other)!));
+      memories.load(actor, revision, image);
+    } else {
+      const [lent, sent] = memories.lend(actor, revision);
+      expect(sent.moved !== undefined).toBe(instancesMax > 0);
+      const away = memories.instantiate(revision, 0);
+      away.receive(structuredClone(sent));
+      const after = turn(away, model, random);
+      if (kind === 3) reload(actor, Buffer.from(memories.image(actor)!));
+      const hasFailed = kind === 4;
+      memories.returned(lent, hasFailed ? away.sendBack() : away.send(), hasFailed);
+      // The other results are dropped.
+      if (kind >= 6) {
+        memories.keep(lent);
+        one.model = after;
+      }
+    }
+    const { bytes } = memories.instanceOf(actor, revision);
+    if (step % 4 === 0) expect(bytes.equals(one.model), `step ${step}, kind ${kind}`).toBe(true);
+  }
+  for (const { actor, model } of actors) {
+    expect(memories.instanceOf(actor, revision).bytes.equals(model)).toBe(true);
+  }
+  expect(memories.initialised(revision).bytes.equals(fresh())).toBe(true);
+});
+
+if (isLinux) {
+  describe("an actor that shares its template", () => {
+    test("is counted with the pages that the system has given it", () => {
+      const { memories, live, newActor, templateKib } = worker(1);
+      const actor = newActor();
+      const instance = memories.instanceOf(actor, revision);
+      const { usedBytes } = instance;
+      instance.bytes.includes("read, but not written");
+      instance.bytes.fill(1, 0, 5 * PAGE_BYTES);
+      live.ran(actor, 1);
+      expect(instance.countedBytes - usedBytes).toBe(5 * PAGE_BYTES);
+      expect(mappingsOf(instance).join()).toMatch(/^Anonymous: +320 kB/m);
+      expect(templateKib[0]).toBe(TEMPLATE_BYTES / 1024);
+    });
+
+    test("has images and copies of its own pages alone", () => {
+      const { memories, newActor } = worker(1);
+      const actor = newActor();
+      memories.instanceOf(actor, revision).bytes[PAGE_BYTES] = 1;
+      expect(memories.image(actor)!.length).toBeLessThan(100);
+      const [instance, sent] = memories.lend(actor, revision);
+      expect(instance.undo!.content.length).toBeLessThanOrEqual(PAGE_BYTES);
+      expect(sent.rest.content).toHaveLength(0);
+      memories.returned(instance, sent, true);
+    });
+
+    test("keeps two mappings while it grows on both threads", () => {
+      const { memories, newActor } = worker(1);
+      const actor = newActor();
+      for (let round = 0; round < 10; round++) {
+        const [home, sent] = memories.lend(actor, revision);
+        const away = memories.instantiate(revision, 0);
+        away.receive(sent);
+        grow(away, 1);
+        away.bytes.fill(1, TEMPLATE_BYTES);
+        memories.returned(home, away.send(), false);
+        memories.keep(home);
+        expect(mappingsOf(home)).toHaveLength(2);
+        grow(home, 1);
+        home.bytes.fill(2, TEMPLATE_BYTES);
+      }
+    });
+
+    test("is followed by actors with copies when the system's mappings are used up", () => {
+      const { memories, newActor } = worker(2);
+      const shared = [1, 2, 3].map(() => memories.instanceOf(newActor(), revision).isShared);
+      expect(shared).toEqual([true, true, false]);
+      expect(sharedInstancesMax(1)).toBeGreaterThan(0);
+      expect(sharedInstancesMax(10_000_000)).toBe(0);
+    });
+  });
+}
