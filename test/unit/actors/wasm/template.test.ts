@@ -117,12 +117,13 @@ describe("a template", () => {
   test("knows time 0 and seed 0, and nothing that comes with a message", () => {
     const turn = new TurnContext(new EffectRing(0), [], 0);
     turn.beginInitialisation({ bytes: Buffer.alloc(64), refresh: () => undefined });
-    const { now, random, log, fail, refuse, ...others } = coreAdapter.imports(turn)[
+    const { now, random, log, fail, refuse, nearest, ...others } = coreAdapter.imports(turn)[
       "caxton"
     ] as HostFunctions;
     expect(now!()).toBe(0);
     expect(random!()).toBe(new SeededRandom(0).nextFloat());
     expect(log!(1, 0, 4)).toBe(undefined);
+    expect(nearest!(0, 1, 0, 1, 0, 16, 1)).toBe(1);
     expect(() => fail!(0, 0)).toThrow(HostTrap);
     expect(() => refuse!(0, 0)).toThrow(HostTrap);
     for (const [name, call] of Object.entries(others)) {
