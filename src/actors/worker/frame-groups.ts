@@ -6,6 +6,7 @@
  * once and is a group of its own, so that no agent waits for the frames of another.
  */
 import { invariant } from "../../base/assert.ts";
+import { InFlight } from "../../base/collections/in-flight.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { FairShares } from "../partition/turns/fair-shares.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
@@ -30,8 +31,7 @@ export interface FrameGroupsPorts {
 
 export class FrameGroups {
   private readonly ports: FrameGroupsPorts;
-  private readonly inFlight = new Map<number, Group>();
-  private lastGroup = 0;
+  private readonly inFlight = new InFlight<Group>();
   private observation = 0;
 
   constructor(ports: FrameGroupsPorts) {
@@ -54,7 +54,7 @@ export class FrameGroups {
   submit(): void {
     const { partitions, shares } = this.ports;
     const { isShared } = shares;
-    if (this.inFlight.size > 0 && !isShared) return;
+    if (!this.inFlight.isEmpty && !isShared) return;
     const frames: SealedFrame[] = [];
     for (const { processor, phase } of partitions.values()) {
       if (phase === "recovered") continue;
@@ -69,18 +69,16 @@ export class FrameGroups {
   }
 
   private send(frames: readonly SealedFrame[]): void {
-    const group = ++this.lastGroup;
     const { observation } = this;
-    this.inFlight.set(group, { frames, observation });
+    const group = this.inFlight.add({ frames, observation });
     this.ports.output.group(group, frames, observation, this.ports.partitionCount);
   }
 
   /** Called when all frames of the group are durable. */
   committed(number: number): void {
     const { partitions, output, relays, shares, partitionCount } = this.ports;
-    const group = this.inFlight.get(number);
+    const group = this.inFlight.take(number);
     invariant(group !== undefined, "a group in flight has committed");
-    this.inFlight.delete(number);
     const { frames, observation } = group;
     const isNew = this.observation !== 0 && this.observation !== observation;
     for (const sealed of frames) {

@@ -1,10 +1,14 @@
 /** Requests that wait for their answers, by their ids. A request is taken once, so a late answer finds nothing. */
 export class InFlight<T> {
-  readonly #requests = new Map<number, T>();
+  #requests = new Map<number, T>();
   #lastId: number;
 
   constructor(lastId = 0) {
     this.#lastId = lastId;
+  }
+
+  get isEmpty(): boolean {
+    return this.#requests.size === 0;
   }
 
   /** Returns the id of the request. */
@@ -16,7 +20,13 @@ export class InFlight<T> {
   take(id: number): T | undefined {
     const request = this.#requests.get(id);
     this.#requests.delete(id);
+    // Each time that a long-lived map becomes empty, V8 puts a new table into its old generation. A new map is young.
+    if (this.#requests.size === 0) this.#requests = new Map();
     return request;
+  }
+
+  [Symbol.iterator](): MapIterator<T> {
+    return this.#requests.values();
   }
 
   entries(): MapIterator<[id: number, request: T]> {

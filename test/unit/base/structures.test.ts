@@ -121,6 +121,18 @@ describe("turn index", () => {
     }
   });
 
+  test("keeps the turns that no image includes when it frees the others", () => {
+    const log = new TurnLog();
+    const actor = new TurnIndex(log);
+    for (let i = 0; i < 10_000; i++) actor.add(i, i, 0);
+    actor.rebase(8190);
+    log.forget(8191);
+    expect(actor.turn(actor.numbers()[0]!).turn).toBe(8191);
+    log.forget(Infinity);
+    actor.add(7, 7, 0);
+    expect(actor.turn(actor.newest).turn).toBe(7);
+  });
+
   test("a position holds a sequence and an offset", () => {
     const position = logPosition(4_000_000_123, 2_000_001);
     expect(sequenceOf(position)).toBe(4_000_000_123);

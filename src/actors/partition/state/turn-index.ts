@@ -35,7 +35,7 @@ const FIELDS = 4;
  */
 export class TurnLog {
   /** Chunks by the number of their first turn. Chunks that no actor needs are deleted. */
-  private readonly chunks = new Map<number, Float64Array>();
+  private readonly chunks = new Map<number, Float64Array<ArrayBuffer>>();
   private newestChunk = new Float64Array(0);
   private count = 0;
 
@@ -57,8 +57,11 @@ export class TurnLog {
 
   /** Deletes the chunks that have only turns below this number. */
   forget(below: number): void {
-    for (const first of this.chunks.keys()) {
-      if (first + CHUNK <= below && first + CHUNK <= this.count) this.chunks.delete(first);
+    for (const [first, chunk] of this.chunks) {
+      if (first + CHUNK > Math.min(below, this.count)) return;
+      this.chunks.delete(first);
+      // Frees the memory at once. Otherwise V8 would need a full collection for it every few seconds under load.
+      chunk.buffer.transfer(0);
     }
   }
 

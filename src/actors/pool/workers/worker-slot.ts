@@ -1,4 +1,5 @@
 /** A worker's place in the pool, which outlives its threads, and the thread that fills it. */
+import type { InFlight } from "../../../base/collections/in-flight.ts";
 import { HANG_WORDS } from "../../worker/step-report.ts";
 import type { ToWorker } from "../../worker/worker-protocol.ts";
 import type { WatchedSlot } from "./hang-watchdog.ts";
@@ -23,9 +24,9 @@ export interface Worker {
   /** Does nothing after the thread has ended. */
   post(message: ToWorker, transfer?: readonly ArrayBuffer[]): void;
   /** Appends of the thread's groups of frames in flight. */
-  readonly appends: Set<Promise<void>>;
+  readonly appends: InFlight<Promise<void>>;
   /** Blob requests in flight. */
-  readonly blobRequests: Set<Promise<void>>;
+  readonly blobRequests: InFlight<Promise<void>>;
   /** Resolves when the thread may begin its next recovery from scratch. */
   nextRecovery: Promise<unknown>;
 }

@@ -5,6 +5,7 @@
  * Nothing of a frame leaves the node, and its worker gets no `committed`, before the frame is durable.
  */
 import type { Clock } from "../../../base/clock.ts";
+import type { InFlight } from "../../../base/collections/in-flight.ts";
 import type { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
@@ -176,7 +177,7 @@ export class WorkerStorage {
   };
 }
 
-function track(inFlight: Set<Promise<void>>, work: Promise<void>): void {
-  inFlight.add(work);
-  void work.finally(() => inFlight.delete(work));
+function track(inFlight: InFlight<Promise<void>>, work: Promise<void>): void {
+  const id = inFlight.add(work);
+  void work.finally(() => void inFlight.take(id));
 }

@@ -5,6 +5,7 @@
  * gets everything that was announced to the other threads.
  */
 import type { Clock } from "../../../base/clock.ts";
+import { InFlight } from "../../../base/collections/in-flight.ts";
 import { replayBytesMax } from "../../../base/config/memory-shares.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
@@ -118,8 +119,8 @@ export class WorkerThreads {
       post: (message, transfer = []) => {
         if (slot.thread === thread) thread.postMessage(message, transfer);
       },
-      appends: new Set(),
-      blobRequests: new Set(),
+      appends: new InFlight(),
+      blobRequests: new InFlight(),
       nextRecovery: Promise.resolve(),
     };
     const thread = startThread(this.#startOf(slot), {

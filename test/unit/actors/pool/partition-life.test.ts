@@ -9,6 +9,7 @@ import {
 } from "../../../../src/actors/pool/partition-life.ts";
 import { createSlot, type Worker } from "../../../../src/actors/pool/workers/worker-slot.ts";
 import type { ToWorker } from "../../../../src/actors/worker/worker-protocol.ts";
+import { InFlight } from "../../../../src/base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError } from "../../../../src/base/errors.ts";
 
 const FENCED = new CaxtonError("PARTITION_FENCED");
@@ -46,8 +47,8 @@ class TestNode {
     this.slot.worker = {
       slot: this.slot,
       post: (message) => void posted.push(message),
-      appends: new Set(),
-      blobRequests: new Set(),
+      appends: new InFlight(),
+      blobRequests: new InFlight(),
       nextRecovery: Promise.resolve(),
     };
     this.slot.running.resolve(this.worker);
