@@ -39,6 +39,13 @@ export interface AdmittedCall {
   readonly origin: CallOrigin;
 }
 
+/** A call on its way through the pipeline. `enter` sets the grant that allows it, and the version of the gate at that time. */
+export interface Passage extends AdmittedCall {
+  readonly access: Access;
+  grant: Grant | undefined;
+  version: number;
+}
+
 interface WatchedStream {
   readonly access: Access;
   readonly call: AdmittedCall;
@@ -81,28 +88,45 @@ export class Pipeline {
 
   /** Runs `work` if the caller may, and resolves with its answer. */
   async run<A>(access: Access, call: AdmittedCall, work: () => Promise<A>): Promise<A> {
-    const { version } = this.gate;
-    let grant: Grant | undefined;
+    const { caller, origin } = call;
+    const passage: Passage = { access, caller, origin, grant: undefined, version: 0 };
+    const isChange = access.kind === "change";
     try {
-      grant = this.#authorize(access, call.caller);
-    } catch (error) {
-      return this.refuse(access, call, error);
-    }
-    const audited = auditedOf(access, call, grant);
-    if (access.kind === "change") return this.#change(audited, work);
-    try {
-      // The audit log has an excess as a failed message, not as a refusal: a flood must not cause durable writes.
-      this.#limit(access, call.caller);
-      const answer = await work();
-      if (this.gate.version !== version) this.#authorize(access, call.caller);
-      this.#audit.allowed(audited, "OK");
-      return answer;
+      this.enter(passage);
+      if (!isChange) {
+        const answer = await work();
+        this.leave(passage);
+        return answer;
+      }
     } catch (thrown) {
-      const error = asCaxtonError(thrown);
-      if (isRefusal(error)) await this.#audit.refused(audited, error.code);
-      else this.#audit.allowed(audited, error.code);
-      throw this.#isEndUser(audited, call.caller) ? withoutCause(error) : error;
+      return this.fail(passage, thrown);
     }
+    return this.#change(auditedOf(access, call, passage.grant), work);
+  }
+
+  /** The first step of `run`, which batches take themselves: throws unless the work may begin. `leave` or `fail` must follow. */
+  enter(passage: Passage): void {
+    const { access, caller } = passage;
+    passage.version = this.gate.version;
+    passage.grant = this.#authorize(access, caller);
+    this.#limit(access, caller);
+  }
+
+  /** Called when the work has succeeded. Throws if the caller may no longer get the answer, and then `fail` must follow. */
+  leave(passage: Passage): void {
+    const { access, caller, grant, version } = passage;
+    if (this.gate.version !== version) this.#authorize(access, caller);
+    this.#audit.allowed(auditedOf(access, passage, grant), "OK");
+  }
+
+  /** Audits a failure, and then rejects with what the caller may see of it. */
+  async fail(passage: Passage, thrown: unknown): Promise<never> {
+    const audited = auditedOf(passage.access, passage, passage.grant);
+    const error = asCaxtonError(thrown);
+    // The audit log has the excess of a rate as a failed message, not as a refusal: a flood must not cause durable writes.
+    if (isRefusal(error)) await this.#audit.refused(audited, error.code);
+    else this.#audit.allowed(audited, error.code);
+    throw this.#isEndUser(audited, passage.caller) ? withoutCause(error) : error;
   }
 
   /**

@@ -75,11 +75,11 @@ const HIDDEN_REASON = "The text of this error is left out, because it contains a
 
 /** Measures a request from its arrival to its answer. */
 export class RequestRecord {
-  readonly traceId: string;
   readonly traceparent: string | undefined;
   readonly #api: ApiContext;
   readonly #method: string;
   readonly #isBatched: boolean;
+  #traceId: string | undefined;
   readonly #startedAt = performance.now();
   /** Span of the request. Undefined if the request is not sampled. */
   readonly #span: Pick<Span, "spanId" | "parentId" | "startMs"> | undefined;
@@ -89,16 +89,20 @@ export class RequestRecord {
     this.#api = api;
     this.#method = method;
     const sent = typeof traceparent === "string" ? traceparent : "";
-    const caller = parseTraceparent(sent);
-    const { traceId = newTraceId(), spanId: parentId } = caller ?? {};
-    this.traceId = traceId;
+    const caller = sent === "" ? undefined : parseTraceparent(sent);
+    this.#traceId = caller?.traceId;
     this.traceparent = caller === undefined ? undefined : sent;
     if (api.spans === undefined) return;
     const isSampled = caller?.isSampled ?? Math.random() < api.config.current.tracing.sampleRatio;
     if (!isSampled) return;
     const spanId = newSpanId();
-    this.#span = { spanId, parentId, startMs: Date.now() };
-    this.traceparent = formatTraceparent({ traceId, spanId, isSampled });
+    this.#span = { spanId, parentId: caller?.spanId, startMs: Date.now() };
+    this.traceparent = formatTraceparent({ traceId: this.traceId, spanId, isSampled });
+  }
+
+  /** Most calls of batches never need one. */
+  get traceId(): string {
+    return (this.#traceId ??= newTraceId());
   }
 
   originAt(protocol: CallOrigin["protocol"], address: string): CallOrigin {
@@ -120,6 +124,7 @@ export class RequestRecord {
     const durationMs = performance.now() - this.#startedAt;
     metrics.requestEnded(this.#method, code, durationMs / 1000);
     this.#endSpan(code, durationMs, reason);
+    if (error === undefined && !log.isLevelEnabled("debug")) return;
     const isStranger =
       code === "UNAUTHENTICATED" ||
       code === "PERMISSION_DENIED" ||

@@ -24,15 +24,24 @@ export function createAnswer(ports: AnswerPorts): Answer {
    * Waits until the partition is open here, if this node owns it. The caller may know the newest table before this node
    * does. Refusing its messages meanwhile could change their order.
    */
-  const asOwner = async <T>(
-    partition: number,
-    version: number,
-    call: () => Promise<T>,
-  ): Promise<T> => {
-    if (placement.version < version) await placement.followUpTo(version);
-    const opening = partitions.partition(partition).untilOpen();
-    if (opening !== undefined) await opening;
-    return call();
+  const untilOpen = async (partition: number, version: number): Promise<void> => {
+    await placement.followUpTo(version);
+    await partitions.partition(partition).untilOpen();
+  };
+  /** The wait of the newest call to each partition. A later call waits behind it, also if the partition is open by then. */
+  const waits = new Map<number, Promise<unknown>>();
+  const asOwner = <T>(partition: number, version: number, call: () => Promise<T>): Promise<T> => {
+    const earlier = waits.get(partition);
+    const isKnown = earlier === undefined && placement.version >= version;
+    if (isKnown && partitions.partition(partition).untilOpen() === undefined) return call();
+    const opening = untilOpen(partition, version);
+    const wait = Promise.allSettled([opening, earlier?.then(() => undefined)]);
+    waits.set(partition, wait);
+    return wait.then(([opened]) => {
+      if (waits.get(partition) === wait) waits.delete(partition);
+      if (opened.status === "rejected") throw opened.reason;
+      return call();
+    });
   };
   const answers: Answers = {
     send: ({ partition, version, input, ticket }) =>

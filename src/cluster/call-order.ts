@@ -3,12 +3,21 @@
  *
  * Owns the calls that wait. A call that fails because of a move waits for a short time, and later calls to the same
  * partition wait behind it. Then all of them are sent in the order in which they arrived. Otherwise a message could
- * overtake an earlier message of the same client.
+ * overtake an earlier message of the same client. For the same reason, the calls wait for the messages that are still in
+ * flight when one fails or when the owner changes: these are likely to fail too.
  */
 import type { Scheduler } from "../base/scheduler.ts";
 
 const WAIT_MS_MIN = 5;
 const WAIT_MS_MAX = 100;
+/** Longest wait for the messages in flight. An ask among them may be accepted, and wait for a later message. */
+const IN_FLIGHT_MS_MAX = 2000;
+
+/** Messages to a partition that were sent to the same owner, with no wait between them. */
+interface Flight {
+  readonly owner: string | undefined;
+  messages: number;
+}
 
 interface WaitingCall {
   readonly number: number;
@@ -20,6 +29,7 @@ export class CallOrder {
   private readonly waiting = new Map<number, WaitingCall[]>();
   /** Duration of the next wait, for partitions that are moving. */
   private readonly waitMs = new Map<number, number>();
+  private readonly flights = new Map<number, Flight>();
   private lastNumber = 0;
 
   constructor(scheduler: Scheduler) {
@@ -31,9 +41,22 @@ export class CallOrder {
     return ++this.lastNumber;
   }
 
-  /** Whether calls to the partition wait now. New calls must wait behind them. */
-  isWaiting(partition: number): boolean {
-    return this.waiting.has(partition);
+  /** Whether a new call must wait before it is sent to this owner. */
+  mustWait(partition: number, owner: string | undefined): boolean {
+    const flight = this.flights.get(partition);
+    const isElsewhere = flight !== undefined && flight.owner !== owner && flight.messages > 0;
+    return isElsewhere || this.waiting.has(partition);
+  }
+
+  /** Counts a message as in flight. The caller lowers `messages` when the attempt has ended. */
+  sent(partition: number, owner: string | undefined): Flight {
+    let flight = this.flights.get(partition);
+    if (flight === undefined || flight.owner !== owner) {
+      flight = { owner, messages: 0 };
+      this.flights.set(partition, flight);
+    }
+    flight.messages++;
+    return flight;
   }
 
   /** Resolves when the call may be sent. */
@@ -44,9 +67,7 @@ export class CallOrder {
       this.waiting.set(partition, calls);
       const waitMs = this.waitMs.get(partition) ?? WAIT_MS_MIN;
       this.waitMs.set(partition, Math.min(waitMs * 2, WAIT_MS_MAX));
-      this.scheduler.after(waitMs, () => {
-        this.release(partition);
-      });
+      this.releaseAfter(partition, waitMs, 0);
     }
     const own = calls;
     return new Promise((goOn) => own.push({ number, goOn }));
@@ -62,7 +83,17 @@ export class CallOrder {
     this.waitMs.delete(partition);
   }
 
+  private releaseAfter(partition: number, waitMs: number, waitedMs: number): void {
+    this.scheduler.after(waitMs, () => {
+      const isInFlight = (this.flights.get(partition)?.messages ?? 0) > 0;
+      if (isInFlight && waitedMs < IN_FLIGHT_MS_MAX)
+        this.releaseAfter(partition, WAIT_MS_MIN, waitedMs + waitMs);
+      else this.release(partition);
+    });
+  }
+
   private release(partition: number): void {
+    this.flights.delete(partition);
     const calls = this.waiting.get(partition) ?? [];
     this.waiting.delete(partition);
     for (const { goOn } of calls.sort((a, b) => a.number - b.number)) goOn();

@@ -159,30 +159,36 @@ export class Router implements PartitionCalls {
     const { clock } = this.ports;
     const endMs = clock.monotonicMs() + timeoutMs;
     const number = this.order.next();
-    if (this.order.isWaiting(partition)) await this.order.wait(partition, number);
+    const isMessage = kind === "send" || kind === "ask";
+    if (this.order.mustWait(partition, this.ownerOf(partition)))
+      await this.order.wait(partition, number);
     for (;;) {
+      const owner = this.ownerOf(partition);
+      const flight = isMessage ? this.order.sent(partition, owner) : undefined;
       const leftMs = Math.max(1, Math.ceil(endMs - clock.monotonicMs()));
       try {
-        const answer = await this.callOnce(kind, partition, leftMs, build(leftMs));
+        const answer = await this.callOnce(kind, partition, owner, leftMs, build(leftMs));
         this.order.succeeded(partition);
         return answer;
       } catch (error) {
         const isMoved = error instanceof CaxtonError && MOVED.has(error.code);
         if (!isMoved || clock.monotonicMs() >= endMs) throw error;
+      } finally {
+        if (flight !== undefined) flight.messages--;
       }
       if (!this.isClosed) await this.order.wait(partition, number);
-      if (this.isClosed && (kind === "send" || kind === "ask")) throw new CaxtonError("NOT_READY");
+      if (this.isClosed && isMessage) throw new CaxtonError("NOT_READY");
     }
   }
 
   private callOnce<K extends PartitionRequestKind>(
     kind: K,
     partition: number,
+    owner: string | undefined,
     leftMs: number,
     request: NodeRequests[K]["request"],
   ): Promise<NodeRequests[K]["answer"]> {
     const { self, transport, answer } = this.ports;
-    const owner = this.ownerOf(partition);
     if (owner === undefined) throw withoutOwner(partition);
     if (owner === self) return answer(kind, request);
     this.ports.forwarded();

@@ -132,29 +132,6 @@ describe("the paths", () => {
     expect(other.json["findings"]).toMatchObject([{ at: "id" }]);
   });
 
-  test("make the calls of a batch in order, each with its own answer", async () => {
-    const to = (agent: string, content: unknown) => ({
-      receiver: `default/${agent}/batch`,
-      content,
-    });
-    const calls = [
-      { message: to("adder", "2") },
-      { message: to("absent", "1"), callId: 7 },
-      { message: to("adder", "3"), ask: true },
-      { message: to("echo", { list: [1, "],", { content: 2 }] }), ask: true },
-    ];
-    expect((await call("POST", "/api/v1/messages:batch", { calls })).json["answers"]).toMatchObject(
-      [
-        { sent: { duplicate: false } },
-        { callId: 7, failure: { grpcStatus: 5, error: { code: "AGENT_NOT_FOUND" } } },
-        { replied: { reply: { content: "5 2" } } },
-        { replied: { reply: { content: calls[3]!.message.content } } },
-      ],
-    );
-    const tooMany = await call("POST", "/api/v1/messages:batch", { calls: Array(1001).fill({}) });
-    expect(tooMany.json).toMatchObject({ code: "REQUEST_TOO_LARGE" });
-  });
-
   test("return state with an ETag that changes with the value", async () => {
     const put = (value: string): Promise<Answered> =>
       call("POST", "/api/v1/messages:ask", {
@@ -560,7 +537,7 @@ describe("the OpenAPI description", () => {
 
   test("has only paths that these tests call", () => {
     // test/access/matrix.test.ts calls these paths.
-    const inMatrix = /\.(Access|Audit|History|Login|Namespace)Service\/|\/GetAdvice$/;
+    const inMatrix = /\.(Access|Audit|History|Login|Namespace)Service\/|\/(GetAdvice|Batch)/;
     const own = RULES.filter(({ service, method }) => !inMatrix.test(`${service}/${method.name}`));
     expect([...called].sort()).toEqual(own.map(({ method }) => method.name).sort());
   });

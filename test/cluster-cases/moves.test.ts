@@ -1,4 +1,5 @@
 /** Subscribers, traces, NATS publishers and suspended agents while their partitions move to other nodes. */
+import { setImmediate } from "node:timers/promises";
 import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -81,6 +82,24 @@ describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
     const sent = Array.from({ length: rounds }, (_, i) => i + 1);
     for (const subscriber of subscribers) {
       await expect.poll(() => actors.map(subscriber.numbersFor)).toEqual(actors.map(() => sent));
+    }
+  });
+
+  test("the sends on a client's stream keep their order, and take effect once", async () => {
+    const actors = actorsOf("sequence", `streamed-${name}`);
+    const client = clientOf(cluster.node("b"), { attemptsMax: Infinity });
+    const sent: Promise<unknown>[] = [];
+    const last = await roundsDuringMove(async (n) => {
+      sent.push(Promise.all(actors.map((actor) => client.send(actor, `stream ${n}`))));
+      await Promise.all([sent.at(-200), setImmediate()]);
+    });
+    await Promise.all(sent);
+    for (const actor of actors) {
+      await client.ask(actor, "behind 1");
+      const { entry } = await client.state.getState({ address: actor, key: "stream" });
+      expect(Buffer.from(entry!.value).toString()).toBe(
+        `${last} ${last} ${(last * (last + 1)) / 2} 0`,
+      );
     }
   });
 

@@ -3,10 +3,12 @@
  * some of them are sent as asks.
  * 1. A number keeps its message id, and is sent until it is answered.
  * 2. Numbers are sent in order. After a crash, the unanswered numbers are sent first.
+ * 3. Every second run uses a stream of batches, and the others make single calls.
  */
 import { status } from "@grpc/grpc-js";
 import { ensureError } from "../../src/base/errors.ts";
 import { bytes, type Wire, WireError } from "../support/wire.ts";
+import { ExchangeCalls } from "./exchange-calls.ts";
 
 const IN_FLIGHT_MAX = 6;
 /** One of this many numbers is sent as an ask. */
@@ -22,6 +24,7 @@ export class ClientStream {
   /** Maximum number of requests without an answer. With 1, the server has to keep their order whatever happens. */
   readonly #inFlightMax: number;
   readonly #unanswered = new Set<number>();
+  #runs: number;
   sent = 0;
   resent = 0;
   duplicates = 0;
@@ -34,6 +37,7 @@ export class ClientStream {
     inFlightMax = IN_FLIGHT_MAX,
   ) {
     this.#inFlightMax = inFlightMax;
+    this.#runs = name.charCodeAt(name.length - 1);
     this.name = name;
     this.receiver = receiver;
     this.sink = sink;
@@ -58,13 +62,14 @@ export class ClientStream {
     this.resent += again.length;
     let underWay = 0;
     let isLost = false;
-    return new Promise((resolve, reject) => {
+    const exchange = this.#runs++ % 2 === 0 ? new ExchangeCalls(wire) : undefined;
+    return new Promise<void>((resolve, reject) => {
       const fill = (): void => {
         while (!isLost && underWay < this.#inFlightMax) {
           const n = again.shift() ?? (more() ? this.#next() : undefined);
           if (n === undefined) break;
           underWay++;
-          this.#request(wire, n).then(
+          this.#request(exchange ?? wire, n).then(
             () => {
               underWay--;
               answered();
@@ -81,7 +86,7 @@ export class ClientStream {
         if (underWay === 0) resolve();
       };
       fill();
-    });
+    }).finally(() => exchange?.close());
   }
 
   #next(): number {
@@ -89,7 +94,7 @@ export class ClientStream {
     return this.sent;
   }
 
-  async #request(wire: Wire, n: number): Promise<void> {
+  async #request(wire: Pick<Wire, "send" | "ask">, n: number): Promise<void> {
     const message = {
       receiver: this.#via,
       id: `${this.name}-${n}`,

@@ -3,7 +3,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { envelopeParts } from "../../src/actors/message/envelope.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
-import type { PackedResult } from "../../src/actors/worker/worker-protocol.ts";
+import type { ClientResult } from "../../src/actors/partition/state/client-result.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import { EPHEMERAL } from "./agents.ts";
 import type { Clients } from "./clients.ts";
@@ -125,7 +125,7 @@ export class Checks {
   }
 
   /** Called when an answer leaves for a client. */
-  leaving(result: PackedResult, reply: Buffer | undefined): void {
+  leaving(result: ClientResult, reply: Buffer | undefined): void {
     if (reply === undefined) return;
     const { sender, receiver } = envelopeParts(reply, 0);
     const isLogged = !reply.toString("latin1", sender, receiver).startsWith(EPHEMERAL);

@@ -17,6 +17,7 @@ import { tokenOf } from "./plan.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { ClientAnswer } from "./sim-requests.ts";
 import { pick } from "./swarm.ts";
+import { MAILBOX_WAIT_MS } from "../../src/actors/partition/intake/mailbox-waits.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Timeline } from "./timeline.ts";
 import type { LostTail } from "./history.ts";
@@ -27,8 +28,9 @@ const RETRY_MS = 40;
 const RETRY_MS_MAX = 1500;
 /**
  * Maximum time until a send is answered. Storage counts as unreachable after 5 s, and each append may take another 5 s.
+ * A send of a batch may also wait for the mailbox.
  */
-const SEND_MS_MAX = 15_000;
+const SEND_MS_MAX = 15_000 + MAILBOX_WAIT_MS;
 const ASK_TIMEOUTS_MS = [100, 3000, 20_000];
 /** Failures after which the message is kept. A later ask with the same id may then get a reply. */
 const KEPT_FAILURES = new Set(["AGENT_SUSPENDED", "ACTOR_QUARANTINED"]);
@@ -42,6 +44,12 @@ const FINAL_REFUSALS = new Set([
 /** Trace of every second request. Messages that result from the request have the same trace, also in replay. */
 const TRACEPARENT = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
+interface Series {
+  readonly free: Series[];
+  readonly prefix: string;
+  n: number;
+}
+
 interface Request {
   readonly token: string;
   readonly partition: number;
@@ -49,6 +57,9 @@ interface Request {
   readonly envelope: Buffer;
   readonly chosenId: boolean;
   readonly asks: boolean;
+  readonly waitsForMailbox: boolean;
+  /** Set if the id is of a series. */
+  readonly series: Series | undefined;
   readonly remembered: boolean;
   /** Position among the messages from its sender to its receiver. */
   readonly place: number;
@@ -81,6 +92,8 @@ export class Clients {
   private readonly requests = new Map<string, Request>();
   /** The newest request from each sender to each receiver. */
   private readonly newest = new Map<string, Request>();
+  /** Series of ids whose last request has succeeded, by client. */
+  private readonly freeSeries = Array.from({ length: CLIENTS }, (): Series[] => []);
   readonly poison = new Set<string>();
   /** Tokens of acknowledged sends. */
   readonly acked = new Set<string>();
@@ -145,9 +158,13 @@ export class Clients {
     if (previous !== undefined && previous.outcome === undefined) previous.isConcurrent = true;
     const place = (previous?.place ?? 0) + 1;
     const counts = chosenId && random.chance(0.5);
+    const free = this.freeSeries[client]!;
+    const isInSeries = counts && i % 3 > 0;
+    const prefix = `cx.${String(i).padStart(24, "0")}.`;
+    const series = isInSeries ? (free.pop() ?? { free, prefix, n: 0 }) : undefined;
     const envelope = encodeEnvelope({
       flags: FLAG_CLIENT | (asks ? FLAG_WANTS_REPLY : 0),
-      id: counts ? String(place) : token,
+      id: series ? series.prefix + ++series.n : counts ? String(place) : token,
       sender,
       receiver,
       content: Buffer.from(JSON.stringify({ ...plan, place, ...(counts ? { token } : {}) })),
@@ -160,6 +177,8 @@ export class Clients {
       envelope,
       chosenId,
       asks,
+      waitsForMailbox: i % 3 === 1,
+      series,
       remembered: (chosenId || asks) && !receiver.startsWith(EPHEMERAL),
       place,
       isRouted: swarm.nodes > 1 && client > 0 && canRoute(receiver),
@@ -199,7 +218,8 @@ export class Clients {
     }
     const sentAtMs = timeline.nowMs;
     let isOver = false;
-    const submission = { partition, chosenId, wantsReply: asks };
+    const { waitsForMailbox } = request;
+    const submission = { partition, chosenId, wantsReply: asks, waitsForMailbox };
     const requestId = node.requests.submit(submission, request.envelope, (answer, reply) => {
       if (isOver) return;
       isOver = true;
@@ -299,6 +319,7 @@ export class Clients {
       this.again(request, random.nextFloat() ** 2 * 4000);
       return;
     }
+    if (/^(accepted|reply)/.test(request.outcome ?? "")) request.series?.free.push(request.series);
     if (request.chosenId && this.isInWindow(request) && random.chance(0.5)) this.misuse(request);
     else this.active--;
   }

@@ -18,10 +18,10 @@ import { type Answered, type ClientAnswer, isLost } from "./sim-requests.ts";
 
 interface Result {
   readonly answer: ClientAnswer;
-  readonly reply: Buffer | undefined;
+  readonly envelope: Buffer | undefined;
 }
 
-const LOST: Result = { answer: { kind: "lost" }, reply: undefined };
+const LOST: Result = { answer: { kind: "lost" }, envelope: undefined };
 
 export interface RoutedRequestsPorts {
   readonly node: SimNode;
@@ -40,12 +40,16 @@ export class RoutedRequests {
 
   /** Called by a client of this node. A request with a timeout is an ask. */
   submit(
-    { envelope, chosenId }: { envelope: Buffer; chosenId: boolean },
+    {
+      envelope,
+      chosenId,
+      waitsForMailbox,
+    }: { envelope: Buffer; chosenId: boolean; waitsForMailbox: boolean },
     timeoutMs: number | undefined,
     answered: Answered,
   ): void {
     const { id, receiver } = decodeMessage(envelope, 0);
-    const input = { ...(chosenId && { id }), receiver, content: envelope };
+    const input = { ...(chosenId && { id }), receiver, content: envelope, waitsForMailbox };
     const router = this.ports.router();
     this.waiting.add(answered);
     this.ports.node.run(() => {
@@ -58,11 +62,11 @@ export class RoutedRequests {
   }
 
   private async answer(call: Promise<unknown>, answered: Answered): Promise<void> {
-    const { answer, reply } = (await call.catch((error: unknown) => {
+    const { answer, envelope } = (await call.catch((error: unknown) => {
       if (isLost(error) || hasCode(error, "ASK_TIMEOUT")) return LOST;
       throw error;
     })) as Result;
-    if (this.waiting.delete(answered)) answered(answer, reply);
+    if (this.waiting.delete(answered)) answered(answer, envelope);
   }
 
   /** Called when the process ends, or no longer serves clients. */
@@ -72,7 +76,10 @@ export class RoutedRequests {
   }
 
   /** Called by the router of any node with a request to a partition of this node. */
-  serve<T>({ receiver, content, timeoutMs }: AskInput, ticket?: SendTicket): Promise<T> {
+  serve<T>(
+    { receiver, content, timeoutMs, waitsForMailbox = false }: AskInput,
+    ticket?: SendTicket,
+  ): Promise<T> {
     const { node, partitions } = this.ports;
     const partition = partitionOfReceiver(receiver, partitions);
     if (!node.isReady(partition)) return Promise.reject(unavailable(partition));
@@ -82,13 +89,14 @@ export class RoutedRequests {
         partition,
         chosenId: ticket === undefined,
         ticket,
+        waitsForMailbox,
         wantsReply: timeoutMs !== undefined,
       };
       let cancelTimeout = (): void => undefined;
       const requestId = node.requests.submit(submission, Buffer.from(content), (answer, reply) => {
         cancelTimeout();
         if (answer.kind === "lost") reject(unavailable(partition));
-        else resolve({ answer, reply } satisfies Result as T);
+        else resolve({ answer, envelope: reply } satisfies Result as T);
       });
       if (timeoutMs === undefined) return;
       cancelTimeout = node.after(timeoutMs, () => {

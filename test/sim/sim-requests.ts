@@ -3,20 +3,20 @@
  *
  * 1. Each request ends: with its result, when its partition is lost, or when storage is unreachable for long.
  */
-import type {
-  ClientResults,
-  PackedResult,
-  PackedSubmission,
-  ToWorker,
-} from "../../src/actors/worker/worker-protocol.ts";
+import type { ClientSubmission } from "../../src/actors/partition/intake/client-intake.ts";
+import type { ClientResult } from "../../src/actors/partition/state/client-result.ts";
+import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
+import type { ClientResults, ToWorker } from "../../src/actors/worker/worker-protocol.ts";
 import { hasCode } from "../../src/base/errors.ts";
 import type { Coverage } from "./coverage.ts";
 
 /** Time after which clients get the error that storage is unreachable: see src/storage/storage-availability.ts. */
 const AWAY_LONG_MS = 5000;
 
-export type ClientAnswer = PackedResult | { readonly kind: "lost" };
-export type Submission = Omit<PackedSubmission, "requestId" | "offset" | "length">;
+export type ClientAnswer = ClientResult | { readonly kind: "lost" };
+export type Submission = Omit<ClientSubmission, "requestId" | "envelope"> & {
+  readonly partition: number;
+};
 export type Answered = (answer: ClientAnswer, reply: Buffer | undefined) => void;
 
 export interface SimRequestsPorts {
@@ -26,7 +26,7 @@ export interface SimRequestsPorts {
   after(delayMs: number, action: () => void): () => void;
   post(partition: number, message: ToWorker): void;
   /** Called when an answer is sent to a client. The content of the answer must be durable by then. */
-  leaving(result: PackedResult, reply: Buffer | undefined): void;
+  leaving(result: ClientResult, reply: Buffer | undefined): void;
 }
 
 export class SimRequests {
@@ -49,9 +49,9 @@ export class SimRequests {
       return requestId;
     }
     this.requests.set(requestId, { partition, answered });
-    const packed = { ...submission, requestId, offset: 0, length: envelope.length };
-    const bytes = Uint8Array.from(envelope);
-    this.ports.post(partition, { kind: "submit", submissions: [packed], bytes });
+    const rows = new SubmissionRows();
+    rows.add(partition, { ...submission, requestId, envelope });
+    this.ports.post(partition, rows.finish());
     return requestId;
   }
 
@@ -61,16 +61,13 @@ export class SimRequests {
     this.ports.post(partition, { kind: "forget", partition, requestId });
   }
 
-  results({ results, bytes }: ClientResults): void {
-    for (const result of results) {
+  results(message: ClientResults): void {
+    for (const result of unpackResults(message)) {
       const request = this.requests.get(result.requestId);
       // The partition was lost, or the client no longer waits.
       if (request === undefined) continue;
       this.requests.delete(result.requestId);
-      const isReply = result.kind === "reply";
-      const reply = isReply
-        ? Buffer.from(bytes.subarray(result.offset, result.offset + result.length))
-        : undefined;
+      const reply = result.kind === "reply" ? result.envelope : undefined;
       this.ports.leaving(result, reply);
       request.answered(result, reply);
     }
@@ -106,6 +103,6 @@ export function isLost(error: unknown): boolean {
   return hasCode(error, "PARTITION_UNAVAILABLE") || hasCode(error, "NOT_READY");
 }
 
-function refusal(requestId: number): PackedResult {
+function refusal(requestId: number): ClientResult {
   return { kind: "refused", requestId, code: "STORAGE_UNAVAILABLE", reason: "no leader" };
 }

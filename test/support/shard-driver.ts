@@ -12,6 +12,7 @@ import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/queries.ts";
 import type { SendTicket } from "../../src/actors/index.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
+import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
@@ -300,10 +301,9 @@ export class ShardDriver {
       headers: options.headers,
     });
     const chosenId = options.id !== undefined;
-    const place = { partition: 0, offset: 0, length: bytes.length };
-    const { isLookup = false, ticket } = options;
-    const submission = { ...place, requestId, chosenId, wantsReply, isLookup, ticket };
-    this.handle({ kind: "submit", submissions: [submission], bytes });
+    const rows = new SubmissionRows();
+    rows.add(0, { ...options, requestId, chosenId, wantsReply, envelope: bytes });
+    this.handle(rows.finish());
     return requestId;
   }
 
@@ -367,13 +367,9 @@ export class ShardDriver {
         this.groups.push(message);
         return;
       case "results":
-        for (const result of message.results) {
-          const text =
-            result.kind === "reply"
-              ? Buffer.from(
-                  decodeMessage(Buffer.from(message.bytes), result.offset).content,
-                ).toString()
-              : undefined;
+        for (const result of unpackResults(message)) {
+          const reply = result.kind === "reply" ? decodeMessage(result.envelope, 0) : undefined;
+          const text = reply && Buffer.from(reply.content).toString();
           this.told.push(text === undefined ? result : { ...result, text });
         }
         return;

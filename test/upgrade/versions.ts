@@ -21,6 +21,8 @@ export const WITHOUT_HISTORY = "7ffc499d";
 /** The last release: frames of version 5, checkpoints of version 10, cluster version 6. Its nodes work in one cluster with nodes of this version. */
 export const PREVIOUS = "118b8a33";
 export const PREVIOUS_CLUSTER_VERSION = 6;
+/** The last release without batches of messages. */
+export const WITHOUT_BATCHES = "118b8a33";
 /** The first commit with the archive, failed turns that can be run again, and reverts (cluster version 6). */
 export const HISTORY_FORMATS = "c39d8216";
 export const RELEASES = [

@@ -51,6 +51,11 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
    * EVENT_NOT_FOUND if the receiver does not wait for the event.
    */
   readonly settlesEvent?: boolean;
+  /**
+   * True for a message of a batch. It waits a few seconds for a full mailbox before it is refused, because later messages are
+   * in flight already and would overtake its repeat.
+   */
+  readonly waitsForMailbox?: boolean;
 }
 
 /** Sender of the messages of clients that have no name. */

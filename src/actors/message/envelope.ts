@@ -48,49 +48,68 @@ const NO_BYTES = new Uint8Array(0);
 const utf8 = new TextEncoder();
 const utf8Decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-export interface EnvelopeFields extends Readonly<Partial<Record<TextField, string | undefined>>> {
+interface EnvelopeHead {
   readonly flags: number;
   readonly id: string;
   readonly sender: string;
   readonly receiver: string;
+  readonly correlation?: bigint | undefined;
+}
+
+interface EnvelopeBody extends Readonly<Partial<Record<TextField, string | undefined>>> {
   readonly performative?: string | undefined;
   readonly contentType?: string | undefined;
   readonly content: Uint8Array;
-  readonly correlation?: bigint | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly errorCode?: string | undefined;
 }
 
-/** Encodes a message that does not come from an agent's code, but from a client, a timer or the partition itself. */
-export function encodeEnvelope(fields: EnvelopeFields): Buffer {
-  const performative = codeOf(PERFORMATIVES, fields.performative ?? "inform");
-  const contentType = codeOf(CONTENT_TYPES, fields.contentType ?? "application/octet-stream");
-  const extensions = encodeExtensions(fields, performative, contentType);
-  const idBytes = Buffer.byteLength(fields.id);
-  const senderBytes = Buffer.byteLength(fields.sender);
-  const receiverBytes = Buffer.byteLength(fields.receiver);
-  const contentAt =
-    ENVELOPE_HEADER_BYTES + idBytes + senderBytes + receiverBytes + extensions.length;
-  const total = contentAt + fields.content.length;
+export type EnvelopeFields = EnvelopeHead & EnvelopeBody;
+
+/**
+ * Encodes a message that does not come from an agent's code, but from a client, a timer or the partition itself. The second
+ * form spares a frequent caller a copy of its fields.
+ */
+export function encodeEnvelope(fields: EnvelopeFields): Buffer;
+export function encodeEnvelope(head: EnvelopeHead, body: EnvelopeBody): Buffer;
+export function encodeEnvelope(
+  head: EnvelopeHead,
+  body = head as EnvelopeFields as EnvelopeBody,
+): Buffer {
+  const performative = codeOf(PERFORMATIVES, body.performative ?? "inform");
+  const contentType = codeOf(CONTENT_TYPES, body.contentType ?? "application/octet-stream");
+  const extensions = encodeExtensions(body, performative, contentType);
+  const idBytes = Buffer.byteLength(head.id);
+  const senderBytes = Buffer.byteLength(head.sender);
+  const receiverBytes = Buffer.byteLength(head.receiver);
+  const extensionsAt = ENVELOPE_HEADER_BYTES + idBytes + senderBytes + receiverBytes;
+  const contentAt = extensionsAt + extensions.length;
+  const total = contentAt + body.content.length;
   const bytes = Buffer.allocUnsafe(total);
   bytes.writeUInt32LE(total, AT_TOTAL);
-  bytes.writeUInt16LE(fields.flags, AT_FLAGS);
-  bytes.writeUInt8(performative, AT_PERFORMATIVE);
-  bytes.writeUInt8(contentType, AT_CONTENT_TYPE);
+  bytes.writeUInt16LE(head.flags, AT_FLAGS);
+  bytes[AT_PERFORMATIVE] = performative;
+  bytes[AT_CONTENT_TYPE] = contentType;
   bytes.writeUInt16LE(idBytes, AT_ID_BYTES);
   bytes.writeUInt16LE(senderBytes, AT_SENDER_BYTES);
   bytes.writeUInt16LE(receiverBytes, AT_RECEIVER_BYTES);
   bytes.writeUInt16LE(0, AT_RECEIVER_BYTES + 2);
   bytes.writeUInt32LE(extensions.length, AT_EXTENSION_BYTES);
-  bytes.writeUInt32LE(fields.content.length, AT_CONTENT_BYTES);
-  bytes.writeBigUInt64LE(fields.correlation ?? 0n, AT_CORRELATION);
-  let at = ENVELOPE_HEADER_BYTES;
-  at += bytes.write(fields.id, at);
-  at += bytes.write(fields.sender, at);
-  at += bytes.write(fields.receiver, at);
-  bytes.set(extensions, at);
-  bytes.set(fields.content, contentAt);
+  bytes.writeUInt32LE(body.content.length, AT_CONTENT_BYTES);
+  if (head.correlation !== undefined) bytes.writeBigUInt64LE(head.correlation, AT_CORRELATION);
+  else for (let at = AT_CORRELATION; at < ENVELOPE_HEADER_BYTES; at++) bytes[at] = 0;
+  writeText(bytes, ENVELOPE_HEADER_BYTES, head.id, idBytes);
+  writeText(bytes, ENVELOPE_HEADER_BYTES + idBytes, head.sender, senderBytes);
+  writeText(bytes, extensionsAt - receiverBytes, head.receiver, receiverBytes);
+  if (extensions.length > 0) bytes.set(extensions, extensionsAt);
+  bytes.set(body.content, contentAt);
   return bytes;
+}
+
+/** For a short text in ASCII, a loop is faster than a call of Node.js. */
+function writeText(bytes: Buffer, at: number, text: string, length: number): void {
+  if (length !== text.length) bytes.write(text, at);
+  else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
 }
 
 export function codeOf(table: readonly string[], value: string): number {
@@ -99,7 +118,7 @@ export function codeOf(table: readonly string[], value: string): number {
 }
 
 function encodeExtensions(
-  fields: EnvelopeFields,
+  fields: EnvelopeBody,
   performative: number,
   contentType: number,
 ): Uint8Array {
@@ -218,7 +237,7 @@ export function extensionsAreValid(bytes: Uint8Array, from: number, to: number):
 /** Decodes a message for the API. Copies the content. */
 export function decodeMessage(bytes: Buffer, offset: number): Message {
   const parts = envelopeParts(bytes, offset);
-  const text = (from: number, to: number): string => utf8Decoder.decode(bytes.subarray(from, to));
+  const text = (from: number, to: number): string => bytes.toString("utf8", from, to);
   const fields = new Map<number, string>();
   const headers = new Map<string, string>();
   for (let at = parts.extensions; at + 4 <= parts.content;) {
@@ -253,7 +272,7 @@ export function decodeMessage(bytes: Buffer, offset: number): Message {
       CONTENT_TYPES[bytes[offset + AT_CONTENT_TYPE]!] ??
       fields.get(TAG_CONTENT_TYPE) ??
       CONTENT_TYPES[0],
-    content: Uint8Array.from(bytes.subarray(parts.content, parts.end)),
+    content: new Uint8Array(bytes.subarray(parts.content, parts.end)),
     // `fromEntries` also keeps a header named __proto__, which an assignment would lose.
     headers: Object.fromEntries(headers),
     ...texts,

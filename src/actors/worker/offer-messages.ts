@@ -1,18 +1,16 @@
 /** Passes the messages of clients, which the main thread has packed into one buffer, to their partitions. */
 import { asBuffer } from "../../base/bytes.ts";
+import { eachSubmission } from "./client-rows.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { StreamMessages, SubmitMessages } from "./worker-protocol.ts";
 
 type Partitions = ReadonlyMap<number, HostedPartition>;
 
 export function offerSubmitted(partitions: Partitions, message: SubmitMessages): void {
-  const bytes = asBuffer(message.bytes);
-  for (const submission of message.submissions) {
-    const { partition, offset, length } = submission;
-    const envelope = bytes.subarray(offset, offset + length);
+  eachSubmission(message, (partition, submission) => {
     // Ignores messages for a partition that was closed meanwhile. The main thread has already failed their requests.
-    partitions.get(partition)?.intake.offer({ ...submission, envelope });
-  }
+    partitions.get(partition)?.intake.offer(submission);
+  });
 }
 
 export function offerStreamed(

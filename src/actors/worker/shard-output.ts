@@ -19,6 +19,7 @@ import { TURN_FAILED } from "../partition/turns/turn-batch.ts";
 import type { TurnBatch } from "../partition/turns/turn-batch.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import { traceOf } from "../partition/turns/message-trace.ts";
+import { packResults } from "./client-rows.ts";
 import { Packer } from "./packed-bytes.ts";
 import type {
   CommittedMessages,
@@ -26,13 +27,11 @@ import type {
   HttpEnded,
   HttpRequested,
   PackedRelay,
-  PackedResult,
   PostedLogLine,
   PostedRefused,
   PostedSettled,
   PostedSlowTurn,
   PostedFrame,
-  ClientResults,
 } from "./worker-protocol.ts";
 import { hasFlags } from "../partition/state/flags/agent-flags.ts";
 
@@ -308,16 +307,6 @@ export function messagesOf(
   );
   const bytes = packer.finish();
   return { kind: "messages", observation, partition, frame: frameNo, messages, bytes };
-}
-
-function packResults(results: readonly ClientResult[]): ClientResults {
-  const packer = new Packer();
-  const packed = results.map((result): PackedResult => {
-    if (result.kind !== "reply") return result;
-    const { envelope, ...rest } = result;
-    return { ...rest, ...packer.add(envelope, 0, envelope.length) };
-  });
-  return { kind: "results", results: packed, bytes: packer.finish() };
 }
 
 function traceIdIn(batch: TurnBatch, i: number): { readonly traceId?: string } {

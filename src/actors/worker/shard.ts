@@ -503,9 +503,10 @@ export class Shard {
   private pump(): void {
     this.moment = undefined;
     this.steps.begin();
-    for (const { processor, stream, phase } of this.partitions.values()) {
+    for (const { processor, intake, stream, phase } of this.partitions.values()) {
       if (phase !== "open") continue;
       if (processor.tickInMs <= 0) processor.tick();
+      intake.mailboxWaits.step();
       stream.step();
     }
     this.quotas.advance();
@@ -544,12 +545,17 @@ export class Shard {
   }
 
   private scheduleTick(): void {
-    const { clock } = this.ports;
     let afterMs = this.quotas.wakeInMs;
-    for (const { processor, checkpointer, stream, phase } of this.partitions.values()) {
+    for (const { processor, checkpointer, intake, stream, phase } of this.partitions.values()) {
       if (phase !== "open") continue;
-      const stepInMs = checkpointer.nextStepMs - clock.monotonicMs();
-      afterMs = Math.min(afterMs, processor.tickInMs, stream.tickInMs, stepInMs);
+      const stepInMs = checkpointer.nextStepMs - this.ports.clock.monotonicMs();
+      afterMs = Math.min(
+        afterMs,
+        processor.tickInMs,
+        stream.tickInMs,
+        intake.mailboxWaits.tickInMs,
+        stepInMs,
+      );
     }
     this.cancelTick();
     if (afterMs === Infinity) return;

@@ -27,11 +27,9 @@ import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
 import type { Span } from "../../base/tracing/trace.ts";
 import type { Control, SkipLost } from "../partition/control.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
-import type { ClientSubmission } from "../partition/intake/client-intake.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
 import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/queries.ts";
-import type { ClientResult } from "../partition/state/client-result.ts";
 import type { SentTo } from "../partition/state/outbox.ts";
 import type { TemplateSharing } from "../wasm/sharing/shared-templates.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
@@ -73,11 +71,6 @@ export interface WorkerStart {
 
 // --- Messages and answers ---------------------------------------------------------------------------------------
 
-/** A message from a client. */
-export interface PackedSubmission extends Packed, Omit<ClientSubmission, "envelope"> {
-  readonly partition: number;
-}
-
 /**
  * A message from the NATS stream that clients publish to. The length is 0 if the main thread has refused the message.
  */
@@ -93,13 +86,6 @@ export interface PackedRelay extends Packed {
   readonly destination: number;
   readonly n: number;
 }
-
-type ClientReply = Extract<ClientResult, { kind: "reply" }>;
-
-/** An answer to a client. */
-export type PackedResult =
-  | Exclude<ClientResult, ClientReply>
-  | (Omit<ClientReply, "envelope"> & Packed);
 
 // --- To a worker ----------------------------------------------------------------------------------------
 
@@ -208,10 +194,11 @@ interface ClosePartition {
   readonly partition: number;
 }
 
+/** Messages from clients. client-rows.ts writes and reads them. */
 export interface SubmitMessages {
   readonly kind: "submit";
-  readonly submissions: readonly PackedSubmission[];
-  readonly bytes: Uint8Array;
+  readonly rows: readonly number[];
+  readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
 export interface StreamMessages {
@@ -435,11 +422,12 @@ export interface AppendGroup {
 
 /**
  * Answers to clients. If they belong to a group of frames, the main thread sends them when this group is durable, and
- * otherwise at once.
+ * otherwise at once. client-rows.ts writes and reads them.
  */
 export interface ClientResults {
   readonly kind: "results";
-  readonly results: readonly PackedResult[];
+  readonly rows: readonly number[];
+  readonly texts: readonly string[];
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 

@@ -22,7 +22,7 @@ import { BATCH_CALLS_MAX, batchBytesMax } from "../http/request-size.ts";
 import type { OpenCall } from "../open-calls.ts";
 import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.ts";
 import { encodeFailure } from "../service/encode-failure.ts";
-import type { AnswerCall } from "../service/message-batches.ts";
+import { makeCall } from "../service/message-batches.ts";
 import { LOGIN } from "../pipeline.ts";
 import { encodedBytesOf } from "./decode.ts";
 
@@ -47,7 +47,6 @@ export type ExchangeStream = ServerDuplexStream<
 
 export interface ExchangePorts {
   readonly api: ApiContext;
-  readonly answerCall: AnswerCall;
   /** Size of the answers that have not left, of all streams. */
   readonly unread: { bytes: number };
   /** Returns the facts of the stream's call at this moment. */
@@ -129,16 +128,17 @@ export class Exchange {
       this.#end(request);
       return;
     }
-    const { api, answerCall } = this.#ports;
+    const { api } = this.#ports;
     this.#received.add(-(PREFIX_BYTES + encodedBytesOf(request)));
-    const batch = this.#ports.incoming();
-    this.#refusal ??= api.gate.refusalOf(batch.caller);
+    const incoming = this.#ports.incoming();
+    const refusal = (this.#refusal ??= api.gate.refusalOf(incoming.caller));
+    const batch = { api, incoming, refusal, answered: this.#answered.bind(this) };
     for (const call of request.calls) {
       // An ask may wait for a later call, so its bytes must not stop the stream.
       const bytes = call.ask ? 0 : CALL_BYTES + (call.message?.content.length ?? 0);
       this.#unanswered++;
       this.#sendBytes += bytes;
-      void answerCall(call, batch, this.#refusal).then((answer) => this.#answered(answer, bytes));
+      makeCall(batch, call, bytes);
     }
     this.#regulate();
     this.#endIfDone();

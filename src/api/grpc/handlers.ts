@@ -14,7 +14,6 @@ import { announceDeprecations } from "../http/deprecation-headers.ts";
 import type { OpenCall } from "../open-calls.ts";
 import type { ApiContext, IncomingCall, RequestRecord } from "../request.ts";
 import type { GuardedStream, GuardedUnary } from "../service/guard.ts";
-import type { AnswerCall } from "../service/message-batches.ts";
 import type { ApiService } from "../service/services.ts";
 import { type Admission, admissionOf } from "./admission.ts";
 import { requestOf } from "./decode.ts";
@@ -25,10 +24,10 @@ export function handlersOf(
   api: ApiContext,
   { definition, methods }: ApiService,
 ): UntypedServiceImplementation {
-  const handlers = Object.keys(methods).map((name) => {
-    const { path, requestStream, responseStream } = definition[name]!;
+  const handlers = Object.entries(definition).map(([name, described]) => {
+    const { path, requestStream, responseStream } = described;
     const method = path.split("/").at(-1)!;
-    if (requestStream) return [name, exchanging(api, method, methods[name] as AnswerCall)];
+    if (requestStream) return [name, exchanging(api, method)];
     const handler = responseStream
       ? streaming(api, method, methods[name] as GuardedStream<unknown, unknown>)
       : unary(api, method, methods[name] as GuardedUnary<unknown, unknown>);
@@ -140,7 +139,7 @@ function streaming<Q, A>(
   return (stream) => void serve(stream);
 }
 
-function exchanging(api: ApiContext, method: string, answerCall: AnswerCall) {
+function exchanging(api: ApiContext, method: string) {
   const unread = { bytes: 0 };
   return (stream: ExchangeStream): void => {
     const admission = admissionOf(api, method, stream);
@@ -148,7 +147,7 @@ function exchanging(api: ApiContext, method: string, answerCall: AnswerCall) {
     const traceparent = stream.metadata.get("traceparent")[0]?.toString();
     const incoming = (): IncomingCall => ({ ...callInfo(admission, stream), traceparent });
     const end = endOnce(stream, admission.record);
-    new Exchange(stream, { api, answerCall, unread, incoming, end }).start();
+    new Exchange(stream, { api, unread, incoming, end }).start();
   };
 }
 

@@ -33,14 +33,12 @@ interface StreamCreated {
 export function countReceivedBytes(receiving: Receiving, requestBytesMax: number): () => void {
   const begin = (message: unknown): void => {
     const { stream, headers } = message as StreamCreated;
-    // Ends a request that was answered before it was complete, such as the request of a caller without a token.
-    stream.once("finish", () => {
-      if (!stream.readableEnded) closeSoon(stream);
-    });
     const isCompressed = (headers["grpc-encoding"] ?? "identity") !== "identity";
     if (headers[":path"] === MessageServiceService.exchangeMessages.path) {
       // exchange.ts counts the bytes of this stream. It could not know what they become.
       if (isCompressed) refuse(stream, refusal({ at: "grpc-encoding", message: NOT_COMPRESSED }));
+      // Ends the stream of a client that does not close its side. The status is not sent yet when the answers are.
+      stream.once("finish", () => setTimeout(() => stream.close(), HELD_AFTER_MS).unref());
       return;
     }
     const body = receiving.begin((error) => refuse(stream, error));
@@ -53,6 +51,10 @@ export function countReceivedBytes(receiving: Receiving, requestBytesMax: number
     };
     stream.once("end", end);
     stream.once("close", end);
+    // Ends a request that was answered before it was complete, such as the request of a caller without a token.
+    stream.once("finish", () => {
+      if (!stream.readableEnded) closeSoon(stream);
+    });
   };
   subscribe(STREAMS, begin);
   return () => unsubscribe(STREAMS, begin);

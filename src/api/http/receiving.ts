@@ -35,8 +35,10 @@ export class Receiving {
   added(bytes: number): void {
     this.#bytes += bytes;
     const { receivingBytesMax } = this.#config.current.limits;
-    while (this.#bytes > receivingBytesMax && this.#bodies.size > 1) {
+    while (this.#bytes > receivingBytesMax) {
       const largest = this.#largest();
+      // An idle stream has no bytes, and does not count as a second request.
+      if (largest.bytes === this.#bytes) return;
       largest.end();
       const text = `The node is receiving more than limits.receivingBytesMax (${receivingBytesMax}).`;
       largest.abandon(new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS }));

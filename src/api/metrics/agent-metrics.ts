@@ -1,7 +1,7 @@
 /** Metrics of single agents. */
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { AgentCounts, Distribution } from "../../actors/index.ts";
-import { AgentHistogram } from "./agent-histogram.ts";
+import { CountedHistogram } from "./counted-histogram.ts";
 import { registerFlagMetrics } from "./flag-metrics.ts";
 
 /** Maximum number of agents with metrics of their own. The metrics of all other agents are added up. */
@@ -11,7 +11,7 @@ export const OTHER_AGENTS = "other";
 export class AgentMetrics {
   readonly #updates: readonly ((agents: readonly AgentCounts[]) => void)[];
   readonly #histograms = DISTRIBUTIONS.map(
-    ({ name, help, read }) => [new AgentHistogram(name, help), read] as const,
+    ({ name, help, read }) => [new CountedHistogram(name, help), read] as const,
   );
 
   constructor(registry: Registry) {
@@ -25,12 +25,12 @@ export class AgentMetrics {
     for (const update of this.#updates) update(agents);
     for (const [histogram, read] of this.#histograms) {
       histogram.reset();
-      agents.forEach((info, i) => histogram.add(labelOf(info, i), read(info)));
+      agents.forEach((info, i) => histogram.add(`agent="${labelOf(info, i)}"`, read(info)));
     }
   }
 
   /** Histograms of the agents. They are not part of the registry, so `ApiMetrics` renders them separately. */
-  get histograms(): readonly AgentHistogram[] {
+  get histograms(): readonly CountedHistogram[] {
     return this.#histograms.map(([histogram]) => histogram);
   }
 }

@@ -16,9 +16,11 @@ import { registerCgroupMetrics } from "./cgroup-metrics.ts";
 import { ArchiveMetrics } from "./archive-metrics.ts";
 import { AuditMetrics } from "./audit-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
+import type { CountedHistogram } from "./counted-histogram.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
 import { registerQuotaMetrics } from "./quota-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
+import { RequestDurations } from "./request-durations.ts";
 import { SocketMetrics } from "./socket-metrics.ts";
 
 const ACTIVATION_SECONDS = [
@@ -26,7 +28,6 @@ const ACTIVATION_SECONDS = [
 ];
 const COMMIT_SECONDS = [0.000_25, 0.000_5, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
 const FRAME_BYTES = [256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576];
-const SECONDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 30];
 
 export class ApiMetrics implements KernelWatcher {
   readonly #registry = new Registry();
@@ -35,13 +36,9 @@ export class ApiMetrics implements KernelWatcher {
   readonly sockets = new SocketMetrics(this.#registry);
   readonly audit = new AuditMetrics(this.#registry);
   readonly archive = new ArchiveMetrics(this.#registry);
-  readonly #requests = new Histogram({
-    name: "caxton_request_duration_seconds",
-    help: "Time from a request's arrival to its answer. For a send this includes the commit.",
-    labelNames: ["method", "code"],
-    buckets: SECONDS,
-    registers: [this.#registry],
-  });
+  readonly #requests = new RequestDurations();
+  /** Messages that `#accepted` lacks until the next scrape. */
+  #newlyAccepted = 0;
   readonly #accepted = new Counter({
     name: "caxton_messages_accepted_total",
     help: "Messages accepted from clients, without duplicates.",
@@ -146,11 +143,11 @@ export class ApiMetrics implements KernelWatcher {
   }
 
   requestEnded(method: string, code: string, seconds: number): void {
-    this.#requests.observe({ method, code }, seconds);
+    this.#requests.observe(method, code, seconds);
   }
 
   messageAccepted(count = 1): void {
-    this.#accepted.inc(count);
+    this.#newlyAccepted += count;
   }
 
   activated(tookMs: number): void {
@@ -225,8 +222,14 @@ export class ApiMetrics implements KernelWatcher {
     this.#logLinesDropped.inc(droppedLogLines());
     this.#loopLag.set(this.#loopDelay.max / 1e9);
     this.#loopDelay.reset();
-    const histograms = this.#agents.histograms.map((histogram) => histogram.render());
+    this.#accepted.inc(this.#newlyAccepted);
+    this.#newlyAccepted = 0;
+    const histograms = this.#histograms.map((histogram) => histogram.render());
     return [await this.#registry.metrics(), ...histograms].join("\n");
+  }
+
+  get #histograms(): CountedHistogram[] {
+    return [this.#requests.histogram, ...this.#agents.histograms];
   }
 
   /** Returns Caxton's own metrics, for the table in docs/. */
@@ -235,7 +238,7 @@ export class ApiMetrics implements KernelWatcher {
     const own = metrics.filter(({ name }) => name.startsWith("caxton_"));
     return [
       ...own.map(({ name, type, help }) => ({ name, type: String(type), help })),
-      ...this.#agents.histograms.map(({ name, help }) => ({ name, type: "histogram", help })),
+      ...this.#histograms.map(({ name, help }) => ({ name, type: "histogram", help })),
     ];
   }
 

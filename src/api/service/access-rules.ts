@@ -22,6 +22,7 @@ import type { SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts
 import type { TokenServiceService } from "../../gen/caxton/v1/token.ts";
 import type { Grant } from "../auth/rights.ts";
 import { actorAt, type Resource, resourceAt, SERVER } from "../auth/scope.ts";
+import type { Access } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
 import type { AccessRule, AccessRules } from "./guard.ts";
 import { pointText } from "./replacement-methods.ts";
@@ -91,11 +92,25 @@ export const RELEASE_RULES: AccessRules<ReleaseServiceService> = {
   unpinActor: { ...change("agents.deploy", actor), ...actorAnswer },
 };
 
+const SENDING = { kind: "message", permission: "messages.send" } as const;
 const sending: PlainRule<{ message?: OutgoingMessage | undefined }> = {
-  kind: "message",
-  permission: "messages.send",
+  ...SENDING,
   on: ({ message }) => actorAt(message?.receiver ?? ""),
 };
+
+const RECEIVERS_MAX = 10_000;
+const RECEIVER_LENGTH_MAX = 256;
+const sendingByReceiver = new Map<string, Access>();
+
+/** Returns the access of a call in a batch. Calls to the same receiver share it. */
+export function sendingTo(receiver: string): Access {
+  const known = sendingByReceiver.get(receiver);
+  if (known !== undefined) return known;
+  const access = { ...SENDING, resource: actorAt(receiver) };
+  if (sendingByReceiver.size === RECEIVERS_MAX) sendingByReceiver.clear();
+  if (receiver.length <= RECEIVER_LENGTH_MAX) sendingByReceiver.set(receiver, access);
+  return access;
+}
 
 export const MESSAGE_RULES: AccessRules<MessageServiceService> = {
   sendMessage: sending,

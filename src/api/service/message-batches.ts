@@ -1,57 +1,154 @@
-/** Makes the calls of a batch. Each passes the pipeline, and has its record, as if it were a single call. */
+/**
+ * Makes the calls of a batch. Each passes the pipeline, and has its record, as if it were a single call.
+ *
+ * Thousands of calls wait for a commit, and the garbage collector copies all that they reference. So a call is one object and
+ * one promise here, and lets go of its request.
+ */
+import type { AskResult, SendResult } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import type {
   BatchMessagesRequest,
   BatchMessagesResponse,
   MessageAnswer,
   MessageCall,
-  MessageServiceService,
 } from "../../gen/caxton/v1/message.ts";
-import { isRefusal } from "../pipeline.ts";
+import type { CallOrigin } from "../audit/port.ts";
+import type { Caller } from "../auth/caller.ts";
+import type { Grant } from "../auth/rights.ts";
+import { type Access, isRefusal, type Passage } from "../pipeline.ts";
 import { type ApiContext, type IncomingCall, RequestRecord } from "../request.ts";
+import { sendingTo } from "./access-rules.ts";
 import { encodeFailure } from "./encode-failure.ts";
-import type { GuardedMethods } from "./guard.ts";
+import { askInput, encodeAsked, sendInput } from "./message-service.ts";
 
-type Messages = Pick<GuardedMethods<MessageServiceService>, "sendMessage" | "ask">;
+/** The request or the stream that carries calls. */
+export interface Batch {
+  readonly api: ApiContext;
+  readonly incoming: IncomingCall;
+  /** If set, each call fails with it. */
+  readonly refusal?: CaxtonError | undefined;
+  /** Called once for each call, and never before `makeCall` has returned. `tag` is the one that `makeCall` got. */
+  answered(answer: MessageAnswer, tag: number): void;
+}
 
-/** Makes one call of a batch, or fails it with `refusal`. An allowed message reaches the kernel in the same step. Never rejects. */
-export type AnswerCall = (
-  call: MessageCall,
-  batch: IncomingCall,
-  refusal?: CaxtonError,
-) => Promise<MessageAnswer>;
+/** An allowed message reaches the kernel in the same step, so the calls keep their order. */
+export function makeCall(batch: Batch, call: MessageCall, tag: number): void {
+  new BatchedCall(batch, call, tag).start(call);
+}
 
-export function batchMethods(api: ApiContext, messages: Messages) {
-  const answerCall: AnswerCall = async (call, batch, refusal) => {
-    const { caller, origin: from, remainingMs } = batch;
-    const { callId } = call;
-    const method = call.ask ? "Ask" : "SendMessage";
-    const record = new RequestRecord(api, method, call.traceparent || batch.traceparent, true);
-    const origin = record.originAt(from.protocol, from.address);
-    const own = { caller, origin, traceparent: record.traceparent, remainingMs };
-    try {
-      if (refusal !== undefined) {
-        if (isRefusal(refusal)) await api.pipeline.turnAway(origin, refusal);
-        throw refusal;
-      }
-      const result: MessageAnswer["result"] = call.ask
-        ? { $case: "replied", value: await messages.ask(call, own) }
-        : { $case: "sent", value: await messages.sendMessage(call, own) };
-      record.succeeded();
-      return { callId, result };
-    } catch (thrown) {
-      const error = asCaxtonError(thrown);
-      record.failed(error);
-      return { callId, result: { $case: "failure", value: encodeFailure(error, record.traceId) } };
+export function batchMessages(
+  api: ApiContext,
+  { calls }: BatchMessagesRequest,
+  incoming: IncomingCall,
+): Promise<BatchMessagesResponse> {
+  return new Promise((resolve) => {
+    const answers = Array<MessageAnswer>(calls.length);
+    let left = calls.length;
+    const answered = (answer: MessageAnswer, index: number): void => {
+      answers[index] = answer;
+      if (--left === 0) resolve({ answers });
+    };
+    if (left === 0) resolve({ answers });
+    calls.forEach((call, index) => makeCall({ api, incoming, answered }, call, index));
+  });
+}
+
+class BatchedCall implements Passage, CallOrigin {
+  readonly access: Access;
+  readonly method: string;
+  grant: Grant | undefined;
+  version = 0;
+  readonly #batch: Batch;
+  readonly #callId: number;
+  readonly #tag: number;
+  readonly #record: RequestRecord;
+
+  constructor(batch: Batch, call: MessageCall, tag: number) {
+    this.access = sendingTo(call.message?.receiver ?? "");
+    this.method = call.ask ? "Ask" : "SendMessage";
+    this.#batch = batch;
+    this.#callId = call.callId;
+    this.#tag = tag;
+    const traceparent = call.traceparent || batch.incoming.traceparent;
+    this.#record = new RequestRecord(batch.api, this.method, traceparent, true);
+  }
+
+  get caller(): Caller {
+    return this.#batch.incoming.caller;
+  }
+
+  get origin(): CallOrigin {
+    return this;
+  }
+
+  get protocol(): CallOrigin["protocol"] {
+    return this.#batch.incoming.origin.protocol;
+  }
+
+  get address(): string {
+    return this.#batch.incoming.origin.address;
+  }
+
+  get traceId(): string {
+    return this.#record.traceId;
+  }
+
+  start(call: MessageCall): void {
+    const { api, refusal, incoming } = this.#batch;
+    if (refusal !== undefined) {
+      this.#answerWith(
+        isRefusal(refusal) ? api.pipeline.turnAway(this, refusal) : Promise.reject(refusal),
+      );
+      return;
     }
-  };
-  return {
-    batchMessages: async (
-      { calls }: BatchMessagesRequest,
-      batch: IncomingCall,
-    ): Promise<BatchMessagesResponse> => ({
-      answers: await Promise.all(calls.map((call) => answerCall(call, batch))),
-    }),
-    exchangeMessages: answerCall,
-  };
+    try {
+      api.pipeline.enter(this);
+      const { caller, remainingMs } = incoming;
+      const info = { caller, remainingMs, traceparent: this.#record.traceparent };
+      const input = call.ask
+        ? askInput(api, call, info)
+        : sendInput(api, call.message, "inform", info);
+      input.waitsForMailbox = true;
+      this.#await(call.ask ? api.kernel.messages.ask(input) : api.kernel.messages.send(input));
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #await(result: Promise<SendResult | AskResult>): void {
+    result.then(this.#succeeded.bind(this), this.#failed.bind(this));
+  }
+
+  #succeeded(result: SendResult | AskResult): void {
+    const { api } = this.#batch;
+    if (!result.duplicate) api.metrics.messageAccepted();
+    try {
+      api.pipeline.leave(this);
+    } catch (error) {
+      this.#failed(error);
+      return;
+    }
+    this.#record.succeeded();
+    this.#answer(
+      "reply" in result
+        ? { $case: "replied", value: encodeAsked(result) }
+        : { $case: "sent", value: result },
+    );
+  }
+
+  #failed(thrown: unknown): void {
+    this.#answerWith(this.#batch.api.pipeline.fail(this, thrown));
+  }
+
+  #answerWith(failing: Promise<never>): void {
+    failing.catch((thrown: unknown) => {
+      const error = asCaxtonError(thrown);
+      this.#record.failed(error);
+      this.#answer({ $case: "failure", value: encodeFailure(error, this.traceId) });
+    });
+  }
+
+  #answer(result: MessageAnswer["result"]): void {
+    this.#batch.answered({ callId: this.#callId, result }, this.#tag);
+  }
 }

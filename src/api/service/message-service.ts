@@ -4,6 +4,8 @@
  */
 import {
   ASK_TIMEOUT_DEFAULT_MS,
+  type AskInput,
+  type AskResult,
   escapeAddress,
   escapePrefix,
   type MessageEvent,
@@ -40,6 +42,8 @@ const DEADLINE_SHARE = 0.9;
 /** Approximate size of an envelope without its content. */
 const ENVELOPE_BYTES = 512;
 
+type Draft<T> = { -readonly [K in keyof T]: T[K] };
+
 export function messageService(api: ApiContext): Methods<MessageServiceService> {
   return {
     sendMessage: (request: SendMessageRequest, call) => send(api, request, call),
@@ -61,16 +65,25 @@ async function send(
 }
 
 async function ask(api: ApiContext, request: AskRequest, call: CallInfo): Promise<AskResponse> {
-  const input = sendInput(api, request.message, "request", call);
+  const asked = await api.kernel.messages.ask(askInput(api, request, call));
+  if (!asked.duplicate) api.metrics.messageAccepted();
+  return encodeAsked(asked);
+}
+
+export function encodeAsked({ id, duplicate, reply }: AskResult): AskResponse {
+  return { id, duplicate, reply: encodeMessage(reply) };
+}
+
+export function askInput(api: ApiContext, request: AskRequest, call: CallInfo): Draft<AskInput> {
+  const input: Draft<AskInput> = sendInput(api, request.message, "request", call);
   const asked = request.timeoutMs === 0 ? ASK_TIMEOUT_DEFAULT_MS : request.timeoutMs;
   if (asked > ASK_TIMEOUT_MAX_MS) {
     refuse([{ at: "timeout_ms", message: `must be at most ${ASK_TIMEOUT_MAX_MS}` }]);
   }
   const timeoutMs = Math.floor(Math.min(asked, call.remainingMs));
   if (timeoutMs <= 0) throw new CaxtonError("ASK_TIMEOUT");
-  const { id, duplicate, reply } = await api.kernel.messages.ask({ ...input, timeoutMs });
-  if (!duplicate) api.metrics.messageAccepted();
-  return { id, duplicate, reply: encodeMessage(reply) };
+  input.timeoutMs = timeoutMs;
+  return input;
 }
 
 async function trace(
@@ -108,12 +121,12 @@ export function sendInput(
   message: OutgoingMessage | undefined,
   performative: string,
   { caller, traceparent }: Pick<CallInfo, "caller" | "traceparent">,
-): SendInput {
+): Draft<SendInput> {
   if (message === undefined) {
     throw refusal({ at: "message", message: "is required" });
   }
   checkMessage(message, api.config.current.limits.messageBytesMax);
-  const input: { -readonly [K in keyof SendInput]: SendInput[K] } = {
+  const input: Draft<SendInput> = {
     receiver: message.receiver,
     performative: message.performative === "" ? performative : message.performative,
     content: message.content,

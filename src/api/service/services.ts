@@ -32,7 +32,7 @@ import { flagService } from "./flag-service.ts";
 import { type AccessRules, guard } from "./guard.ts";
 import { historyService } from "./history-service.ts";
 import { loginService } from "./login-service.ts";
-import { batchMethods } from "./message-batches.ts";
+import { batchMessages } from "./message-batches.ts";
 import { messageService } from "./message-service.ts";
 import type { Methods } from "./method.ts";
 import { namespaceService } from "./namespace-service.ts";
@@ -59,7 +59,10 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
   return [
     serviceOf(AgentServiceService, agentService(api), rules.AGENT_RULES),
     serviceOf(ReleaseServiceService, releaseService(api), rules.RELEASE_RULES),
-    { definition: MessageServiceService, methods: { ...messages, ...batchMethods(api, messages) } },
+    {
+      definition: MessageServiceService,
+      methods: { ...messages, batchMessages: batchMessages.bind(undefined, api) },
+    },
     serviceOf(ActorServiceService, actorService(api), rules.ACTOR_RULES),
     serviceOf(StateServiceService, stateService(api), rules.STATE_RULES),
     serviceOf(HistoryServiceService, historyService(api), rules.HISTORY_RULES),

@@ -12,13 +12,7 @@ interface SentError {
   readonly retryAfterMs: number | undefined;
 }
 
-export type Content =
-  | {
-      readonly type: "message";
-      readonly message: NodeMessage;
-      /** Ids of the requests for whose answers the sender has waited long, by their receivers. Earlier releases ignore it. */
-      readonly awaited?: ReadonlyMap<string, readonly number[]>;
-    }
+export type CallContent =
   | {
       readonly type: "request";
       readonly id: number;
@@ -27,6 +21,17 @@ export type Content =
     }
   | { readonly type: "answer"; readonly id: number; readonly answer: unknown }
   | { readonly type: "error"; readonly id: number; readonly error: SentError };
+
+export type Content =
+  | {
+      readonly type: "message";
+      readonly message: NodeMessage;
+      /** Ids of the requests for whose answers the sender has waited long, by their receivers. Earlier releases ignore it. */
+      readonly awaited?: ReadonlyMap<string, readonly number[]>;
+    }
+  | CallContent
+  /** Needs cluster version 7. */
+  | { readonly type: "batch"; readonly calls: readonly CallContent[] };
 
 export type Envelope = Content & {
   readonly from: string;
@@ -59,9 +64,11 @@ function checkContent(envelope: Envelope, partitions: number): void {
     invariant(Number.isInteger(id) && id >= 0 && id < partitions, `partition ${id} exists`);
   };
   if (envelope.type !== "message") {
-    invariant(Number.isSafeInteger(envelope.id), "a request and its answer have an id");
-    const { request } = envelope as { request?: { partition?: number } };
-    if (request?.partition !== undefined) checkPartition(request.partition);
+    for (const call of envelope.type === "batch" ? envelope.calls : [envelope]) {
+      invariant(Number.isSafeInteger(call.id), "a request and its answer have an id");
+      const { request } = call as { request?: { partition?: number } };
+      if (request?.partition !== undefined) checkPartition(request.partition);
+    }
     return;
   }
   const { message } = envelope;

@@ -7,7 +7,8 @@
  * and a receiver fails those that it does not work on. The caller repeats them then, and not only after its timeout.
  */
 import type { Subscription } from "@nats-io/transport-node";
-import { checkClusterVersion } from "../../base/cluster-version.ts";
+import type { AskResult, SendInput } from "../../actors/index.ts";
+import { checkClusterVersion, SPEED_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
@@ -15,9 +16,17 @@ import type { SeededRandom } from "../../base/random.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
 import { EVERYONE } from "../raft/messages.ts";
-import { type Content, decodeEnvelope, encodeEnvelope, type Envelope } from "./envelope.ts";
+import { CallBatches } from "./call-batches.ts";
+import {
+  type CallContent,
+  type Content,
+  decodeEnvelope,
+  encodeEnvelope,
+  type Envelope,
+} from "./envelope.ts";
 import { Links } from "./links.ts";
 import type {
+  Addressed,
   NodeMessage,
   NodeRequestKind,
   NodeRequests,
@@ -53,6 +62,7 @@ export class NatsTransport implements Transport {
   private readonly random: SeededRandom;
   private readonly handler: TransportHandler;
   private readonly subscriptions: readonly Subscription[];
+  private readonly batches: CallBatches;
   private readonly joiner = new PartJoiner();
   private readonly warnings = new RateLimiter(WARNING_MS);
   /** Ids begin at random. An answer to a request of an earlier process of this node must not answer another request. */
@@ -68,6 +78,7 @@ export class NatsTransport implements Transport {
     this.subjects = nodeSubjectsOf(config.storage.nats.cluster);
     this.random = random;
     this.handler = handler;
+    this.batches = new CallBatches(options.scheduler, (to, batch) => this.sendNow(to, batch));
     this.links = new Links(this.self);
     this.pending = new InFlight(random.nextUint32() * IDS_PER_PROCESS);
     this.subscriptions = [this.subjects.node(this.self), this.subjects.allNodes].map((subject) =>
@@ -117,7 +128,9 @@ export class NatsTransport implements Transport {
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
     promise.then(cancelTimeout, cancelTimeout);
-    this.send(to, { type: "request", id, kind, request });
+    const bytes =
+      (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
+    this.sendCall(to, kind, { type: "request", id, kind, request }, bytes);
     return promise;
   }
 
@@ -133,11 +146,25 @@ export class NatsTransport implements Transport {
   }
 
   close(): void {
+    this.batches.flush();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.failRequests();
   }
 
+  /** `bytes` is the size of the message's content. */
+  private sendCall(to: string, kind: NodeRequestKind, call: CallContent, bytes: number): void {
+    const isMessage = kind === "send" || kind === "ask";
+    if (isMessage && this.handler.clusterVersion() >= SPEED_CLUSTER_VERSION)
+      this.batches.add(to, call, bytes);
+    else this.send(to, call);
+  }
+
   private send(to: string, content: Content): void {
+    this.batches.flush();
+    this.sendNow(to, content);
+  }
+
+  private sendNow(to: string, content: Content): void {
     const envelope = { ...content, from: this.self, version: this.handler.clusterVersion() };
     const relay = (relayTo: string, bridge: string): void => {
       this.publish(bridge, encodeEnvelope({ ...envelope, relayTo }));
@@ -178,63 +205,76 @@ export class NatsTransport implements Transport {
   }
 
   private handle(envelope: Envelope): void {
-    if (envelope.type === "request") return void this.answer(envelope);
+    if (envelope.type !== "message") {
+      const calls = envelope.type === "batch" ? envelope.calls : [envelope];
+      for (const call of calls) this.handleCall(call, envelope);
+      return;
+    }
     this.checkSender(envelope);
-    switch (envelope.type) {
-      case "message": {
-        const { from, message, relayTo } = envelope;
-        if (message.kind === "report" && from !== this.self) {
-          const nowMs = this.options.clock.monotonicMs();
-          this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
-        }
-        for (const id of envelope.awaited?.get(this.self) ?? []) {
-          if (!this.working.has(`${from} ${id}`)) this.sendError(from, id, unanswered(this.self));
-        }
-        this.handler.received(from, message);
-        return;
-      }
+    const { from, message, relayTo } = envelope;
+    if (message.kind === "report" && from !== this.self) {
+      const nowMs = this.options.clock.monotonicMs();
+      this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
+    }
+    for (const id of envelope.awaited?.get(this.self) ?? []) {
+      if (!this.working.has(`${from} ${id}`)) this.send(from, failureOf(id, unanswered(this.self)));
+    }
+    this.handler.received(from, message);
+  }
+
+  private handleCall(call: CallContent, sender: Envelope): void {
+    if (call.type === "request") return void this.answer(call, sender.from, sender.versionMax);
+    this.checkSender(sender);
+    switch (call.type) {
       case "answer":
-        return this.pending.take(envelope.id)?.resolve(envelope.answer);
+        return this.pending.take(call.id)?.resolve(call.answer);
       case "error": {
-        const { code, message, findings, retryAfterMs } = envelope.error;
+        const { code, message, findings, retryAfterMs } = call.error;
         const options = { findings, ...(retryAfterMs !== undefined && { retryAfterMs }) };
-        return this.pending.take(envelope.id)?.reject(new CaxtonError(code, message, options));
+        return this.pending.take(call.id)?.reject(new CaxtonError(code, message, options));
       }
       default:
-        throw new Error(`this node does not know the type "${(envelope as Envelope).type}"`);
+        throw new Error(`this node does not know the type "${(call as CallContent).type}"`);
     }
   }
 
   /** Throws if the sender can't read what the cluster writes. Such a node gets no partitions, and its votes don't count. */
-  private checkSender({ from, versionMax }: Envelope): void {
+  private checkSender({ from, versionMax }: Pick<Envelope, "from" | "versionMax">): void {
     const version = this.handler.clusterVersion();
     if (versionMax >= version) return;
     const text = `Node ${from} supports cluster version ${versionMax}, but the cluster has version ${version}. Upgrade Caxton on ${from}.`;
     throw new CaxtonError("STORAGE_FORMAT_OLDER", text);
   }
 
-  private async answer(envelope: Envelope & { type: "request" }): Promise<void> {
-    const { from: to, id, kind, request } = envelope;
-    const key = `${to} ${id}`;
+  private async answer(
+    { id, kind, request }: CallContent & { type: "request" },
+    from: string,
+    versionMax: number,
+  ): Promise<void> {
+    const key = `${from} ${id}`;
     this.working.add(key);
     try {
-      this.checkSender(envelope);
-      this.send(to, {
-        type: "answer",
-        id,
-        answer: await this.handler.answer(kind, request as never),
-      });
+      this.checkSender({ from, versionMax });
+      const answer = await this.handler.answer(kind, request as never);
+      const bytes =
+        kind === "ask" ? ((answer as Partial<AskResult>).reply?.content.length ?? 0) : 0;
+      this.sendCall(from, kind, { type: "answer", id, answer }, bytes);
     } catch (thrown) {
-      this.sendError(to, id, asCaxtonError(thrown));
+      const failure = failureOf(id, asCaxtonError(thrown));
+      // A node that is refused for its version could not read a batch.
+      if (versionMax < SPEED_CLUSTER_VERSION) this.send(from, failure);
+      else this.sendCall(from, kind, failure, 0);
     } finally {
       this.working.delete(key);
     }
   }
+}
 
-  private sendError(to: string, id: number, error: CaxtonError): void {
-    const { code, message, findings, retryAfterMs } = error;
-    this.send(to, { type: "error", id, error: { code, message, findings, retryAfterMs } });
-  }
+function failureOf(
+  id: number,
+  { code, message, findings, retryAfterMs }: CaxtonError,
+): CallContent {
+  return { type: "error", id, error: { code, message, findings, retryAfterMs } };
 }
 
 function unanswered(node: string): CaxtonError {

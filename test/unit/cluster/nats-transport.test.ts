@@ -10,11 +10,18 @@ import { Wires } from "../../support/wires.ts";
 
 let silenced = "";
 let nowMs = 0;
+let carried = 0;
 const wires = new Wires<string>((from, _to, arrive) => {
+  carried++;
   if (from !== silenced) arrive();
 });
 
-function nodeOf(self: string, seed: number, answer?: () => Promise<unknown>): NatsTransport {
+function nodeOf(
+  self: string,
+  seed: number,
+  answer?: () => Promise<unknown>,
+  version = 1,
+): NatsTransport {
   const config = loadConfig({ sets: [`node.id=${self}`] });
   const time = { clock: { ...systemClock, monotonicMs: () => nowMs }, scheduler: systemScheduler };
   const options = {
@@ -24,7 +31,7 @@ function nodeOf(self: string, seed: number, answer?: () => Promise<unknown>): Na
     ...time,
   };
   const handler = {
-    clusterVersion: () => 1,
+    clusterVersion: () => version,
     answer,
     received: () => undefined,
   } as unknown as TransportHandler;
@@ -73,3 +80,19 @@ test("fails a request that was lost, or whose answer was, and keeps one that is 
     "slow answer",
   ]);
 });
+
+test.for([
+  [6, 6],
+  [7, 2],
+])(
+  "with cluster version %i, three asks and their answers take %i messages",
+  async ([version, messages]) => {
+    const answer = () => Promise.resolve("answer");
+    nodeOf(`owner-${version}`, 1, answer, version);
+    const caller = nodeOf(`caller-${version}`, 2, answer, version);
+    carried = 0;
+    const asks = [1, 2, 3].map(() => caller.request(`owner-${version}`, "ask", {} as never, 5000));
+    expect(await Promise.all(asks)).toEqual(["answer", "answer", "answer"]);
+    expect(carried).toBe(messages);
+  },
+);

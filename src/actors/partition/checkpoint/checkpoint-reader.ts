@@ -20,6 +20,7 @@ import {
   REQUEST_MAY_HAVE_LEFT,
 } from "./checkpoint-writer.ts";
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
+import { placeIn } from "../state/client-message.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
@@ -280,7 +281,11 @@ class CheckpointReader {
     const { reader, state } = this;
     const [key, digest, wantsReply] = [reader.latin1(), reader.u32(), reader.u8() === 1];
     const [keptFromMs, frame] = [reader.f64(), reader.f64()];
-    state.clients.accept({ key, digest, wantsReply }, keptFromMs, frame);
+    state.clients.accept(
+      { key, digest, wantsReply, place: placeIn(state, key) },
+      keptFromMs,
+      frame,
+    );
     const complete = (outcome: ClientOutcome): void => {
       state.clients.complete(key, outcome, keptFromMs);
     };

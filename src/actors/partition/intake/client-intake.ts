@@ -22,6 +22,7 @@ import {
   supersededOf,
   unansweredOf,
 } from "./admission.ts";
+import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
@@ -38,6 +39,8 @@ export interface ClientSubmission {
   readonly isLookup?: boolean;
   /** Whether a durable ask without an outcome is answered like a send. */
   readonly isImpatient?: boolean;
+  /** Whether the message waits for a full mailbox (see mailbox-waits.ts). */
+  readonly waitsForMailbox?: boolean;
   readonly envelope: Buffer;
 }
 
@@ -50,9 +53,7 @@ interface Waiter {
  * A request of a client. `message` is undefined if the request is a send whose id the client did not choose. Repeats of
  * such a send are not recognised.
  */
-interface Request {
-  readonly requestId: number;
-  readonly envelope: Buffer;
+interface Request extends WaitingRequest {
   readonly message: ClientMessage | undefined;
   readonly isLookup: boolean;
   readonly isImpatient: boolean;
@@ -60,6 +61,7 @@ interface Request {
 }
 
 export class ClientIntake {
+  readonly mailboxWaits: MailboxWaits<Request>;
   private readonly processor: PartitionProcessor;
   private readonly answer: (result: ClientResult) => void;
   /** Requests that wait for a reply, by `ClientMessage.key`. */
@@ -86,6 +88,15 @@ export class ClientIntake {
   constructor(processor: PartitionProcessor, answer: (result: ClientResult) => void) {
     this.processor = processor;
     this.answer = answer;
+    this.mailboxWaits = new MailboxWaits({
+      nowMs: () => processor.clock.servedMs(),
+      refusalOf: ({ envelope, message }) => refusalOf(processor, envelope, message !== undefined),
+      goOn: (request) => {
+        this.decide(request);
+        return this.waitingForSpace === 0;
+      },
+      refuse: ({ requestId }, refusal) => answer({ kind: "refused", requestId, ...refusal }),
+    });
     processor.state.completed = (key, outcome) => {
       this.completed(key, outcome);
     };
@@ -100,7 +111,11 @@ export class ClientIntake {
     if (ticket !== undefined && this.processor.state.clusterVersion < 2) {
       this.processor.control({ kind: "cluster-version", version: 2 });
     }
-    this.decide({ requestId, envelope, message, isLookup, isImpatient, ticket });
+    const waitsUntilMs =
+      submission.waitsForMailbox === true
+        ? this.processor.clock.servedMs() + MAILBOX_WAIT_MS
+        : undefined;
+    this.decide({ requestId, envelope, message, isLookup, isImpatient, ticket, waitsUntilMs });
   }
 
   /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
@@ -108,7 +123,7 @@ export class ClientIntake {
     const { message, envelope, requestId } = request;
     if (this.answerRoutedRepeat(request)) return;
     if (message !== undefined) {
-      const waiting = this.waitingRepeats.get(message.key);
+      const waiting = this.waitingForSpace === 0 ? undefined : this.waitingRepeats.get(message.key);
       if (waiting !== undefined) {
         waiting.push(request);
         return;
@@ -124,13 +139,14 @@ export class ClientIntake {
       (message && supersededOf(this.processor.state, message)) ??
       eventRefusalOf(this.processor, envelope) ??
       refusalOf(this.processor, envelope, message !== undefined);
+    if (this.mailboxWaits.keeps(request, refusal)) return;
     if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
     else if (this.processor.ports.isForEphemeral(envelope, 0)) this.admitUnlogged(request);
     else this.admitWhenSpace(request);
   }
 
   private admitWhenSpace(request: Request): void {
-    const { message, envelope, requestId } = request;
+    const { message, envelope } = request;
     const { frames } = this.processor;
     const bytes = ACCEPTED_OVERHEAD_BYTES + envelope.length;
     if (frames.hasSpace(bytes)) {
@@ -144,22 +160,23 @@ export class ClientIntake {
       if (message !== undefined) this.waitingRepeats.delete(message.key);
       // Checks the message again, because other messages may have filled the mailbox while this message waited for
       // space.
-      if (!this.answerRoutedRepeat(request)) {
-        const refusal = this.refusalAfterAll(request);
-        if (refusal === undefined) this.admit(request);
-        else this.answer({ kind: "refused", requestId, ...refusal });
-      }
+      if (!this.answerRoutedRepeat(request)) this.admitAfterAll(request);
       if (--this.waitingForSpace === 0) this.refusedReceivers.clear();
       for (const repeat of repeats) this.decide(repeat);
     });
   }
 
-  private refusalAfterAll({ envelope, message }: Request) {
+  private admitAfterAll(request: Request): void {
+    const { envelope, message, requestId } = request;
     const receiver = receiverOf(envelope);
     const before = this.refusedReceivers.get(receiver);
     const refusal = before ?? refusalOf(this.processor, envelope, message !== undefined);
-    if (refusal !== undefined) this.refusedReceivers.set(receiver, refusal);
-    return refusal;
+    if (this.mailboxWaits.keeps(request, refusal)) return;
+    if (refusal === undefined) this.admit(request);
+    else {
+      this.refusedReceivers.set(receiver, refusal);
+      this.answer({ kind: "refused", requestId, ...refusal });
+    }
   }
 
   private admit({ message, envelope, requestId, isImpatient, ticket }: Request): void {
@@ -208,14 +225,14 @@ export class ClientIntake {
   ): boolean {
     const { key, wantsReply } = message;
     const { state, clock } = this.processor;
-    let entry = state.clients.get(key);
+    let entry = state.clients.get(key, message.place);
     const isWebhook = entry !== undefined && isKeyOfWebhook(key);
     // Otherwise ids expire only when a new one comes, and an idle partition would repeat a failure for ever.
     if (isWebhook) {
       state.clients.expire(clock.servedMs());
       entry = state.clients.get(key);
     }
-    const first = entry ?? this.unlogged.get(key);
+    const first = entry ?? (this.unlogged.size === 0 ? undefined : this.unlogged.get(key));
     if (first === undefined) return false;
     // Services may change the body of a webhook between two attempts, so its id alone decides.
     const reuse = reuseOf(

@@ -32,7 +32,7 @@ export class AnsweredWebhooks {
   }
 
   get(key: string): ClientEntry | undefined {
-    return this.entries.get(key);
+    return this.entries.size === 0 ? undefined : this.entries.get(key);
   }
 
   values(): IterableIterator<ClientEntry> {
@@ -55,6 +55,7 @@ export class AnsweredWebhooks {
   }
 
   expire(nowMs: number): void {
+    if (this.entries.size === 0) return;
     for (const entry of this.entries.values()) {
       if (entry.keptFromMs + this.windowMs > nowMs) return;
       this.forget(entry);

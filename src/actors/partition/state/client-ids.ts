@@ -8,8 +8,8 @@
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
- * 4. The next id of a series replaces the earlier one, whose client has its result. A late copy of the earlier message is
- *    recognised by its lower number, for at least as long as its own entry would have been kept.
+ * 4. The next id of a series replaces the earlier one, whose client has its result (see id-series.ts). A late copy of the earlier
+ *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
 import { namespaceOf } from "../../message/address.ts";
 import type { AnsweredWebhooks } from "./answered-webhooks.ts";
@@ -20,19 +20,22 @@ import {
   isKeyOfActor,
   isKeyOfAgent,
   isUnscoped,
-  seriesPlaceOf,
   unscopedKeyOf,
 } from "./client-message.ts";
+import { IdSeries, type SeriesEntry, seriesPlaceOf } from "./id-series.ts";
 import { RoutedSends } from "./routed-sends.ts";
 
 export type ClientOutcome =
   | { readonly kind: "reply"; readonly envelope: Buffer }
   | { readonly kind: "failure"; readonly code: string; readonly reason: string };
 
-export interface ClientEntry extends ClientMessage {
+export interface ClientEntry {
+  key: string;
+  digest: number;
+  wantsReply: boolean;
   /** Time from which `windowMs` counts: that of the acceptance, and later that of the outcome. */
   keptFromMs: number;
-  readonly frame: number;
+  frame: number;
   outcome: ClientOutcome | undefined;
 }
 
@@ -44,9 +47,8 @@ export class ClientIds {
   readonly routed = new RoutedSends();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
-  /** The entry with the highest number of each series. */
-  private readonly newest = new Map<string, ClientEntry>();
-  /** No entry expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
+  private readonly series: IdSeries;
+  /** None of `entries` expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
   private expiresFromMs = 0;
   private bytes = 0;
   /** What the entries of each namespace use. */
@@ -65,36 +67,51 @@ export class ClientIds {
     this.countMax = countMax;
     this.bytesMax = bytesMax;
     this.windowMs = windowMs;
+    this.series = new IdSeries(windowMs);
   }
 
   get size(): number {
-    return this.entries.size;
+    return this.entries.size + this.series.entries.size;
   }
 
-  get(key: string): ClientEntry | undefined {
-    const entry = this.find(key) ?? (this.hasErased ? this.find(erasedKeyOf(key)) : undefined);
+  get(key: string, place = seriesPlaceOf(key)): ClientEntry | undefined {
+    const entry =
+      this.series.find(key, place) ??
+      this.find(key) ??
+      (this.hasErased ? this.find(erasedKeyOf(key)) : undefined);
     return entry ?? (this.hasUnscoped ? this.entries.get(unscopedKeyOf(key)) : undefined);
   }
 
+  /** Whether a later id of the message's series was accepted. */
+  isSuperseded({ place }: ClientMessage): boolean {
+    return place !== undefined && place.n < (this.series.entries.get(place.series)?.n ?? 0);
+  }
+
+  /** Leaves out webhooks, and the other forms of the key. */
+  private own(key: string, place = seriesPlaceOf(key)): ClientEntry | undefined {
+    return this.series.find(key, place) ?? this.plain(key);
+  }
+
   private find(key: string): ClientEntry | undefined {
-    return this.entries.get(key) ?? this.webhooks?.get(key);
+    return this.plain(key) ?? this.webhooks?.get(key);
+  }
+
+  /** A look-up in an empty map would compute the hash of the key too. */
+  private plain(key: string): ClientEntry | undefined {
+    return this.entries.size === 0 ? undefined : this.entries.get(key);
   }
 
   /** Returns the entries in the order in which a checkpoint restores them. */
   *values(): Generator<ClientEntry> {
     if (this.webhooks !== undefined) yield* this.webhooks.values();
+    yield* this.series.entries.values();
     yield* this.entries.values();
-  }
-
-  /** Whether a later id of the message's series was accepted. */
-  isSuperseded({ place }: ClientMessage): boolean {
-    return place !== undefined && place.n < (this.newest.get(place.series)?.place!.n ?? 0);
   }
 
   /** Deletes expired ids. Returns whether there is space for a new id. */
   hasSpace(nowMs: number): boolean {
     this.expire(nowMs);
-    return this.entries.size < this.countMax && this.bytes < this.bytesMax;
+    return this.size < this.countMax && this.bytes < this.bytesMax;
   }
 
   /** Whether only the reserved space is left, and the namespace has too many ids to get any of it. */
@@ -102,9 +119,7 @@ export class ClientIds {
     const isOver = (all: number, own: number, max: number): boolean =>
       all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
     const { count = 0, bytes = 0 } = this.used.get(namespace) ?? {};
-    return (
-      isOver(this.entries.size, count, this.countMax) || isOver(this.bytes, bytes, this.bytesMax)
-    );
+    return isOver(this.size, count, this.countMax) || isOver(this.bytes, bytes, this.bytesMax);
   }
 
   private count(key: string, count: number, bytes: number): void {
@@ -117,36 +132,46 @@ export class ClientIds {
     this.bytes += bytes;
   }
 
-  /** With `supersedes`, deletes the earlier id of the message's series. */
-  accept(message: ClientMessage, nowMs: number, frame: number, supersedes = false): void {
-    const { key, digest, wantsReply, place = seriesPlaceOf(key) } = message;
-    const entry = { key, digest, wantsReply, place, keptFromMs: nowMs, frame, outcome: undefined };
+  accept(message: ClientMessage, nowMs: number, frame: number): void {
+    const { key, digest, wantsReply, place } = message;
     // Deletes an older entry with the same key. Such an entry can exist only during recovery, which expires ids
     // slightly later than live processing did.
-    const before = this.entries.get(key);
+    const before = this.own(key, place);
     if (before !== undefined) this.forget(before);
-    const last = place && this.newest.get(place.series);
-    if (place !== undefined && place.n > (last?.place!.n ?? 0)) {
-      this.newest.set(place.series, entry);
-      if (supersedes && last !== undefined) this.remove(last);
-    }
-    if (this.entries.size >= this.countMax) this.forgetOldest();
-    this.expiresFromMs = Math.min(this.expiresFromMs, nowMs + this.windowMs);
-    this.entries.set(key, entry);
     this.count(key, 1, ENTRY_BYTES + key.length);
-    if (place !== undefined) return;
+    const newest = place && this.series.entries.get(place.series);
+    if (newest !== undefined && newest.n < place!.n) {
+      this.replace(newest, message, nowMs, frame);
+      return;
+    }
+    if (this.size >= this.countMax) this.forgetOldest();
+    const entry = { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined };
+    if (place !== undefined && newest === undefined) this.series.begin(entry, place);
+    else this.entries.set(key, entry);
+    this.expiresFromMs = Math.min(this.expiresFromMs, nowMs + this.windowMs);
     this.hasUnscoped ||= isUnscoped(key);
     this.hasErased ||= isErased(key);
   }
 
+  private replace(entry: SeriesEntry, next: ClientMessage, nowMs: number, frame: number): void {
+    this.uncount(entry);
+    entry.key = next.key;
+    entry.digest = next.digest;
+    entry.wantsReply = next.wantsReply;
+    entry.n = next.place!.n;
+    entry.keptFromMs = nowMs;
+    entry.frame = frame;
+    entry.outcome = undefined;
+  }
+
   /** Stores the outcome of a message. Later outcomes of the same message are ignored. */
   complete(key: string, outcome: ClientOutcome, nowMs: number): void {
-    const entry = this.entries.get(key);
+    const entry = this.own(key);
     if (entry === undefined || entry.outcome !== undefined) return;
     entry.outcome = outcome;
     this.count(key, 0, outcomeBytes(outcome));
     entry.keptFromMs = Math.max(entry.keptFromMs, nowMs);
-    this.moveToEnd(entry);
+    if (!("series" in entry)) this.moveToEnd(entry);
   }
 
   /**
@@ -156,9 +181,9 @@ export class ClientIds {
   reopen(message: ClientMessage, nowMs: number): void {
     // A recovery may still have expired ids that live processing had deleted. They must not change the result.
     this.expire(nowMs);
-    const entry = this.entries.get(message.key);
+    const entry = this.own(message.key);
     // The message is durable already, so repeats need not wait for a frame.
-    if (entry === undefined && this.entries.size < this.countMax) this.accept(message, nowMs, 0);
+    if (entry === undefined && this.size < this.countMax) this.accept(message, nowMs, 0);
     if (entry?.outcome === undefined) return;
     this.count(entry.key, 0, -outcomeBytes(entry.outcome));
     entry.outcome = undefined;
@@ -169,8 +194,10 @@ export class ClientIds {
    * name does not inherit them.
    */
   forgetAgent(agent: string): void {
-    for (const entry of this.entries.values()) {
-      if (isKeyOfAgent(entry.key, agent)) this.forget(entry);
+    for (const entry of [...this.series.entries.values(), ...this.entries.values()]) {
+      if (!isKeyOfAgent(entry.key, agent)) continue;
+      this.forget(entry);
+      this.keepNumber(entry);
     }
     this.webhooks?.forgetAgent(agent);
   }
@@ -185,10 +212,11 @@ export class ClientIds {
     for (const entry of [...this.values().filter(({ key }) => isKeyOfActor(key, address))]) {
       const key = erasedKeyOf(entry.key);
       this.hasErased = true;
-      if (this.entries.get(entry.key) === entry) {
+      if (this.own(entry.key) === entry) {
         this.forget(entry);
-        this.accept({ ...entry, key, place: undefined }, nowMs, entry.frame);
+        this.accept({ ...entry, key }, nowMs, entry.frame);
         if (entry.wantsReply) this.complete(key, failure, nowMs);
+        this.keepNumber(entry);
       } else {
         this.webhooks?.forget(entry);
         this.webhooks?.keep({ ...entry, key, keptFromMs: nowMs, outcome: failure });
@@ -196,26 +224,31 @@ export class ClientIds {
     }
   }
 
+  /** Keeps the number of a series without the deleted receiver of its newest id, because earlier ids had other receivers. */
+  private keepNumber(entry: ClientEntry): void {
+    if (!("series" in entry) || this.size >= this.countMax) return;
+    const key = `${namespaceOf(entry.key)}/-${entry.key.slice(entry.key.indexOf("\0"))}`;
+    const message = { key, digest: 0, wantsReply: false, place: seriesPlaceOf(key) };
+    this.accept(message, entry.keptFromMs, 0);
+  }
+
   /**
    * Deletes the oldest entry that is not pending. This is needed only during recovery, which expires ids slightly later
    * than live processing did.
    */
   private forgetOldest(): void {
-    for (const entry of this.entries.values()) {
-      if (isPending(entry)) continue;
-      this.forget(entry);
-      return;
-    }
+    const isDone = (entry: ClientEntry): boolean => !isPending(entry);
+    const oldest = this.entries.values().find(isDone) ?? this.series.entries.values().find(isDone);
+    if (oldest !== undefined) this.forget(oldest);
   }
 
-  private forget(entry: ClientEntry): void {
-    const series = entry.place?.series;
-    if (series !== undefined && this.newest.get(series) === entry) this.newest.delete(series);
-    this.remove(entry);
-  }
+  private readonly forget = (entry: ClientEntry | SeriesEntry): void => {
+    if ("series" in entry) this.series.entries.delete(entry.series);
+    else this.entries.delete(entry.key);
+    this.uncount(entry);
+  };
 
-  private remove({ key, outcome }: ClientEntry): void {
-    this.entries.delete(key);
+  private uncount({ key, outcome }: ClientEntry): void {
     this.count(key, -1, -(ENTRY_BYTES + key.length + (outcome ? outcomeBytes(outcome) : 0)));
   }
 
@@ -227,6 +260,7 @@ export class ClientIds {
   /** Deletes the entries whose window has passed. Entries with a pending ask are moved to the end instead. */
   expire(nowMs: number): void {
     this.webhooks?.expire(nowMs);
+    this.series.expire(nowMs, this.forget);
     if (nowMs < this.expiresFromMs) return;
     let looks = this.entries.size;
     for (const entry of this.entries.values()) {
@@ -238,6 +272,7 @@ export class ClientIds {
         this.webhooks?.keep(entry);
       }
     }
+    if (this.entries.size === 0) this.expiresFromMs = Infinity;
   }
 }
 

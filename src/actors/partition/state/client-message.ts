@@ -6,6 +6,7 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { uint16At } from "../../../base/bytes.ts";
+import { SPEED_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import {
   AT_CONTENT_TYPE,
@@ -14,6 +15,7 @@ import {
   envelopeParts,
   findHeader,
 } from "../../message/envelope.ts";
+import { type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 
 export interface ClientMessage {
   /** Key that consists of the receiver, the client, the message id and, for an HTTP request, its route. */
@@ -21,7 +23,7 @@ export interface ClientMessage {
   /** Distinguishes a repeat from another message with the same key. */
   readonly digest: number;
   readonly wantsReply: boolean;
-  /** Spares `seriesPlaceOf` a second look at the key. */
+  /** Set if the id is of a series, and the partition knows series. */
   readonly place?: SeriesPlace | undefined;
 }
 
@@ -103,20 +105,12 @@ export function isErased(key: string): boolean {
   return key.charAt(key.indexOf(SEPARATOR) - 1) === "/";
 }
 
-/** The position of a message id in its series. `OutgoingMessage.id` in message.proto describes series. */
-export interface SeriesPlace {
-  /** The client and the id up to its number. */
-  readonly series: string;
-  readonly n: number;
-}
-
-const IN_SERIES = /\0([^\0]*\0cx\.[0-9a-f]{24})\.([1-9]\d{0,14})$/y;
-
-/** Returns undefined if the id in the key is not of a series. */
-export function seriesPlaceOf(key: string): SeriesPlace | undefined {
-  IN_SERIES.lastIndex = key.indexOf(SEPARATOR);
-  const match = IN_SERIES.exec(key);
-  return match === null ? undefined : { series: match[1]!, n: Number(match[2]) };
+/** Nodes of earlier releases keep every id of a series. Their recovery would lack space for those that were replaced. */
+export function placeIn(
+  { clusterVersion }: Pick<KeyContext, "clusterVersion">,
+  key: string,
+): SeriesPlace | undefined {
+  return clusterVersion >= SPEED_CLUSTER_VERSION ? seriesPlaceOf(key) : undefined;
 }
 
 /** Returns the name of the client in the key. */
@@ -136,7 +130,7 @@ export function clientMessageOf(bytes: Buffer, offset: number, state?: KeyContex
   ));
   return {
     key,
-    place: seriesPlaceOf(key),
+    place: state && placeIn(state, key),
     digest: crc32(bytes.subarray(content, end), kindDigest),
     wantsReply: (envelopeFlags(bytes, offset) & FLAG_WANTS_REPLY) !== 0,
   };

@@ -11,11 +11,7 @@
  */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
-import {
-  FIRST_CLUSTER_VERSION,
-  SPEED_CLUSTER_VERSION,
-  TEAMS_CLUSTER_VERSION,
-} from "../../../base/cluster-version.ts";
+import { FIRST_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
@@ -398,7 +394,7 @@ export class PartitionState {
    */
   rememberClient(message: ClientMessage, servedMs: number, frame: number): void {
     this.clients.expire(servedMs);
-    this.clients.accept(message, servedMs, frame, this.clusterVersion >= SPEED_CLUSTER_VERSION);
+    this.clients.accept(message, servedMs, frame);
   }
 
   /** Removes a message from its mailbox, or from the undeliverable messages. */

@@ -13,7 +13,6 @@ import type { OwnershipCheck } from "./ownership-check.ts";
 import { unavailable } from "../unavailable.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import { randomUUID } from "node:crypto";
-import { asBuffer } from "../../../base/bytes.ts";
 import { Batches } from "../../../base/collections/batches.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
@@ -31,7 +30,7 @@ import {
 import type { Control } from "../../partition/control.ts";
 import type { RecentOutputs } from "../../outputs/recent-outputs.ts";
 import type { SendTicket } from "../../partition/state/routed-sends.ts";
-import type { Message } from "../../message/message.ts";
+import type { ClientResult } from "../../partition/state/client-result.ts";
 import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { askOf } from "../../message/event-token.ts";
 import {
@@ -40,12 +39,8 @@ import {
   decodeMessage,
   encodeEnvelope,
 } from "../../message/envelope.ts";
-import { Packer } from "../../worker/packed-bytes.ts";
-import type {
-  PackedResult,
-  PackedSubmission,
-  ClientResults,
-} from "../../worker/worker-protocol.ts";
+import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
+import type { ClientResults } from "../../worker/worker-protocol.ts";
 
 const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;
@@ -55,21 +50,16 @@ interface Request {
   readonly partition: number;
   readonly worker: number;
   readonly bytes: number;
+  readonly id: string;
+  /** Undefined for a send. */
   readonly timer: NodeJS.Timeout | undefined;
-  accepted(duplicate: boolean, frame: number): void;
-  replied(duplicate: boolean, reply: Message): void;
-  failed(error: CaxtonError): void;
+  readonly resolve: (result: SendResult | AskResult) => void;
+  readonly reject: (error: CaxtonError) => void;
 }
 
 interface Destination {
   readonly receiver: string;
   readonly partition: number;
-}
-
-/** Messages to one worker that are posted together. */
-interface Batch {
-  readonly packer: Packer;
-  readonly submissions: PackedSubmission[];
 }
 
 export interface LocalPartitionsPorts {
@@ -95,8 +85,8 @@ export class LocalPartitions implements PartitionCalls {
    * Batches by worker. Posting a message to a thread takes longer than handling a small message, so all messages of one turn
    * of the event loop share a post.
    */
-  private readonly batches: Batches<Batch>;
-  private readonly bytesInFlight = new Map<number, number>();
+  private readonly batches: Batches<SubmissionRows>;
+  private readonly bytesInFlight: (number | undefined)[] = [];
   /**
    * Cache of parsed addresses, keyed by the address as clients write it. Parsing an address takes longer than all other
    * work for a small message.
@@ -107,51 +97,21 @@ export class LocalPartitions implements PartitionCalls {
 
   constructor(ports: LocalPartitionsPorts) {
     this.ports = ports;
-    this.batches = new Batches<Batch>(
-      () => ({ packer: new Packer(), submissions: [] }),
-      (worker, { packer, submissions }) => {
-        const bytes = packer.finish();
-        ports.pool.post(worker, { kind: "submit", submissions, bytes }, [bytes.buffer]);
+    this.batches = new Batches(
+      () => new SubmissionRows(),
+      (worker, rows) => {
+        const message = rows.finish();
+        ports.pool.post(worker, message, [message.bytes.buffer]);
       },
     );
   }
 
-  // The next two are async functions, so that a refused message rejects the promise like any other failure.
-
-  async send(input: SendInput, ticket?: SendTicket): Promise<SendResult> {
-    const { id, partition, envelope } = this.prepare(input);
-    return new Promise((resolve, reject) => {
-      this.submit(
-        ticket === undefined ? input : { ticket },
-        id,
-        partition,
-        envelope,
-        false,
-        undefined,
-        {
-          accepted: (duplicate, frame) => {
-            resolve({ id, duplicate, partition, frame });
-          },
-          replied: () => undefined,
-          failed: reject,
-        },
-      );
-    });
+  send(input: SendInput, ticket?: SendTicket): Promise<SendResult> {
+    return this.submit(input, undefined, ticket) as Promise<SendResult>;
   }
 
-  async ask(input: AskInput): Promise<AskResult> {
-    const { id, partition, envelope } = this.prepare(input, FLAG_WANTS_REPLY);
-    return new Promise((resolve, reject) => {
-      this.submit(input, id, partition, envelope, true, input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS, {
-        accepted: () => {
-          reject(new CaxtonError("ASK_TIMEOUT", `Message ${id} is durable, and has no reply yet.`));
-        },
-        replied: (duplicate, reply) => {
-          resolve({ id, duplicate, reply });
-        },
-        failed: reject,
-      });
-    });
+  ask(input: AskInput): Promise<AskResult> {
+    return this.submit(input, input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS) as Promise<AskResult>;
   }
 
   async query<T>(query: PartitionQuery): Promise<T> {
@@ -210,23 +170,24 @@ export class LocalPartitions implements PartitionCalls {
       );
     }
     const id = input.id ?? randomUUID();
-    const idBytes = Buffer.byteLength(id);
-    if (idBytes === 0 || idBytes > MESSAGE_ID_BYTES_MAX) {
+    // A character has at most three bytes, and few ids are long enough to need the exact number.
+    const isLong = id.length * 3 > MESSAGE_ID_BYTES_MAX;
+    if (id === "" || (isLong && Buffer.byteLength(id) > MESSAGE_ID_BYTES_MAX)) {
       const max = String(MESSAGE_ID_BYTES_MAX);
       throw new CaxtonError("INVALID_ARGUMENT", `A message id has 1 to ${max} bytes.`);
     }
     const sender = input.client ?? UNNAMED_CLIENT;
-    if (!CLIENT_NAME.test(sender)) {
+    if (sender !== UNNAMED_CLIENT && !CLIENT_NAME.test(sender)) {
       throw new CaxtonError(
         "INVALID_ARGUMENT",
         `"${sender}" is no client name: it may hold no "/".`,
       );
     }
-    const fields = { ...input, id, receiver, sender };
-    const envelope =
+    const head =
       input.settlesEvent === true
-        ? encodeEnvelope({ ...fields, flags: FLAG_REPLY, correlation: correlationOf(id) })
-        : encodeEnvelope({ ...fields, flags: flags | FLAG_CLIENT });
+        ? { id, receiver, sender, flags: FLAG_REPLY, correlation: correlationOf(id) }
+        : { id, receiver, sender, flags: flags | FLAG_CLIENT, correlation: undefined };
+    const envelope = encodeEnvelope(head, input);
     const fieldsBytes = envelope.length - input.content.length;
     if (fieldsBytes > FIELDS_BYTES_MAX) {
       const max = String(FIELDS_BYTES_MAX);
@@ -249,25 +210,39 @@ export class LocalPartitions implements PartitionCalls {
     return destination;
   }
 
+  /** A message with a timeout is an ask. A refusal rejects the promise like any other failure. */
   private submit(
-    {
-      id: chosen,
-      isLookup = false,
-      isImpatient = false,
-      ticket,
-    }: Partial<AskInput> & { ticket?: SendTicket },
-    id: string,
-    partition: number,
-    envelope: Buffer,
-    wantsReply: boolean,
+    input: AskInput,
     timeoutMs: number | undefined,
-    ends: Pick<Request, "accepted" | "replied" | "failed">,
-  ): void {
+    ticket?: SendTicket,
+  ): Promise<SendResult | AskResult> {
+    return new Promise((resolve, reject) => {
+      const wantsReply = timeoutMs !== undefined;
+      const { id, partition, envelope } = this.prepare(input, wantsReply ? FLAG_WANTS_REPLY : 0);
+      const worker = this.reserve(partition, envelope.length);
+      const requestId = ++this.lastRequestId;
+      const timer = wantsReply ? this.startTimeout(requestId, partition, id, timeoutMs) : undefined;
+      const bytes = envelope.length;
+      this.requests.set(requestId, { partition, worker, bytes, id, timer, resolve, reject });
+      this.batches.openFor(worker).add(partition, {
+        requestId,
+        chosenId: ticket === undefined && input.id !== undefined,
+        wantsReply,
+        isLookup: input.isLookup === true,
+        isImpatient: input.isImpatient === true,
+        waitsForMailbox: input.waitsForMailbox === true,
+        ticket,
+        envelope,
+      });
+    });
+  }
+
+  /** Counts the bytes as in flight, and returns the partition's worker. Throws if the partition accepts no message now. */
+  private reserve(partition: number, bytes: number): number {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
     const worker = this.ports.pool.workerOf(partition);
-    const inFlight = this.bytesInFlight.get(worker) ?? 0;
-    const bytes = envelope.length;
+    const inFlight = this.bytesInFlight[worker] ?? 0;
     const max = this.ports.limits.inflightBytesMax;
     if (inFlight + bytes > max) {
       throw new CaxtonError(
@@ -276,22 +251,8 @@ export class LocalPartitions implements PartitionCalls {
         { retryAfterMs: RETRY_AFTER_MS },
       );
     }
-    this.bytesInFlight.set(worker, inFlight + bytes);
-    const requestId = ++this.lastRequestId;
-    const timer =
-      timeoutMs === undefined ? undefined : this.startTimeout(requestId, partition, id, timeoutMs);
-    this.requests.set(requestId, { partition, worker, bytes, timer, ...ends });
-    const { packer, submissions } = this.batches.openFor(worker);
-    submissions.push({
-      partition,
-      requestId,
-      chosenId: chosen !== undefined,
-      wantsReply,
-      isLookup,
-      isImpatient,
-      ticket,
-      ...packer.add(envelope, 0, bytes),
-    });
+    this.bytesInFlight[worker] = inFlight + bytes;
+    return worker;
   }
 
   private startTimeout(
@@ -304,7 +265,7 @@ export class LocalPartitions implements PartitionCalls {
       const worker = this.ports.pool.workerOf(partition);
       this.ports.pool.post(worker, { kind: "forget", partition, requestId });
       const waited = String(timeoutMs);
-      this.take(requestId)?.failed(
+      this.take(requestId)?.reject(
         new CaxtonError("ASK_TIMEOUT", `No reply to message ${id} came within ${waited} ms.`),
       );
     }, timeoutMs);
@@ -316,36 +277,36 @@ export class LocalPartitions implements PartitionCalls {
     if (request === undefined) return undefined;
     this.requests.delete(requestId);
     clearTimeout(request.timer);
-    const inFlight = this.bytesInFlight.get(request.worker) ?? 0;
-    this.bytesInFlight.set(request.worker, inFlight - request.bytes);
+    this.bytesInFlight[request.worker]! -= request.bytes;
     return request;
   }
 
   results(message: ClientResults): void {
-    const bytes = asBuffer(message.bytes);
-    for (const result of message.results) {
+    for (const result of unpackResults(message)) {
       const request = this.take(result.requestId);
-      if (request === undefined) continue;
-      this.finish(request, result, bytes);
+      if (request !== undefined) this.finish(request, result);
     }
   }
 
-  private finish(request: Request, result: PackedResult, bytes: Buffer): void {
+  private finish({ id, partition, timer, resolve, reject }: Request, result: ClientResult): void {
     switch (result.kind) {
       case "accepted":
         this.accepted++;
-        request.accepted(result.duplicate, result.frame);
+        if (timer === undefined)
+          resolve({ id, duplicate: result.duplicate, partition, frame: result.frame });
+        else
+          reject(new CaxtonError("ASK_TIMEOUT", `Message ${id} is durable, and has no reply yet.`));
         return;
       case "reply":
         this.accepted++;
-        request.replied(result.duplicate, decodeMessage(bytes, result.offset));
+        resolve({ id, duplicate: result.duplicate, reply: decodeMessage(result.envelope, 0) });
         return;
       case "refused":
-        request.failed(refusalError(result.code, result.reason));
+        reject(refusalError(result.code, result.reason));
         return;
       case "failure": {
         const code = Object.hasOwn(ERRORS, result.code) ? result.code : "AGENT_FAILED";
-        request.failed(new CaxtonError(code as ErrorCode, result.reason));
+        reject(new CaxtonError(code as ErrorCode, result.reason));
         return;
       }
     }
@@ -354,7 +315,7 @@ export class LocalPartitions implements PartitionCalls {
   /** Fails all requests in flight, or only those to some partitions. */
   failAll(error: CaxtonError, partitions?: ReadonlySet<number>): void {
     for (const [requestId, { partition }] of this.requests) {
-      if (partitions?.has(partition) !== false) this.take(requestId)?.failed(error);
+      if (partitions?.has(partition) !== false) this.take(requestId)?.reject(error);
     }
   }
 }

@@ -200,3 +200,54 @@ test("asks of an ephemeral agent with one id get one reply while they wait, othe
   expect(of(other)).toMatchObject(REUSED);
   expect(driver.ask(ADDER, "6", "1")).toMatchObject({ text: "11 2" });
 });
+
+const inSeries = (n: number): string => `cx.${"0".repeat(24)}.${n}`;
+
+function driverOf(version: number, clientIdsMax: number): ShardDriver {
+  const driver = new ShardDriver([adder], 1, { clientIdsMax });
+  driver.control({ kind: "cluster-version", version });
+  return driver;
+}
+
+describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
+  test("takes the space of one id, and no message of it takes effect twice", () => {
+    const driver = driverOf(7, 3);
+    driver.ask(ADDER, "1", "chosen");
+    for (let n = 1; n <= 10; n++) driver.ask(ADDER, "1", inSeries(n));
+    pass(driver);
+    expect(driver.ask(ADDER, "1", inSeries(10))).toMatchObject({ text: "11 11", duplicate: true });
+    expect(driver.ask(ADDER, "1", inSeries(9))).toMatchObject(REUSED);
+    expect(driver.ask(ADDER, "1", "chosen")).toMatchObject({ text: "1 1", duplicate: true });
+    expect(driver.ask(ADDER, "1", inSeries(11))).toMatchObject({ text: "12 12" });
+  });
+
+  test("is forgotten after the window of its newest id", () => {
+    const driver = driverOf(7, 2);
+    driver.ask(ADDER, "1", inSeries(1));
+    driver.nowMs += 100_000;
+    driver.ask(ADDER, "1", inSeries(2));
+    pass(driver);
+    driver.nowMs += 100_000;
+    driver.ask(ADDER, "1", "first");
+    expect(driver.ask(ADDER, "1", "second")).toMatchObject({ code: "DEDUP_WINDOW_FULL" });
+    driver.nowMs += 22_000;
+    expect(driver.ask(ADDER, "1", "second")).toMatchObject({ text: "4 4" });
+  });
+});
+
+test("each id of a series is kept while a node of an earlier release may take the partition over", () => {
+  const driver = driverOf(6, 3);
+  for (const n of [1, 2]) driver.ask(ADDER, "1", inSeries(n));
+  expect(driver.ask(ADDER, "1", inSeries(1))).toMatchObject({ text: "1 1", duplicate: true });
+});
+
+test("a series keeps its number when the receiver of its newest id is deleted", () => {
+  const driver = new ShardDriver([adder, { ...adder, name: "other" }]);
+  driver.control({ kind: "cluster-version", version: 7 });
+  driver.ask(ADDER, "1", inSeries(1));
+  driver.ask("default/other/x", "1", inSeries(2));
+  driver.control({ kind: "remove", agent: "default/other" });
+  driver.checkpoint();
+  driver.restart();
+  expect(driver.ask(ADDER, "1", inSeries(1))).toMatchObject(REUSED);
+});

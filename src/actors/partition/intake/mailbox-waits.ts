@@ -1,0 +1,83 @@
+/**
+ * Lets the messages of batches wait for a full mailbox. If they were refused at once, the messages behind them would overtake
+ * their repeats as soon as the mailbox has space.
+ *
+ * Owns the waiting requests. They are not acknowledged, so their clients repeat them after a crash.
+ * 1. The messages to a receiver go on in the order of their arrival.
+ * 2. When one has waited for MAILBOX_WAIT_MS, all that wait for its receiver are refused.
+ */
+import { MinHeap } from "../../../base/collections/heap.ts";
+import { receiverOf, type Refusal } from "./admission.ts";
+
+/** Shorter than the time for which a node of a cluster waits for the answer to a send. */
+export const MAILBOX_WAIT_MS = 5000;
+const LOOK_MS = 5;
+/** More waiting receivers than this make the looks less frequent. */
+const RECEIVERS_PER_MS = 100;
+
+export interface WaitingRequest {
+  /** Rises with each request. */
+  readonly requestId: number;
+  readonly envelope: Buffer;
+  /** Undefined if the request does not wait for a mailbox. */
+  readonly waitsUntilMs: number | undefined;
+}
+
+export interface MailboxWaitsPorts<R> {
+  nowMs(): number;
+  refusalOf(request: R): Refusal | undefined;
+  /** Decides again about a request. Returns false if the open frame is full. */
+  goOn(request: R): boolean;
+  refuse(request: R, refusal: Refusal): void;
+}
+
+export class MailboxWaits<R extends WaitingRequest> {
+  readonly #ports: MailboxWaitsPorts<R>;
+  readonly #byReceiver = new Map<string, MinHeap<R>>();
+  #lookAtMs = 0;
+
+  constructor(ports: MailboxWaitsPorts<R>) {
+    this.#ports = ports;
+  }
+
+  get tickInMs(): number {
+    return this.#byReceiver.size === 0 ? Infinity : this.#lookAtMs - this.#ports.nowMs();
+  }
+
+  /** Keeps the request, and returns true, if it must wait: for its mailbox, or behind an earlier request. */
+  keeps(request: R, refusal: Refusal | undefined): boolean {
+    if (request.waitsUntilMs === undefined) return false;
+    if (refusal === undefined ? this.#byReceiver.size === 0 : !isFull(refusal)) return false;
+    const receiver = receiverOf(request.envelope);
+    const waiting = this.#byReceiver.get(receiver) ?? new MinHeap<R>();
+    if (refusal === undefined && waiting.minKey > request.requestId) return false;
+    waiting.push(request.requestId, request);
+    this.#byReceiver.set(receiver, waiting);
+    return true;
+  }
+
+  /** Called in each round of the worker's loop. */
+  step(): void {
+    if (this.tickInMs > 0) return;
+    const nowMs = this.#ports.nowMs();
+    this.#lookAtMs = nowMs + LOOK_MS + this.#byReceiver.size / RECEIVERS_PER_MS;
+    for (const [receiver, waiting] of this.#byReceiver) {
+      this.#look(waiting, nowMs);
+      if (waiting.size === 0) this.#byReceiver.delete(receiver);
+    }
+  }
+
+  #look(waiting: MinHeap<R>, nowMs: number): void {
+    for (let first; (first = waiting.peek()) !== undefined;) {
+      const refusal = this.#ports.refusalOf(first);
+      if (refusal !== undefined && isFull(refusal)) {
+        if (nowMs < first.waitsUntilMs!) return;
+        while (waiting.size > 0) this.#ports.refuse(waiting.pop()!, refusal);
+      } else if (!this.#ports.goOn(waiting.pop()!)) return;
+    }
+  }
+}
+
+function isFull({ code }: Refusal): boolean {
+  return code === "MAILBOX_FULL" || code === "QUOTA_EXHAUSTED";
+}

@@ -1,0 +1,82 @@
+/**
+ * Keeps the newest id of each series. `OutgoingMessage.id` in message.proto describes series.
+ *
+ * Part of ClientIds, which counts these entries against its limits. An entry is changed in place, because a busy client replaces
+ * it many times a second. So the entries have no order, and expire together at whole seconds.
+ */
+import type { ClientEntry } from "./client-ids.ts";
+
+export interface SeriesPlace {
+  /** The client, and the id up to its number. */
+  readonly series: string;
+  readonly n: number;
+}
+
+export interface SeriesEntry extends ClientEntry {
+  readonly series: string;
+  n: number;
+}
+
+const IN_SERIES = /\0[^\0]*\0cx\.[0-9a-f]{24}\.[1-9]\d{0,14}$/y;
+const EXPIRY_STEP_MS = 1000;
+
+/** Returns undefined if the id in the key of a client's message is not of a series. */
+export function seriesPlaceOf(key: string): SeriesPlace | undefined {
+  const from = key.indexOf("\0");
+  IN_SERIES.lastIndex = from;
+  if (!IN_SERIES.test(key)) return undefined;
+  let [dot, n] = [key.length - 1, 0];
+  for (let unit = 1; key[dot] !== "."; unit *= 10) n += unit * (key.charCodeAt(dot--) - 0x30);
+  return { series: key.slice(from, dot), n };
+}
+
+export class IdSeries {
+  readonly entries = new Map<string, SeriesEntry>();
+  readonly #windowMs: number;
+  /** No entry expires before this time. */
+  #expiresFromMs = Infinity;
+
+  constructor(windowMs: number) {
+    this.#windowMs = windowMs;
+  }
+
+  /** Returns the entry of the message with this key, if it is the newest of its series. */
+  find(key: string, place: SeriesPlace | undefined): SeriesEntry | undefined {
+    const newest = place && this.entries.get(place.series);
+    return newest?.n === place?.n && newest?.key === key ? newest : undefined;
+  }
+
+  /** Adds the first entry of a series. */
+  begin({ key, digest, wantsReply, keptFromMs, frame }: ClientEntry, place: SeriesPlace): void {
+    // A copy, because each comparison with a part of another string would be slow.
+    const series = Buffer.from(place.series, "latin1").toString("latin1");
+    const entry = {
+      key,
+      digest,
+      wantsReply,
+      keptFromMs,
+      frame,
+      outcome: undefined,
+      series,
+      n: place.n,
+    };
+    this.entries.set(series, entry);
+    this.#expiresFromMs = Math.min(this.#expiresFromMs, this.#endOf(keptFromMs));
+  }
+
+  /** Calls `expired` for each entry whose window has passed. Asks that are pending then are looked at again later. */
+  expire(nowMs: number, expired: (entry: SeriesEntry) => void): void {
+    if (nowMs < this.#expiresFromMs) return;
+    this.#expiresFromMs = Infinity;
+    for (const entry of this.entries.values()) {
+      const isPending = entry.wantsReply && entry.outcome === undefined;
+      const endMs = this.#endOf(isPending ? nowMs : entry.keptFromMs);
+      if (endMs <= nowMs) expired(entry);
+      else this.#expiresFromMs = Math.min(this.#expiresFromMs, endMs);
+    }
+  }
+
+  #endOf(keptFromMs: number): number {
+    return Math.ceil((keptFromMs + this.#windowMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * Packs the messages of clients, and their results, into rows of numbers for another thread. Node.js takes longer to clone
+ * one small object than a worker takes for a turn.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { ClientSubmission } from "../partition/intake/client-intake.ts";
+import type { ClientResult } from "../partition/state/client-result.ts";
+import { Packer } from "./packed-bytes.ts";
+import type { ClientResults, SubmitMessages } from "./worker-protocol.ts";
+
+/** Partition, request id, flags, length of the envelope, and the three numbers of the ticket. */
+const SUBMISSION_ROW = 7;
+const CHOSEN_ID = 1;
+const WANTS_REPLY = 2;
+const LOOKUP = 4;
+const IMPATIENT = 8;
+const WAITS_FOR_MAILBOX = 16;
+const TICKET = 32;
+
+/** Kind, request id, 1 for a duplicate, and the frame or the length of the reply. */
+const RESULT_ROW = 4;
+const KINDS = ["accepted", "reply", "refused", "failure"] as const;
+
+/** The messages that the main thread posts to one worker together. */
+export class SubmissionRows {
+  readonly #rows: number[] = [];
+  readonly #envelopes = new Packer();
+
+  add(partition: number, submission: ClientSubmission): void {
+    const { requestId, envelope, ticket } = submission;
+    const flags =
+      (submission.chosenId ? CHOSEN_ID : 0) |
+      (submission.wantsReply ? WANTS_REPLY : 0) |
+      (submission.isLookup === true ? LOOKUP : 0) |
+      (submission.isImpatient === true ? IMPATIENT : 0) |
+      (submission.waitsForMailbox === true ? WAITS_FOR_MAILBOX : 0) |
+      (ticket === undefined ? 0 : TICKET);
+    this.#rows.push(partition, requestId, flags, envelope.length);
+    this.#rows.push(ticket?.router ?? 0, ticket?.n ?? 0, ticket?.floor ?? 0);
+    this.#envelopes.add(envelope, 0, envelope.length);
+  }
+
+  finish(): SubmitMessages {
+    return { kind: "submit", rows: this.#rows, bytes: this.#envelopes.finish() };
+  }
+}
+
+export function eachSubmission(
+  message: SubmitMessages,
+  take: (partition: number, submission: ClientSubmission) => void,
+): void {
+  const { rows } = message;
+  const bytes = asBuffer(message.bytes);
+  for (let at = 0, offset = 0; at < rows.length; at += SUBMISSION_ROW) {
+    const flags = rows[at + 2]!;
+    const hasTicket = (flags & TICKET) !== 0;
+    take(rows[at]!, {
+      requestId: rows[at + 1]!,
+      chosenId: (flags & CHOSEN_ID) !== 0,
+      wantsReply: (flags & WANTS_REPLY) !== 0,
+      isLookup: (flags & LOOKUP) !== 0,
+      isImpatient: (flags & IMPATIENT) !== 0,
+      waitsForMailbox: (flags & WAITS_FOR_MAILBOX) !== 0,
+      ticket: hasTicket
+        ? { router: rows[at + 4]!, n: rows[at + 5]!, floor: rows[at + 6]! }
+        : undefined,
+      envelope: bytes.subarray(offset, (offset += rows[at + 3]!)),
+    });
+  }
+}
+
+export function packResults(results: readonly ClientResult[]): ClientResults {
+  const replies = new Packer();
+  const rows: number[] = [];
+  const texts: string[] = [];
+  for (const result of results) {
+    let value = 0;
+    if (result.kind === "accepted") value = result.frame;
+    else if (result.kind !== "reply") texts.push(result.code, result.reason);
+    else value = replies.add(result.envelope, 0, result.envelope.length).length;
+    const isDuplicate = result.kind !== "refused" && result.duplicate;
+    rows.push(KINDS.indexOf(result.kind), result.requestId, isDuplicate ? 1 : 0, value);
+  }
+  return { kind: "results", rows, texts, bytes: replies.finish() };
+}
+
+export function unpackResults({ rows, texts, ...message }: ClientResults): ClientResult[] {
+  const bytes = asBuffer(message.bytes);
+  const results: ClientResult[] = [];
+  for (let at = 0, offset = 0, text = 0; at < rows.length; at += RESULT_ROW) {
+    const kind = KINDS[rows[at]!]!;
+    const requestId = rows[at + 1]!;
+    const duplicate = rows[at + 2] === 1;
+    const value = rows[at + 3]!;
+    if (kind === "accepted") results.push({ kind, requestId, duplicate, frame: value });
+    else if (kind === "reply") {
+      const envelope = bytes.subarray(offset, (offset += value));
+      results.push({ kind, requestId, duplicate, envelope });
+    } else {
+      const [code, reason] = [texts[text++] as ErrorCode, texts[text++]!];
+      const failure = { requestId, code, reason };
+      results.push(kind === "refused" ? { kind, ...failure } : { kind, duplicate, ...failure });
+    }
+  }
+  return results;
+}

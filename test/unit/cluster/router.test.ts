@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { unavailable } from "../../../src/actors/pool/unavailable.ts";
+import { systemClock } from "../../../src/base/clock.ts";
+import { SeededRandom } from "../../../src/base/random.ts";
+import { type AnswerPorts, createAnswer } from "../../../src/cluster/answers.ts";
+import { Router, type RouterPorts } from "../../../src/cluster/router.ts";
+
+const microtasks = () => new Promise(setImmediate);
+const message = (id: string) => ({ id, receiver: "default/a/b", content: new Uint8Array() });
+
+test("messages wait for those in flight to the previous owner, and follow their repeats", async () => {
+  const table = { partitions: [{ owner: "old" }] };
+  const timers: (() => void)[] = [];
+  const sent: string[] = [];
+  const failures: (() => void)[] = [];
+  const request = (to: string, _kind: string, { input }: { input: { id: string } }) => {
+    sent.push(`${input.id} to ${to}`);
+    return new Promise((_, reject) => failures.push(() => reject(unavailable(0))));
+  };
+  const router = new Router({
+    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
+    ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+    scheduler: { after: (_ms: number, run: () => void) => timers.push(run) },
+    forwarded: () => undefined,
+  } as unknown as RouterPorts);
+  const passTime = async () => {
+    await microtasks();
+    for (const run of timers.splice(0)) run();
+    await microtasks();
+  };
+  for (const id of ["1", "2"]) void router.send(message(id));
+  table.partitions[0]!.owner = "new";
+  void router.send(message("3"));
+  for (const fail of failures.slice()) {
+    await passTime();
+    fail();
+  }
+  await passTime();
+  expect(sent).toEqual(["1 to old", "2 to old", "1 to new", "2 to new", "3 to new"]);
+});
+
+test("a new owner takes no message before an earlier one that waits for the placement", async () => {
+  const read = Promise.withResolvers<undefined>();
+  const placement = {
+    version: 1,
+    followUpTo: () => (placement.version < 2 ? read.promise : undefined),
+  };
+  const taken: string[] = [];
+  const own = { send: ({ id }: { id: string }) => taken.push(id) };
+  const partitions = { partition: () => ({ untilOpen: () => undefined }) };
+  const answer = createAnswer({ host: { own, partitions }, placement } as unknown as AnswerPorts);
+  const send = (id: string) => answer("send", { partition: 0, version: 2, input: message(id) });
+  const first = send("1");
+  placement.version = 2;
+  const second = send("2");
+  await microtasks();
+  read.resolve(undefined);
+  await Promise.all([first, second]);
+  expect(taken).toEqual(["1", "2"]);
+});
