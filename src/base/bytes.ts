@@ -33,6 +33,14 @@ export function ownCopyOf(bytes: Buffer, offset: number, length: number): Buffer
 }
 
 /**
+ * Frees the whole ArrayBuffer at once, which empties all its views. Only a full garbage collection would free a buffer that has
+ * lived for a while, and V8 starts one for each few MB of such buffers.
+ */
+export function freeBytes({ buffer }: ArrayBufferView): void {
+  (buffer as ArrayBuffer).transfer(0);
+}
+
+/**
  * Reads a little-endian number. Unlike the methods of Buffer, these two functions don't check their arguments, which makes
  * them several times faster. The caller knows that the bytes exist.
  */

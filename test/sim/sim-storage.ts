@@ -90,8 +90,13 @@ export class SimStorage {
     const { log, readsAt } = this.ports;
     const to = await this.read(() => log.frames.lastSequence(partition, readsAt));
     const half = from + Math.floor((to - from) / 2);
-    yield* log.frames.records(partition, from, half);
-    if (half < to) yield* await this.read(() => log.frames.records(partition, half + 1, to));
+    // The caller may change or free each frame.
+    const copies = (first: number, last: number): LogRecord[] =>
+      log.frames
+        .records(partition, first, last)
+        .map(({ sequence, frame }) => ({ sequence, frame: new Uint8Array(frame) }));
+    yield* copies(from, half);
+    if (half < to) yield* await this.read(() => copies(half + 1, to));
   }
 
   private blobs(): Blobs {

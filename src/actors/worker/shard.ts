@@ -8,7 +8,7 @@
  */
 import type { Announcement } from "./announced-agents.ts";
 import { invariant } from "../../base/assert.ts";
-import { asBuffer } from "../../base/bytes.ts";
+import { asBuffer, freeBytes } from "../../base/bytes.ts";
 import { AnnouncedAgents } from "./announced-agents.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
@@ -368,7 +368,9 @@ export class Shard {
     for (const { sequence, frame } of frames) {
       recovery.apply(sequence, asBuffer(frame));
       this.replayer.keep(partition, sequence, asBuffer(frame));
-      if (isStandby) this.replayer.release(partition);
+      if (!isStandby) continue;
+      this.replayer.release(partition);
+      freeBytes(frame);
     }
   }
 
@@ -432,6 +434,8 @@ export class Shard {
    * progress end.
    */
   private close(id: number): void {
+    // A standby begins again after each checkpoint.
+    this.recoveries.get(id)?.state.actors.forgetTurns(Infinity);
     this.recoveries.delete(id);
     this.quotas.closed(id);
     const partition = this.partitions.get(id);

@@ -3,6 +3,7 @@
  * position combines the sequence of a frame and an offset in this frame in one number, which saves memory.
  */
 import { invariant } from "../../../base/assert.ts";
+import { freeBytes } from "../../../base/bytes.ts";
 
 /** Upper bound for an offset in a frame, because frames are smaller than 2 MiB. */
 const OFFSET_SPAN = 0x200000;
@@ -35,7 +36,7 @@ const FIELDS = 4;
  */
 export class TurnLog {
   /** Chunks by the number of their first turn. Chunks that no actor needs are deleted. */
-  private readonly chunks = new Map<number, Float64Array<ArrayBuffer>>();
+  private readonly chunks = new Map<number, Float64Array>();
   private newestChunk = new Float64Array(0);
   private count = 0;
 
@@ -60,8 +61,7 @@ export class TurnLog {
     for (const [first, chunk] of this.chunks) {
       if (first + CHUNK > Math.min(below, this.count)) return;
       this.chunks.delete(first);
-      // Frees the memory at once. Otherwise V8 would need a full collection for it every few seconds under load.
-      chunk.buffer.transfer(0);
+      freeBytes(chunk);
     }
   }
 

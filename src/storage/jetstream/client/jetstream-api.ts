@@ -5,6 +5,7 @@
  * docs/adr/0015-own-jetstream-client.md explains why the engine does not use the client library for these calls.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import { invariant } from "../../../base/assert.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
@@ -16,6 +17,7 @@ import type { NatsLink } from "./nats-link.ts";
 
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 400;
+const COLLECTED_AFTER_BYTES = 2 * 1024 * 1024;
 
 /** Error for a request that JetStream answered with a refusal. */
 export class JetStreamRefusal extends Error {
@@ -106,6 +108,8 @@ interface NamesPage extends ApiResponse {
 
 export class JetStreamApi {
   readonly link: NatsLink;
+  /** Size of the messages that were read since the last collection. */
+  #readBytes = 0;
 
   constructor(link: NatsLink) {
     this.link = link;
@@ -177,7 +181,21 @@ export class JetStreamApi {
       query,
     );
     const response = await ifFound(MESSAGE_NOT_FOUND, call);
-    return response === undefined ? undefined : fromWire(response.message);
+    if (response === undefined) return undefined;
+    const message = fromWire(response.message);
+    this.#collectAfter(message.body.length);
+    return message;
+  }
+
+  /**
+   * The client library leaves buffers of three times a message's size. V8 would answer them with full collections, which
+   * cost a standby more than its frames do. A collection of the young generation frees them too.
+   */
+  #collectAfter(readBytes: number): void {
+    this.#readBytes += readBytes;
+    if (this.#readBytes < COLLECTED_AFTER_BYTES) return;
+    this.#readBytes = 0;
+    globalThis.gc?.({ type: "minor" });
   }
 
   /** Deletes all messages below the sequence, on every subject of the stream. */
@@ -242,7 +260,7 @@ function parse<T extends ApiResponse>(data: Uint8Array): T {
   const rest = bytes.toString("utf8", 0, start) + bytes.toString("utf8", end);
   const answer = JSON.parse(rest) as T & { message?: WireMessage };
   if (answer.message === undefined) return JSON.parse(bytes.toString()) as T;
-  return { ...answer, message: { ...answer.message, data: bytes.toString("latin1", start, end) } };
+  return { ...answer, message: { ...answer.message, body: decode(bytes.subarray(start, end)) } };
 }
 
 interface WireMessage {
@@ -250,19 +268,34 @@ interface WireMessage {
   readonly seq: number;
   readonly time: string;
   readonly hdrs?: string;
-  readonly data?: string;
+  /** Set by `parse`, if the message has a content. */
+  readonly body?: Uint8Array;
 }
 
-function fromWire({ subject, seq, time, hdrs = "", data = "" }: WireMessage): StoredMessage {
-  const [headers, body] = [parseHeaders(hdrs), decode(data)];
+function fromWire({
+  subject,
+  seq,
+  time,
+  hdrs = "",
+  body = new Uint8Array(),
+}: WireMessage): StoredMessage {
+  const headers = parseHeaders(hdrs);
   return { subject, streamSequence: seq, atMs: Date.parse(time), headers, body };
 }
 
-function decode(base64: string): Uint8Array {
-  const bytes = Buffer.from(base64, "base64");
-  // Copies the bytes if they are in the pool that Node shares between small buffers.
-  const isAlone = bytes.length > 0 && bytes.buffer.byteLength === bytes.length;
-  return isAlone ? new Uint8Array(bytes.buffer) : new Uint8Array(bytes);
+/** Characters that are decoded at once. V8 would request pages from the system for each string of a whole frame. */
+const DECODED_LENGTH = 32 * 1024;
+const PADDING = "=".charCodeAt(0);
+
+function decode(base64: Buffer): Uint8Array {
+  const padding = Number(base64.at(-1) === PADDING) + Number(base64.at(-2) === PADDING);
+  const bytes = Buffer.allocUnsafeSlow(Math.floor(((base64.length - padding) * 3) / 4));
+  let length = 0;
+  for (let at = 0; at < base64.length; at += DECODED_LENGTH) {
+    length += bytes.write(base64.toString("latin1", at, at + DECODED_LENGTH), length, "base64");
+  }
+  invariant(length === bytes.length, "the content of a stored message is base64");
+  return new Uint8Array(bytes.buffer);
 }
 
 function parseHeaders(base64: string): Map<string, string> {

@@ -7,6 +7,7 @@
  *    reads wait in order.
  * 2. Frames never change. So a frame that is in the cache, or is being read into it, is not requested again.
  */
+import { freeBytes } from "../../../base/bytes.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 
 const READS_AT_ONCE = 64;
@@ -18,6 +19,8 @@ type Frame = Uint8Array | undefined;
 interface CachedFrame {
   readonly frame: Promise<Frame>;
   readonly bytes: number;
+  /** The frame, if no caller has a reference to it. Its memory is freed when it leaves the cache. */
+  unshared?: Uint8Array | undefined;
 }
 
 export class FrameReads {
@@ -48,26 +51,33 @@ export class FrameReads {
   /** Reads a frame that several callers share. The callers must not change the frame. */
   shared(key: string, bytes: number, request: () => Promise<Frame>): Promise<Frame> {
     const cached = this.#cache.get(key);
-    if (cached !== undefined) return cached.frame;
+    if (cached !== undefined) {
+      cached.unshared = undefined;
+      return cached.frame;
+    }
     const frame = this.read(bytes, request);
     frame.catch(() => this.#forget(key));
-    this.#keep(key, frame, bytes);
+    this.#keep(key, { frame, bytes });
     return frame;
   }
 
-  /** Caches a frame that was read. Callers of `shared` and `kept` get it without a copy. */
+  /** Caches a frame that was read, and takes over its ArrayBuffer. The caller must not use the frame afterwards. */
   keep(key: string, frame: Uint8Array): void {
-    if (!this.#cache.has(key)) this.#keep(key, Promise.resolve(frame), frame.length);
+    if (this.#cache.has(key)) return;
+    this.#keep(key, { frame: Promise.resolve(frame), bytes: frame.length, unshared: frame });
   }
 
-  /** Returns a frame from the cache, which the caller must not change. */
-  kept(key: string): Promise<Frame> | undefined {
-    return this.#cache.get(key)?.frame;
+  /** Resolves with a copy of a frame in the cache, which the caller may keep and change. */
+  async copy(key: string): Promise<Frame> {
+    const cached = this.#cache.get(key);
+    // Copies an unshared frame at once, because it may be freed during a wait.
+    const frame = cached?.unshared ?? (await cached?.frame);
+    return frame && new Uint8Array(frame);
   }
 
-  #keep(key: string, frame: Promise<Frame>, bytes: number): void {
-    this.#cache.set(key, { frame, bytes });
-    this.#cacheBytes += bytes;
+  #keep(key: string, cached: CachedFrame): void {
+    this.#cache.set(key, cached);
+    this.#cacheBytes += cached.bytes;
     for (const oldest of this.#cache.keys()) {
       if (this.#cacheBytes <= this.#cacheBytesMax || oldest === key) break;
       this.#forget(oldest);
@@ -75,8 +85,10 @@ export class FrameReads {
   }
 
   #forget(key: string): void {
-    this.#cacheBytes -= this.#cache.get(key)?.bytes ?? 0;
+    const cached = this.#cache.get(key);
+    this.#cacheBytes -= cached?.bytes ?? 0;
     this.#cache.delete(key);
+    if (cached?.unshared !== undefined) freeBytes(cached.unshared);
   }
 
   #mayStart(bytes: number): boolean {

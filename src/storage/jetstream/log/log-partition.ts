@@ -31,7 +31,7 @@ export interface LogPartitionOptions {
   readonly isAlone: boolean;
   readonly gate: WriteGate;
   readonly appended: (bytes: number) => void;
-  /** Called for each frame that is read to update the index. */
+  /** Called for each frame that is read to update the index. The frame is not used afterwards. */
   readonly read: (stream: string, message: StoredMessage) => void;
   /** Tracks the free space of the partition's stream. */
   readonly space: StreamSpace;
@@ -255,9 +255,9 @@ export class LogPartition {
 
   #add(message: StoredMessage): void {
     const { subject, streamSequence, body, headers } = message;
-    this.#options.read(this.stream, message);
     const header = (name: string): string | undefined => headers.get(name);
     this.index.add(indexedMessage({ subject, streamSequence, bytes: body.length, header }));
+    this.#options.read(this.stream, message);
   }
 
   /**

@@ -37,9 +37,8 @@ export class LogScanner {
       framesMax = Math.min(framesMax * 4, READ_FRAMES_MAX);
       const frames = await Promise.all(
         locations.map(async (location) => {
-          const kept = await this.#reads.kept(keyOf(partition.stream, location.streamSequence));
-          if (kept !== undefined) return new Uint8Array(kept);
-          return this.#reads.read(location.bytes, () => this.#read(partition, location));
+          const copy = await this.#reads.copy(keyOf(partition.stream, location.streamSequence));
+          return copy ?? this.#reads.read(location.bytes, () => this.#read(partition, location));
         }),
       );
       for (const frame of frames) {

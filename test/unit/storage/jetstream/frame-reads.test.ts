@@ -63,3 +63,15 @@ test("a read that failed is asked for again", async () => {
   ).rejects.toThrow();
   expect(await reads.shared("a", 1, () => Promise.resolve(new Uint8Array(3)))).toHaveLength(3);
 });
+
+test("frees a frame that leaves the cache, unless a caller has it", async () => {
+  const reads = new FrameReads(2);
+  const [unshared, lent] = [Uint8Array.of(1), Uint8Array.of(2)];
+  reads.keep("unshared", unshared);
+  reads.keep("lent", lent);
+  const copy = reads.copy("unshared");
+  const shared = reads.shared("lent", 1, () => Promise.reject(new Error("not cached")));
+  reads.keep("large", new Uint8Array(2));
+  expect([await copy, await shared]).toEqual([Uint8Array.of(1), Uint8Array.of(2)]);
+  expect([unshared.length, await reads.copy("unshared")]).toEqual([0, undefined]);
+});
