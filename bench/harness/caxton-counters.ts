@@ -1,4 +1,5 @@
-/** Runs the counters of bench/agents/counter on a Caxton server that uses all cores. Calls the server over REST. */
+/** Runs the counters of bench/agents/counter on a Caxton server that uses all cores. Calls the server over REST, and through the client library. */
+import { connect } from "../../sdk/client-ts/index.ts";
 import { deployCounter, counterAddress } from "./counter.ts";
 import type { CounterServer } from "./counter-server.ts";
 import { HttpConnection, httpRequest } from "./http-connection.ts";
@@ -26,6 +27,7 @@ export async function withCaxtonCounters<T>(
 ): Promise<T> {
   const server = await ServerProcess.start(directory, [], allCores);
   const wire = new Wire(server.endpoint);
+  const client = connect({ endpoint: server.endpoint });
   try {
     await deployCounter(wire, "small");
     const connection = await HttpConnection.open(server.restEndpoint);
@@ -35,6 +37,7 @@ export async function withCaxtonCounters<T>(
       endpoint: server.restEndpoint,
       configuration: configurationOf((await get("/api/v1/node/config")) as ConfigAnswer),
       add: (counter) => ask(counter, "request"),
+      addBatched: async (counter) => Number((await client.ask(counterAddress(counter), "")).text),
       read: (counter) => ask(counter, "query-ref"),
       start: ({ from, to, visits, counters }) =>
         message("/api/v1/messages", {
@@ -49,6 +52,7 @@ export async function withCaxtonCounters<T>(
       },
     });
   } finally {
+    client.close();
     wire.close();
     await server.kill();
   }

@@ -10,6 +10,8 @@ export interface CounterServer {
   readonly configuration: string;
   /** Returns a request that adds one message to a counter's count. The answer contains the new count. */
   add(counter: string): Buffer;
+  /** Like `add`, through a client library that batches its calls. Resolves with the new count. Restate has no such call. */
+  readonly addBatched?: (counter: string) => Promise<number>;
   /** Returns a request that reads a counter's count. */
   read(counter: string): Buffer;
   start(visits: Visits): Buffer;

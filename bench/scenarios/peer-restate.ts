@@ -1,7 +1,7 @@
 /**
  * Compares Caxton and Restate with the same durable counters and the same HTTP client. The two servers run one after
  * the other, on all cores. Counters send messages to each other, and clients ask them. At the end, every count is
- * checked.
+ * checked. Caxton is also asked through its client library, which batches the asks.
  */
 import { join } from "node:path";
 import { withCaxtonCounters } from "../harness/caxton-counters.ts";
@@ -17,6 +17,8 @@ import type { PeerOptions, ScenarioOptions } from "./options.ts";
 
 /** Numbers of concurrent asks. Each number gets its own measurement. */
 const ASKS = [1, 64, 256] as const;
+/** The same through a library that batches. Each of these asks has a counter of its own. */
+const BATCHED_ASKS = [1000, 4000] as const;
 const COUNTERS_PER_LANE = 16;
 /** Duration of the warm-up as a share of the measurement. */
 const WARM_UP_SHARE = 0.5;
@@ -55,6 +57,8 @@ export async function peerRestate(options: PeerOptions): Promise<Omit<Report, "s
     ratios: {
       sends_of_restate: ratio("sends_per_second_best"),
       asks_of_restate: ratio("asks_per_second_best"),
+      batched_asks_of_restate:
+        caxton.figures["batched_asks_per_second_best"]! / restate.figures["asks_per_second_best"]!,
       ask_p50_to_restate_at_1: ratio("ask_p50_ms_at_1"),
       ask_p50_to_restate_at_64: ratio("ask_p50_ms_at_64"),
     },
@@ -81,9 +85,10 @@ export async function measureCounters(
     Array.from({ length: Math.max(...ASKS) }, () => HttpConnection.open(server.endpoint)),
   );
   const asks = await measureAsks(server, connections, options);
+  const batched = server.addBatched && (await measureBatchedAsks(server.addBatched, options));
   const sends = await measureSends(server, connections.slice(0, CONNECTIONS), options);
   for (const connection of connections) connection.close();
-  return { figures: { ...sends, ...asks }, configuration: server.configuration };
+  return { figures: { ...sends, ...asks, ...batched }, configuration: server.configuration };
 }
 
 async function measureAsks(
@@ -101,6 +106,25 @@ async function measureAsks(
       ask_p99_ms: percentile(samplesMs, 0.99),
       asks_per_second: perSecond,
     };
+  });
+}
+
+function measureBatchedAsks(
+  add: (counter: string) => Promise<number>,
+  { seconds, say }: ScenarioOptions,
+): Promise<Record<string, number>> {
+  const lanes = Array.from({ length: Math.max(...BATCHED_ASKS) }, (_, lane): Call => {
+    let expected = 0;
+    return async () => {
+      const count = await add(`batched-${lane}`);
+      if (count !== ++expected) throw new Error(`counted ${count}, not ${expected}`);
+    };
+  });
+  return atEach(BATCHED_ASKS, "batched_asks_per_second", async (concurrency) => {
+    say(`${concurrency} batched asks at a time`);
+    await atOnce(seconds * WARM_UP_SHARE, lanes.slice(0, concurrency));
+    const { samplesMs, perSecond } = await atOnce(seconds, lanes.slice(0, concurrency));
+    return { batched_ask_p50_ms: percentile(samplesMs, 0.5), batched_asks_per_second: perSecond };
   });
 }
 

@@ -93,6 +93,13 @@ test("asks are measured beside what they can't do without", async () => {
   const report = await bench("invoke", "--seconds", "1");
   expectFigures(report, ["p50_ms", "p99_ms", "echo_p50_ms", "commit_p50_ms", "p99_ms_at_64"]);
   expect(report.figures).toHaveProperty("overhead_p50_ms");
+  expect(report.ratios["of_echo_and_commit"]).toBeGreaterThan(0);
+});
+
+test("the client library is measured beside an echo, messages between actors and an earlier release", async () => {
+  const report = await bench("door", "--seconds", "1", "--rounds", "1", "--actors", "50");
+  expectFigures(report, ["sends_per_second", "asks_cpu_us", "invoke_before_per_second"]);
+  expect(report.ratios["sends_of_tell_durable"]).toBeGreaterThan(0);
 });
 
 test("REST is measured beside a bare HTTP server, gRPC and the kernel alone", async () => {
@@ -172,6 +179,7 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
   rmSync(data, { recursive: true });
   expect(configuration).toContain("partitions.count=16");
   expect(figures["ask_p50_ms_at_64"]).toBeGreaterThan(0);
+  expect(figures["batched_asks_per_second_best"]).toBeGreaterThan(0);
   expect(figures["sends_per_second_best"]).toBeGreaterThan(0);
   expect(figures["verified_sends"]).toBeGreaterThan(5000);
 });

@@ -44,8 +44,8 @@ type MessageServiceClient interface {
 	//   - sends `limits` at once, in a first response without answers.
 	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
 	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
-	//   - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
-	//     earlier one that it has refused.
+	//   - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
+	//     mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
 	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
 	//   - ends the stream with OK when the client has closed its side and all calls are answered.
 	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
@@ -175,8 +175,8 @@ type MessageServiceServer interface {
 	//   - sends `limits` at once, in a first response without answers.
 	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
 	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
-	//   - passes the calls to each receiver in the order in which they were written. It does not hold calls back for an
-	//     earlier one that it has refused.
+	//   - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
+	//     mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
 	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
 	//   - ends the stream with OK when the client has closed its side and all calls are answered.
 	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is

@@ -48,7 +48,12 @@ function listener(port: number, portDescription: string) {
 const DAY_MS = 86_400_000;
 
 const grpcListener = listener(50_051, "Port of the gRPC API.").extend({
-  streamsMax: count(1, 1_000_000, 10_000, "Concurrent calls on one connection."),
+  streamsMax: count(
+    1,
+    1_000_000,
+    10_000,
+    "Concurrent calls on one connection, and on one stream of messages.",
+  ),
   keepAliveMs: count(
     1000,
     DAY_MS,
