@@ -6,6 +6,7 @@ import type { AgentLanguage } from "./harness/ring.ts";
 import { COMMON_OPTIONS, scenario } from "./harness/scenario.ts";
 import { access } from "./scenarios/access.ts";
 import { activate } from "./scenarios/activate.ts";
+import { clients } from "./scenarios/clients.ts";
 import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
 import { door } from "./scenarios/door.ts";
@@ -114,6 +115,7 @@ const SCENARIOS = [
     density({ ...options, actors: options }),
   ),
   scenario("real-agents", "chats with the SDKs of models", flags.realAgents, realAgents),
+  scenario("clients", "overlapping sends through each client library", flags.clients, clients),
   scenario("retrieval", "nearest neighbours in the host and in the agent", {}, retrieval),
   scenario("fan-out", "many asks of one handler at once", flags.fanOut, fanOut),
   scenario("sizing", "what a message and an actor cost", flags.sizing, sizing),

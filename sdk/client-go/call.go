@@ -59,18 +59,14 @@ func (c *call) run(ctx context.Context, attempt func(*node) error) error {
 	}
 }
 
-// unary makes one attempt, which has time for its answer until deadline.
+// unary makes one attempt, which has time for its answer until deadline. The context has the token.
 func (c *call) unary(ctx context.Context, target *node, deadline time.Time, method string, request, response any, options ...grpc.CallOption) error {
 	limited, cancel := context.WithTimeout(ctx, min(time.Until(deadline), timeoutMax))
 	defer cancel()
-	authorized, err := c.authorized(limited)
-	if err != nil {
-		return err
-	}
 	var trailer metadata.MD
 	var server peer.Peer
 	options = slices.Concat(options, []grpc.CallOption{grpc.Trailer(&trailer), grpc.Peer(&server)})
-	err = target.conn.Invoke(authorized, method, request, response, options...)
+	err := target.conn.Invoke(limited, method, request, response, options...)
 	if err == nil {
 		return nil
 	}

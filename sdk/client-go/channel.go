@@ -22,6 +22,7 @@ var repeatableMethods = regexp.MustCompile(`/(Get|List|Trace|Deploy|Suspend|Resu
 type channel struct {
 	settings
 	nodes     *nodes
+	messages  messageCalls
 	closed    chan struct{}
 	closeOnce sync.Once
 }
@@ -34,7 +35,11 @@ func (ch *channel) Invoke(ctx context.Context, method string, request, response 
 	}
 	c := &call{channel: ch, end: endOf(ctx, timeout), repeatable: repeatableMethods.MatchString(method)}
 	return c.run(ctx, func(target *node) error {
-		return c.unary(ctx, target, c.end, method, request, response, options...)
+		token, err := c.tokenUntil(ctx, c.end)
+		if err != nil {
+			return err
+		}
+		return c.unary(withToken(ctx, token), target, c.end, method, request, response, options...)
 	})
 }
 
@@ -75,11 +80,11 @@ func endOf(ctx context.Context, timeout time.Duration) time.Time {
 
 // stream makes one attempt to start a stream.
 func (c *call) stream(ctx context.Context, target *node, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	authorized, err := c.authorized(ctx)
+	token, err := c.currentToken(ctx)
 	if err != nil {
 		return nil, err
 	}
-	started, err := target.conn.NewStream(authorized, desc, method, options...)
+	started, err := target.conn.NewStream(withToken(ctx, token), desc, method, options...)
 	if err != nil {
 		return nil, c.failure(ctx, target, err, nil)
 	}

@@ -22,7 +22,7 @@ import (
 	"caxton/client/caxtonv1"
 )
 
-// node never answers an ask, refuses every send, and streams two events.
+// node never answers an ask, refuses every single send, and streams two events.
 type node struct {
 	caxtonv1.UnimplementedMessageServiceServer
 	caxtonv1.UnimplementedAgentServiceServer
@@ -121,6 +121,58 @@ func TestCloseEndsCalls(t *testing.T) {
 	go func() { <-n.called; c.Close() }()
 	_, err := c.Ask(t.Context(), "default/a", "")
 	wantIs(t, err, client.ErrClosed)
+}
+
+// ExchangeMessages answers each send with its trace context as the id, and no ask.
+func (n *node) ExchangeMessages(stream caxtonv1.MessageService_ExchangeMessagesServer) error {
+	limits := &caxtonv1.ExchangeLimits{CallsMax: 2, BatchCallsMax: 2, BatchBytesMax: 1000}
+	_ = stream.Send(&caxtonv1.ExchangeMessagesResponse{Limits: limits})
+	for {
+		request, err := stream.Recv()
+		if err != nil {
+			<-stream.Context().Done()
+			return err
+		}
+		for _, call := range request.Calls {
+			if call.Ask {
+				n.called <- struct{}{}
+				continue
+			}
+			sent := &caxtonv1.MessageAnswer_Sent{Sent: &caxtonv1.SendMessageResponse{Id: call.Traceparent}}
+			_ = stream.Send(&caxtonv1.ExchangeMessagesResponse{Answers: []*caxtonv1.MessageAnswer{{CallId: call.CallId, Result: sent}}})
+		}
+	}
+}
+
+// startBusy returns a client with an ask in flight, so that further calls overlap.
+func startBusy(t *testing.T) (*client.Client, *node) {
+	c, n := start(t)
+	go c.Ask(t.Context(), "default/a", "")
+	<-n.called
+	return c, n
+}
+
+func TestCancelledAsksDoNotFillTheStream(t *testing.T) {
+	c, n := startBusy(t)
+	for range 5 {
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { <-n.called; cancel() }()
+		_, err := c.Ask(ctx, "default/a", "")
+		wantIs(t, err, context.Canceled)
+	}
+}
+
+func TestOverlappingCallsKeepTheirMetadataAndTheirFaults(t *testing.T) {
+	c, _ := startBusy(t)
+	traced := metadata.AppendToOutgoingContext(t.Context(), "traceparent", "00-1-2-01")
+	if sent, err := c.Send(traced, "default/a", ""); err != nil || sent.Id != "00-1-2-01" {
+		t.Errorf("got %v, %v", sent, err)
+	}
+	// Only single calls are refused.
+	_, err := c.Send(metadata.AppendToOutgoingContext(traced, "route", "b"), "default/a", "")
+	wantIs(t, err, client.Code("OVERLOADED"))
+	_, err = c.Send(t.Context(), "default/a", "", client.WithID("\xff"))
+	wantIs(t, err, client.Code("INTERNAL"))
 }
 
 func TestErrorWorksWithErrorsAndStatus(t *testing.T) {

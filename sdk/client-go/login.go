@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 )
@@ -24,22 +25,38 @@ func WithCertificate(cert, key []byte) Option {
 	return func(s *settings) { s.cert, s.key = cert, key }
 }
 
-// authorized adds the token of the moment to the headers of a call.
-func (s settings) authorized(ctx context.Context) (context.Context, error) {
-	token := s.token
-	if s.tokenSource != nil {
-		given, err := s.tokenSource(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("token source: %w", err)
-		}
-		if token = trimToken(given); !isTokenText(token) {
-			return nil, errTokenText
-		}
+// currentToken returns the token of the moment, or "" if the client has none.
+func (s settings) currentToken(ctx context.Context) (string, error) {
+	if s.tokenSource == nil {
+		return s.token, nil
 	}
+	given, err := s.tokenSource(ctx)
+	if err != nil {
+		return "", fmt.Errorf("token source: %w", err)
+	}
+	token := trimToken(given)
+	if !isTokenText(token) {
+		return "", errTokenText
+	}
+	return token, nil
+}
+
+// tokenUntil is currentToken for an attempt that ends at deadline.
+func (s settings) tokenUntil(ctx context.Context, deadline time.Time) (string, error) {
+	if s.tokenSource == nil {
+		return s.token, nil
+	}
+	limited, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return s.currentToken(limited)
+}
+
+// withToken adds the token to the headers of a call.
+func withToken(ctx context.Context, token string) context.Context {
 	if token == "" {
-		return ctx, nil
+		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token), nil
+	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
 }
 
 func trimToken(token string) string {

@@ -1,23 +1,15 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
 	"unicode/utf8"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"caxton/client/caxtonv1"
 )
-
-// answerGrace is the time after the timeout of an ask in which the server can answer that the timeout has passed.
-const answerGrace = 5 * time.Second
-
-// askTimeoutMax is the longest wait that the server accepts. An ask with a later deadline is repeated after it.
-const askTimeoutMax = 24 * time.Hour
 
 // Reply is the reply of an actor.
 type Reply struct {
@@ -63,15 +55,8 @@ func (c *Client) Send(ctx context.Context, to string, content any, options ...Me
 	if err != nil {
 		return nil, err
 	}
-	request, response := &caxtonv1.SendMessageRequest{Message: out.message}, &caxtonv1.SendMessageResponse{}
-	sending := &call{channel: c.channel, end: out.end, repeatable: true}
-	err = sending.run(ctx, func(target *node) error {
-		return sending.unary(ctx, target, out.end, caxtonv1.MessageService_SendMessage_FullMethodName, request, response)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return response, nil
+	answer, err := c.channel.exchangeMessage(ctx, out, false)
+	return answer.GetSent(), err
 }
 
 // Ask sends a message as [Client.Send] does, and returns the reply of the actor.
@@ -87,17 +72,12 @@ func (c *Client) Ask(ctx context.Context, to string, content any, options ...Mes
 }
 
 func (c *Client) ask(ctx context.Context, out *outgoing) (*Reply, error) {
-	response := &caxtonv1.AskResponse{}
-	asking := &call{channel: c.channel, end: out.end, repeatable: true}
-	err := asking.run(ctx, func(target *node) error {
-		remainingMs := min(max(time.Until(out.end), 0).Milliseconds()+1, askTimeoutMax.Milliseconds())
-		request := &caxtonv1.AskRequest{Message: out.message, TimeoutMs: uint32(remainingMs)}
-		return asking.unary(ctx, target, out.end.Add(answerGrace), caxtonv1.MessageService_Ask_FullMethodName, request, response)
-	})
+	answer, err := c.channel.exchangeMessage(ctx, out, true)
 	if err != nil {
 		return nil, err
 	}
-	return &Reply{response.Reply.GetContent(), response.Id, response.Duplicate, response.Reply}, nil
+	response := answer.GetReplied()
+	return &Reply{response.GetReply().GetContent(), response.GetId(), response.GetDuplicate(), response.GetReply()}, nil
 }
 
 func (c *Client) prepare(ctx context.Context, to string, content any, options []MessageOption) (*outgoing, error) {
@@ -116,7 +96,5 @@ func (c *Client) prepare(ctx context.Context, to string, content any, options []
 		option(out)
 	}
 	out.message.Receiver, out.message.Content = to, encoded
-	// A message without an id can't be sent again safely.
-	out.message.Id = cmp.Or(out.message.Id, uuid.NewString())
 	return out, nil
 }

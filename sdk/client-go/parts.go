@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"caxton/client/caxtonv1"
 )
 
@@ -25,6 +27,7 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	defer cancel()
 
 	message := out.message
+	message.Id = cmp.Or(message.Id, uuid.NewString())
 	message.ConversationId = cmp.Or(message.ConversationId, message.Id)
 	events, err := c.subscribe(ctx, out.end, &caxtonv1.SubscribeMessagesRequest{
 		ConversationId: message.ConversationId,

@@ -6,6 +6,7 @@ import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { LOGINS } from "./login-behaviours.ts";
+import { expectNumbers, OVERLAPS } from "./overlap-behaviours.ts";
 import { laggingNode, refusingNode } from "./refusing-node.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { streaming, subscribed } from "./scene.ts";
@@ -51,7 +52,11 @@ const MESSAGES: Behaviours = {
     const send = (more = {}) => client("send", { to, text: "", ...more });
     const [first, second] = [await send(), await send()];
     expect(second).toEqual({ id: expect.not.stringContaining(first.id), duplicate: false });
-    expect(await send({ messageId: first.id })).toEqual({ id: first.id, duplicate: true });
+    expect(await send({ messageId: second.id })).toEqual({ id: second.id, duplicate: true });
+    // The server keeps only the newest id of a series.
+    await expect(send({ messageId: first.id })).rejects.toMatchObject({
+      code: "MESSAGE_ID_REUSED",
+    });
     for (const duplicate of [false, true]) {
       const reply = await client("ask", { to, text: "", messageId: "third" });
       expect(reply).toEqual({ id: "third", duplicate, sender: to, content: "3" });
@@ -323,6 +328,7 @@ const SECURITY: Behaviours = {
 
 export const BEHAVIOURS = {
   ...MESSAGES,
+  ...OVERLAPS,
   ...REPEATS,
   ...NODES,
   ...SUBSCRIPTIONS,
@@ -348,6 +354,33 @@ export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promi
     return async () => {
       state.isKilled = true;
       await counting;
+    };
+  },
+
+  async "delivers overlapping sends once and in order, in every partition"(scene) {
+    const client = await scene.connect();
+    const receivers = actorsOf("counter", scene.name);
+    const { texts } = await subscribed(client, receivers[0]!);
+    const many = { receivers, count: 25 * receivers.length, width: 20 };
+    const state = { isKilled: false, rounds: 0, isOrdered: false };
+    const round = async (): Promise<void> => {
+      ({ isOrdered: state.isOrdered } = await client("sendMany", many));
+      state.rounds++;
+    };
+    await round();
+    const sending = (async () => {
+      while (!state.isKilled) await round();
+    })();
+    sending.catch(() => undefined);
+    return async () => {
+      state.isKilled = true;
+      await sending;
+      const count = 25 * state.rounds;
+      await vi.waitFor(() => expect(texts()).toHaveLength(count), PATIENTLY);
+      const expected = range(25).map((n) => n * receivers.length);
+      for (let at = 0; at < count; at += 25)
+        expectNumbers(texts().slice(at, at + 25), expected, state.isOrdered);
+      for (const to of receivers) expect(await countOf(scene, to)).toBe(count);
     };
   },
 

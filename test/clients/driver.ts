@@ -53,6 +53,14 @@ export interface Commands {
   close: [object, object];
   send: [Outgoing, { id: string; duplicate: boolean }];
   /**
+   * Sends the texts "0", "1" and so on to the receivers in turn, with `width` sends in flight. `isOrdered` is true if one
+   * caller has begun all of them, and false if that takes several threads, because the library's calls block.
+   */
+  sendMany: [
+    { readonly receivers: readonly string[]; readonly count: number; readonly width: number },
+    { isOrdered: boolean },
+  ];
+  /**
    * With `parts`, each part of the reply is an event `{text}`. `as` names the accessor of the reply whose value becomes
    * `content`: "text" if absent, "bytes" in base64, or "json".
    */
@@ -146,6 +154,10 @@ export class Driver {
   end(): Promise<{ code: number | null; stderr: string }> {
     this.#child.stdin.end();
     return this.#ended;
+  }
+
+  get pid(): number {
+    return this.#child.pid!;
   }
 
   kill(): void {

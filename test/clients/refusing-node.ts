@@ -61,7 +61,7 @@ export function laggingNode(id: string, lagMs: number): Promise<string> {
 }
 
 /** Serves some methods of the message service until the test ends, and returns the endpoint. */
-async function serve(methods: UntypedServiceImplementation, certificate?: Certificate) {
+export async function serve(methods: UntypedServiceImplementation, certificate?: Certificate) {
   const server = new Server();
   server.addService(MessageServiceService, methods);
   const credentials = certificate

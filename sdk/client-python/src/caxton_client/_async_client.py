@@ -9,7 +9,8 @@ from ._async_calls import Stream
 from ._async_transport import AsyncTransport
 from ._connection import Connection, Token
 from ._endpoints import nodes_of
-from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
+from ._message_calls import MessageCalls
+from ._messages import Content, Event, MessageOptions, Reply, filter_of, outgoing, reply_of
 from ._streams import Events, Parts
 from .v1._async_services import Services
 from .v1.message_pb2 import SendMessageResponse
@@ -56,6 +57,7 @@ class AsyncClient(Services):
         self._transport = AsyncTransport()
         nodes = nodes_of(endpoint, ca, cert, key, tls_name)
         self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
+        self._calls = MessageCalls(self._connection)
         self._client = client
         super().__init__(self._connection)
 
@@ -63,14 +65,13 @@ class AsyncClient(Services):
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
     ) -> SendMessageResponse:
         """Returns when the message is durable. A str is sent as text, bytes as they are, anything else as JSON."""
-        return await send(self._connection, outgoing(to, content, self._client, options), timeout)
+        return (await self._calls.make(outgoing(to, content, self._client, options), False, timeout)).sent
 
     async def ask(
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
     ) -> Reply:
         """Sends a message, and returns the reply of the actor."""
-        message, connection = outgoing(to, content, self._client, options), self._connection
-        return await ask(connection, message, connection.attempts(timeout), connection.scope)
+        return reply_of(await self._calls.make(outgoing(to, content, self._client, options), True, timeout))
 
     async def ask_streaming(
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]

@@ -2,12 +2,13 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
 from typing import Any, TypeVar
 
 import grpc.aio
 
 from ._endpoints import Node
-from ._transport import Metadata, RawStream, Scope
+from ._transport import Duplex, Metadata, RawStream, Scope, Signal
 
 T = TypeVar("T")
 
@@ -30,6 +31,13 @@ class AsyncTransport:
     def stream(self, node: Node, path: str, request: bytes, metadata: Metadata, scope: Scope) -> RawStream:
         method: grpc.aio.UnaryStreamMultiCallable[bytes, bytes] = self._channel(node, scope).unary_stream(path)
         return _Stream(method(request, metadata=metadata), scope)
+
+    def duplex(self, node: Node, path: str, metadata: Metadata, scope: Scope) -> Duplex:
+        method: grpc.aio.StreamStreamMultiCallable[bytes, bytes] = self._channel(node, scope).stream_stream(path)
+        return _Duplex(method(metadata=metadata), scope)
+
+    def signal(self) -> Signal:
+        return _Signal()
 
     async def sleep(self, seconds: float, scope: Scope) -> None:
         await _wait(asyncio.sleep(seconds), scope)
@@ -57,7 +65,9 @@ class AsyncTransport:
 
 
 class _Stream:
-    def __init__(self, call: "grpc.aio.UnaryStreamCall[bytes, bytes]", scope: Scope) -> None:
+    def __init__(
+        self, call: "grpc.aio.UnaryStreamCall[bytes, bytes] | grpc.aio.StreamStreamCall[bytes, bytes]", scope: Scope
+    ) -> None:
         self._call = call
         self._scope = scope
 
@@ -70,6 +80,46 @@ class _Stream:
 
     def close(self) -> None:
         self._call.cancel()
+
+
+class _Duplex(_Stream):
+    _call: "grpc.aio.StreamStreamCall[bytes, bytes]"
+
+    async def write(self, request: bytes) -> None:
+        with suppress(Exception):
+            await _wait(self._call.write(request), self._scope)
+
+    async def end(self) -> None:
+        with suppress(Exception):
+            await _wait(self._call.done_writing(), self._scope)
+
+
+class _Signal:
+    __slots__ = ("_is_set", "_woken")
+
+    def __init__(self) -> None:
+        self._is_set = False
+        self._woken: asyncio.Future[None] | None = None
+
+    def set(self) -> None:
+        self._is_set = True
+        self._wake()
+
+    async def wait(self, seconds: float) -> bool:
+        if not self._is_set:
+            loop = asyncio.get_running_loop()
+            self._woken = loop.create_future()
+            timer = loop.call_later(seconds, self._wake)
+            try:
+                await self._woken
+            finally:
+                timer.cancel()
+        was_set, self._is_set = self._is_set, False
+        return was_set
+
+    def _wake(self) -> None:
+        if self._woken and not self._woken.done():
+            self._woken.set_result(None)
 
 
 def _start(work: Awaitable[T]) -> "asyncio.Future[T]":

@@ -10,8 +10,9 @@ import random
 import re
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from typing import TypeVar
 
 import grpc
 from google.protobuf.message import Message
@@ -21,6 +22,7 @@ from ._errors import CaxtonError
 from ._failures import failure, unreachable
 from ._transport import Metadata, Scope, Transport
 
+T = TypeVar("T")
 Token = str | Callable[[], str] | None
 
 BACKOFF_FIRST = 0.05
@@ -76,6 +78,10 @@ class Connection:
     def metadata(self) -> Metadata:
         return _metadata_of(self._token()) if callable(self._token) else self._metadata
 
+    @property
+    def current(self) -> Node:
+        return self._nodes[self._current]
+
     def attempts(self, timeout: float | None = None) -> Attempts:
         return Attempts(time.monotonic() + (self.timeout if timeout is None else _checked(timeout)))
 
@@ -84,31 +90,41 @@ class Connection:
         if timeout is None and path.endswith("/DeployAgent"):
             timeout = max(self.timeout, DEPLOY_TIMEOUT)
         is_repeatable = REPEATABLE.search(path) is not None
-        return await self.call(path, lambda _: request, self.attempts(timeout), self.scope, is_repeatable=is_repeatable)
+        attempts = self.attempts(timeout)
+        return await self.repeating(
+            lambda: self.attempt(path, lambda _: request, attempts, self.metadata, self.scope),
+            attempts,
+            self.scope,
+            is_repeatable,
+        )
 
-    async def call(
+    async def repeating(
+        self, attempt: Callable[[], Awaitable[T]], attempts: Attempts, scope: Scope, is_repeatable: bool = True
+    ) -> T:
+        while True:
+            try:
+                return await attempt()
+            except CaxtonError as error:
+                if (error.is_sent and not is_repeatable) or not await self.may_repeat(error, attempts, scope):
+                    raise
+
+    async def attempt(
         self,
         path: str,
         request: Callable[[float], Message],
         attempts: Attempts,
+        metadata: Metadata,
         scope: Scope,
-        *,
-        is_repeatable: bool = True,
         grace: float = 0,
     ) -> bytes:
         """`request` gets the seconds that are left. The server has `grace` more to answer that the time is over."""
-        while True:
-            try:
-                node = await self.node(attempts, scope)
-                left = attempts.time_left
-                payload = request(left).SerializeToString()
-                try:
-                    return await self.transport.call(node, path, payload, self.metadata, left + grace, scope)
-                except grpc.RpcError as error:
-                    raise self.failed(error, node, attempts) from error
-            except CaxtonError as error:
-                if (error.is_sent and not is_repeatable) or not await self.may_repeat(error, attempts, scope):
-                    raise
+        node = await self.node(attempts, scope)
+        left = attempts.time_left
+        payload = request(left).SerializeToString()
+        try:
+            return await self.transport.call(node, path, payload, metadata, left + grace, scope)
+        except grpc.RpcError as error:
+            raise self.failed(error, node, attempts) from error
 
     async def node(self, attempts: Attempts, scope: Scope) -> Node:
         """Returns the node to call. Probes find one that answers, so that a silent one can't use up the time."""

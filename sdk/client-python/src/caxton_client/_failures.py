@@ -8,7 +8,10 @@ import grpc
 
 from ._errors import BY_STATUS, CaxtonError, UnavailableError
 from .v1.error_pb2 import ErrorDetail
+from .v1.message_pb2 import CallFailure
 
+ERROR_TRAILER = "caxton-error-bin"
+STATUSES = {status.value[0]: status for status in grpc.StatusCode}
 NO_CONNECTION = re.compile(r"failed to connect to all addresses|DNS resolution failed|errors resolving")
 
 # The pattern in gRPC's sentence, the end of our message, the hint, and whether a later attempt may succeed.
@@ -46,11 +49,37 @@ REASONS = [
 ]
 
 
+class Refusal(grpc.RpcError):
+    """The failure of a call on a stream, in the form that gRPC gives to that of a single call."""
+
+    def __init__(self, status: grpc.StatusCode, text: str, trailer: bytes | None = None) -> None:
+        self._status, self._text, self._trailer = status, text, trailer
+
+    @staticmethod
+    def of(answer: CallFailure) -> "Refusal":
+        status = STATUSES.get(answer.grpc_status, grpc.StatusCode.UNKNOWN)
+        return Refusal(status, answer.error.message, answer.error.SerializeToString())
+
+    def code(self) -> grpc.StatusCode:
+        return self._status
+
+    def details(self) -> str:
+        return self._text
+
+    def trailing_metadata(self) -> Any:
+        return () if self._trailer is None else ((ERROR_TRAILER, self._trailer),)
+
+
+def trailer_of(error: grpc.RpcError) -> bytes | None:
+    """Returns the server's answer, encoded."""
+    trailers: Any = error.trailing_metadata() or ()
+    return next((value for key, value in trailers if key == ERROR_TRAILER), None)
+
+
 def failure(error: grpc.RpcError, endpoint: str, tried: Collection[str]) -> CaxtonError:
     """Explains the failure of a call to `endpoint`. `tried` has all endpoints that the call has tried."""
     status, text = error.code().name, error.details() or ""
-    trailers: Any = error.trailing_metadata() or ()
-    trailer = next((value for key, value in trailers if key == "caxton-error-bin"), None)
+    trailer = trailer_of(error)
     is_answer = trailer is not None
     if trailer is not None:
         detail = ErrorDetail.FromString(trailer)

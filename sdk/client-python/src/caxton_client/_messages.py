@@ -1,27 +1,11 @@
-"""Messages as programs see them, and the calls that send them."""
+"""Messages as programs see them."""
 
 import json
-import math
-import uuid
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-from ._connection import Attempts, Connection
-from ._transport import Scope
-from .v1.message_pb2 import (
-    AskRequest,
-    AskResponse,
-    Message,
-    OutgoingMessage,
-    SendMessageRequest,
-    SendMessageResponse,
-    SubscribeMessagesRequest,
-)
-
-SERVICE = "/caxton.v1.MessageService"
-# Seconds after the timeout of an ask in which the server can answer that no reply has come.
-ANSWER_GRACE = 5.0
+from .v1.message_pb2 import Message, MessageAnswer, OutgoingMessage, SubscribeMessagesRequest
 
 
 class MessageOptions(TypedDict, total=False):
@@ -82,8 +66,6 @@ def outgoing(to: str, content: object, client: str, options: MessageOptions) -> 
         text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
         payload, content_type = text.encode(), "application/json"
     message = OutgoingMessage(receiver=to, content=payload, **options)
-    # A message without an id can't be sent again safely.
-    message.id = message.id or str(uuid.uuid4())
     message.content_type = message.content_type or content_type
     message.client = message.client or client
     return message
@@ -99,16 +81,6 @@ def filter_of(
     )
 
 
-async def send(connection: Connection, message: OutgoingMessage, timeout: float | None) -> SendMessageResponse:
-    request, attempts = SendMessageRequest(message=message), connection.attempts(timeout)
-    answer = await connection.call(f"{SERVICE}/SendMessage", lambda _: request, attempts, connection.scope)
-    return SendMessageResponse.FromString(answer)
-
-
-async def ask(connection: Connection, message: OutgoingMessage, attempts: Attempts, scope: Scope) -> Reply:
-    def request(seconds_left: float) -> AskRequest:
-        return AskRequest(message=message, timeout_ms=math.ceil(seconds_left * 1000))
-
-    payload = await connection.call(f"{SERVICE}/Ask", request, attempts, scope, grace=ANSWER_GRACE)
-    answer = AskResponse.FromString(payload)
-    return Reply(answer.reply, answer.id, answer.duplicate)
+def reply_of(answer: MessageAnswer) -> Reply:
+    replied = answer.replied
+    return Reply(replied.reply, replied.id, replied.duplicate)

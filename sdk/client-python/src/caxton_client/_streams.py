@@ -1,6 +1,7 @@
 """Calls that stream: methods of the API, subscriptions that resume, and replies that come in parts."""
 
 import time
+import uuid
 from contextlib import suppress
 from typing import Generic, TypeVar
 
@@ -9,7 +10,8 @@ from google.protobuf.message import Message
 
 from ._connection import Attempts, Connection
 from ._errors import CaxtonError, ClosedError
-from ._messages import SERVICE, Content, Event, Reply, ask
+from ._message_calls import SERVICE, single
+from ._messages import Content, Event, Reply, reply_of
 from ._transport import Scope
 from .v1.message_pb2 import OutgoingMessage, SubscribeMessagesRequest, SubscribeMessagesResponse
 
@@ -143,6 +145,7 @@ class Parts:
     """The parts of a reply. They come through a subscription, beside the ask."""
 
     def __init__(self, connection: Connection, message: OutgoingMessage) -> None:
+        message.id = message.id or str(uuid.uuid4())
         message.conversation_id = message.conversation_id or message.id
         # Nodes of earlier releases ignore `replies_from`, and know only `address`.
         request = SubscribeMessagesRequest(
@@ -190,9 +193,11 @@ class Parts:
         self._events.close()
 
     async def _ask(self, attempts: Attempts) -> Reply:
-        events = self._events
+        connection, events, scope = self._connection, self._events, self._scope
         try:
-            reply = await ask(self._connection, self._message, attempts, self._scope)
+            answer = await connection.repeating(
+                lambda: single(connection, self._message, True, attempts, connection.metadata, scope), attempts, scope
+            )
             # The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral or the
             # ask is a repeat. Only time in which the reader waits counts, so that a slow reader loses no part.
             with suppress(ClosedError):
@@ -201,6 +206,6 @@ class Parts:
                     await self._connection.transport.sleep(LAST_PARTS if self._has_parts else FIRST_PART, events.scope)
                     if since is not None and since == events.silent_since:
                         break
-            return reply
+            return reply_of(answer)
         finally:
             events.close()

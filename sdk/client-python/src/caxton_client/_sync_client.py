@@ -10,7 +10,8 @@ from weakref import WeakKeyDictionary
 
 from ._connection import Connection, Token
 from ._endpoints import nodes_of
-from ._messages import Content, Event, MessageOptions, Reply, ask, filter_of, outgoing, send
+from ._message_calls import MessageCalls
+from ._messages import Content, Event, MessageOptions, Reply, filter_of, outgoing, reply_of
 from ._streams import Events, Parts
 from ._sync_calls import Stream
 from ._sync_transport import SyncTransport, run
@@ -85,6 +86,7 @@ class Client(Services):
         self._transport = SyncTransport()
         nodes = nodes_of(endpoint, ca, cert, key, tls_name)
         self._connection = Connection(self._transport, nodes, token, timeout, attempts_max, in_order)
+        self._calls = MessageCalls(self._connection)
         self._client = client
         _OPEN[self._connection] = self._transport, os.getpid()
         super().__init__(self._connection)
@@ -93,14 +95,13 @@ class Client(Services):
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
     ) -> SendMessageResponse:
         """Returns when the message is durable. A str is sent as text, bytes as they are, anything else as JSON."""
-        return run(send(self._connection, outgoing(to, content, self._client, options), timeout))
+        return run(self._calls.make(outgoing(to, content, self._client, options), False, timeout)).sent
 
     def ask(
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]
     ) -> Reply:
         """Sends a message, and returns the reply of the actor."""
-        message, connection = outgoing(to, content, self._client, options), self._connection
-        return run(ask(connection, message, connection.attempts(timeout), connection.scope))
+        return reply_of(run(self._calls.make(outgoing(to, content, self._client, options), True, timeout)))
 
     def ask_streaming(
         self, to: str, content: object, *, timeout: float | None = None, **options: Unpack[MessageOptions]

@@ -3,13 +3,15 @@
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
+from contextlib import suppress
+from queue import SimpleQueue
 from typing import Any, TypeVar
 from weakref import WeakSet
 
 import grpc
 
 from ._endpoints import Node
-from ._transport import Metadata, RawStream, Scope
+from ._transport import Duplex, Metadata, RawStream, Scope, Signal
 
 T = TypeVar("T")
 
@@ -50,6 +52,15 @@ class SyncTransport:
         with self._lock:
             method: grpc.UnaryStreamMultiCallable[bytes, bytes] = self._channel(node, scope).unary_stream(path)
             return _Stream(method(request, metadata=metadata), scope)
+
+    def duplex(self, node: Node, path: str, metadata: Metadata, scope: Scope) -> Duplex:
+        requests: SimpleQueue[bytes | None] = SimpleQueue()
+        with self._lock:
+            method: grpc.StreamStreamMultiCallable[Any, bytes] = self._channel(node, scope).stream_stream(path)
+            return _Duplex(method(iter(requests.get, None), metadata=metadata), scope, requests)
+
+    def signal(self) -> Signal:
+        return _Signal()
 
     async def sleep(self, seconds: float, scope: Scope) -> None:
         interrupted = threading.Event()
@@ -110,3 +121,40 @@ class _Stream:
 
     def close(self) -> None:
         self._call.cancel()
+
+
+class _Duplex(_Stream):
+    """A thread of gRPC reads `requests`, up to None."""
+
+    def __init__(self, call: "grpc._CallIterator[bytes]", scope: Scope, requests: "SimpleQueue[bytes | None]") -> None:
+        super().__init__(call, scope)
+        self._requests = requests
+
+    async def write(self, request: bytes) -> None:
+        self._requests.put(request)
+
+    async def end(self) -> None:
+        self._requests.put(None)
+
+    def close(self) -> None:
+        super().close()
+        self._requests.put(None)
+
+
+class _Signal:
+    """A lock that is free while the signal is set. It costs a fraction of a threading.Event."""
+
+    __slots__ = ("_lock",)
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        if self._lock.locked():
+            # Another thread may have set it meanwhile.
+            with suppress(RuntimeError):
+                self._lock.release()
+
+    async def wait(self, seconds: float) -> bool:
+        return self._lock.acquire(timeout=seconds)

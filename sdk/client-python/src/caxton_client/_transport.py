@@ -74,6 +74,24 @@ class RawStream(Source[bytes], Protocol):
         """Returns the headers of the answer. There are none if the call has failed."""
 
 
+class Duplex(Source[bytes], Protocol):
+    """A stream in both directions. If it fails, only `read` raises."""
+
+    async def write(self, request: bytes) -> None: ...
+
+    async def end(self) -> None:
+        """Closes the client's side."""
+
+
+class Signal(Protocol):
+    """Wakes one waiting thread or task. Each `wait` that returns True uses it up."""
+
+    def set(self) -> None: ...
+
+    async def wait(self, seconds: float) -> bool:
+        """Returns False if the time has passed."""
+
+
 class Transport(Protocol):
     """Each wait raises grpc.RpcError if its call fails, and ClosedError if its scope is cancelled."""
 
@@ -82,6 +100,10 @@ class Transport(Protocol):
     ) -> bytes: ...
 
     def stream(self, node: Node, path: str, request: bytes, metadata: Metadata, scope: Scope) -> RawStream: ...
+
+    def duplex(self, node: Node, path: str, metadata: Metadata, scope: Scope) -> Duplex: ...
+
+    def signal(self) -> Signal: ...
 
     async def sleep(self, seconds: float, scope: Scope) -> None: ...
 

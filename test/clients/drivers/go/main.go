@@ -9,8 +9,10 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/code"
@@ -26,6 +28,8 @@ type command struct {
 	Op, Token, CA, TLSName, Client, To, As, Address, ResumeToken, Manifest, Name string
 	MessageID, Performative, ContentType, ConversationID, ReplyWith              string
 	Cert, Key, TokenFile                                                         string
+	Count, Width                                                                 int
+	Receivers                                                                    []string
 	Endpoints                                                                    []string
 	InOrder, Parts                                                               bool
 	Bytes, Module                                                                []byte
@@ -110,6 +114,21 @@ func ask(ctx context.Context, caxton *client.Client, c command, emit func(object
 	return object{"id": reply.ID, "duplicate": reply.Duplicate, "sender": reply.Message.Sender, "content": content}, err
 }
 
+func sendMany(ctx context.Context, caxton *client.Client, c command) error {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	errs := make([]error, c.Width)
+	for worker := range errs {
+		workers.Go(func() {
+			for n := int(next.Add(1) - 1); n < c.Count && errs[worker] == nil; n = int(next.Add(1) - 1) {
+				_, errs[worker] = caxton.Send(ctx, c.Receivers[n%len(c.Receivers)], strconv.Itoa(n))
+			}
+		})
+	}
+	workers.Wait()
+	return errors.Join(errs...)
+}
+
 func subscribe(ctx context.Context, caxton *client.Client, c command, emit func(object)) error {
 	events, err := caxton.Subscribe(ctx, &caxtonv1.SubscribeMessagesRequest{Address: c.Address, ResumeToken: c.ResumeToken})
 	if err != nil {
@@ -137,6 +156,8 @@ func run(ctx context.Context, c command, emit func(object)) (object, error) {
 	case "send":
 		sent, err := caxton.Send(ctx, c.To, c.content(), c.options(emit)...)
 		return object{"id": sent.GetId(), "duplicate": sent.GetDuplicate()}, err
+	case "sendMany":
+		return object{"isOrdered": false}, sendMany(ctx, caxton, c)
 	case "ask":
 		return ask(ctx, caxton, c, emit)
 	case "subscribe":

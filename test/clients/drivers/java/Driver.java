@@ -30,6 +30,8 @@ import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /** The driver of the library for Java. test/clients/driver.ts describes the commands. */
@@ -71,6 +73,9 @@ public final class Driver {
   private String manifest;
   private String module;
   private String name;
+  private String[] receivers;
+  private int count;
+  private int width;
 
   /** Gson fills the fields with those of one command. */
   private Driver() {}
@@ -118,6 +123,10 @@ public final class Driver {
       case "send" -> {
         SendMessageResponse sent = caxton.send(envelope());
         return Map.of("id", sent.getId(), "duplicate", sent.getDuplicate());
+      }
+      case "sendMany" -> {
+        sendMany(caxton);
+        return Map.of("isOrdered", true);
       }
       case "ask" -> {
         return ask(caxton);
@@ -177,6 +186,25 @@ public final class Driver {
                   Optional.ofNullable(contentType).ifPresent(fields::setContentType);
                 });
     return timeoutMs == null ? envelope : envelope.withTimeout(Duration.ofMillis(timeoutMs));
+  }
+
+  private void sendMany(CaxtonClient caxton) {
+    Semaphore places = new Semaphore(width);
+    AtomicReference<Throwable> failed = new AtomicReference<>();
+    for (int n = 0; n < count && failed.get() == null; n++) {
+      places.acquireUninterruptibly();
+      caxton
+          .sendAsync(Envelope.to(receivers[n % receivers.length], String.valueOf(n)))
+          .whenComplete(
+              (sent, failure) -> {
+                failed.compareAndSet(null, failure);
+                places.release();
+              });
+    }
+    places.acquireUninterruptibly(width);
+    if (failed.get() != null) {
+      throw (RuntimeException) failed.get();
+    }
   }
 
   private Map<String, Object> ask(CaxtonClient caxton) {

@@ -42,6 +42,12 @@ def arguments(command):
     return given
 
 
+def many(command):
+    """Returns the messages of sendMany, as an iterator that threads can share."""
+    receivers = command["receivers"]
+    return iter([(receivers[n % len(receivers)], str(n)) for n in range(command["count"])])
+
+
 def write(command, **fields):
     with output:
         sys.stdout.write(json.dumps({"id": command["id"], **fields}) + "\n")

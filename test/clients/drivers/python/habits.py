@@ -70,6 +70,9 @@ from caxton_client import Client
 caxton = Client(**{OPTIONS!r})
 events = caxton.subscribe({new_actor()!r})
 caxton.ask_streaming({new_actor()!r}, "", performative="sleep")
+senders = [threading.Thread(target=caxton.send, args=[{new_actor()!r}, ""]) for _ in range(8)]
+[each.start() for each in senders]
+[each.join() for each in senders]
 """
         ended = subprocess.run([sys.executable], input=program, text=True, capture_output=True, timeout=60)
         self.assertEqual((ended.returncode, ended.stdout), (0, "[]\n"))
@@ -116,6 +119,19 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
         await self.caxton.close()
         with self.assertRaises(asyncio.CancelledError):
             await task
+
+    async def test_overlapping_asks_keep_their_order_and_one_can_be_cancelled(self):
+        to, sleeper = new_actor(), new_actor()
+        async with await self.caxton.subscribe(sleeper) as events:
+            sleeping = [asyncio.create_task(self.caxton.ask(sleeper, "", performative="sleep")) for _ in range(2)]
+            for _ in sleeping:
+                await anext(events)
+        asked = asyncio.gather(*[self.caxton.ask(to, "") for _ in range(100)])
+        sleeping[1].cancel()
+        self.assertEqual([reply.json() for reply in await asked], list(range(1, 101)))
+        sleeping[0].cancel()
+        await asyncio.wait(sleeping)
+        self.assertTrue(all(task.cancelled() for task in sleeping))
 
     async def test_a_streamed_reply_can_be_left(self):
         gate = new_actor()

@@ -4,7 +4,7 @@ import asyncio
 import json
 import sys
 
-from commands import arguments, of_error, of_event, of_reply, write
+from commands import arguments, many, of_error, of_event, of_reply, write
 
 from caxton_client import AsyncClient
 
@@ -22,6 +22,15 @@ async def run(command):
         case "send":
             sent = await client.send(**given)
             return {"id": sent.id, "duplicate": sent.duplicate}
+        case "sendMany":
+            messages = many(command)
+
+            async def work():
+                for message in messages:
+                    await client.send(*message)
+
+            await asyncio.gather(*[work() for _ in range(command["width"])])
+            return {"isOrdered": True}
         case "ask" if command.get("parts"):
             async with await client.ask_streaming(**given) as parts:
                 async for part in parts:

@@ -3,8 +3,9 @@
 import json
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
-from commands import arguments, of_error, of_event, of_reply, write
+from commands import arguments, many, of_error, of_event, of_reply, write
 
 from caxton_client import Client
 
@@ -22,6 +23,16 @@ def run(command):
         case "send":
             sent = client.send(**given)
             return {"id": sent.id, "duplicate": sent.duplicate}
+        case "sendMany":
+            messages = many(command)
+
+            def work(_):
+                for message in messages:
+                    client.send(*message)
+
+            with ThreadPoolExecutor(command["width"]) as pool:
+                list(pool.map(work, range(command["width"])))
+            return {"isOrdered": False}
         case "ask" if command.get("parts"):
             with client.ask_streaming(**given) as parts:
                 for part in parts:

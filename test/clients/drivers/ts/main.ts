@@ -33,6 +33,16 @@ async function run(command: Command, emit: (event: object) => void): Promise<obj
       const { id, duplicate } = await client.send(...outgoing(command));
       return { id, duplicate };
     }
+    case "sendMany": {
+      const { receivers, count, width } = command;
+      let next = 0;
+      const work = async (): Promise<void> => {
+        for (let n = next++; n < count; n = next++)
+          await client.send(receivers[n % receivers.length]!, String(n));
+      };
+      await Promise.all(Array.from({ length: width }, work));
+      return { isOrdered: true };
+    }
     case "ask": {
       const [to, content, options] = outgoing(command);
       const onPart = command.parts ? ({ text }: { text: string }) => emit({ text }) : undefined;

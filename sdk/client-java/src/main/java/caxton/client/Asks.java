@@ -1,22 +1,18 @@
 package caxton.client;
 
-import caxton.v1.AskRequest;
 import caxton.v1.AskResponse;
 import caxton.v1.Message;
-import caxton.v1.MessageServiceGrpc;
 import caxton.v1.OutgoingMessage;
 import caxton.v1.SubscribeMessagesRequest;
 import caxton.v1.SubscribeMessagesResponse;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
 /** Asks, with and without the parts of the reply. */
 final class Asks {
-  /** Time after the timeout in which the server can answer that the timeout has passed. */
-  private static final Duration ANSWER_GRACE = Duration.ofSeconds(5);
-
   /** Time to wait for a first part after the reply itself. */
   private static final Duration FIRST_PART_WAIT = Duration.ofSeconds(1);
 
@@ -30,23 +26,25 @@ final class Asks {
 
   private Asks() {}
 
-  static CompletableFuture<Reply> ask(Call call, OutgoingMessage message) {
-    AskRequest.Builder request = AskRequest.newBuilder().setMessage(message);
-    CompletableFuture<AskResponse> answer =
-        call.unary(
-            MessageServiceGrpc.getAskMethod(),
-            remainingMs -> request.setTimeoutMs(remainingMs.intValue()).build(),
-            ANSWER_GRACE);
-    CompletableFuture<Reply> reply =
-        answer.thenApply(got -> new Reply(got.getId(), got.getDuplicate(), got.getReply()));
-    reply.whenComplete((value, failure) -> answer.cancel(true));
-    return reply;
+  static CompletableFuture<Reply> ask(MessageCalls calls, Call call, OutgoingMessage message) {
+    return calls.make(
+        call,
+        message,
+        true,
+        answer -> {
+          AskResponse got = answer.getReplied();
+          return new Reply(got.getId(), got.getDuplicate(), got.getReply());
+        });
   }
 
   /** Subscribes to the parts, asks, and passes the parts on until the reply is complete. */
   static Reply askWithParts(
-      Connection connection, OutgoingMessage question, Duration timeout, Consumer<Content> onPart) {
-    String id = question.getId();
+      Connection connection,
+      MessageCalls calls,
+      OutgoingMessage question,
+      Duration timeout,
+      Consumer<Content> onPart) {
+    String id = question.getId().isEmpty() ? UUID.randomUUID().toString() : question.getId();
     String conversation =
         question.getConversationId().isEmpty() ? id : question.getConversationId();
     SubscribeMessagesRequest filter =
@@ -60,7 +58,7 @@ final class Asks {
     Call call = new Call(connection, timeout, true);
     try (Subscription events = new Subscription(connection, filter, timeout)) {
       CompletableFuture<Reply> reply =
-          ask(call, question.toBuilder().setConversationId(conversation).build());
+          ask(calls, call, question.toBuilder().setId(id).setConversationId(conversation).build());
       try {
         String answered = question.getReplyWith().isEmpty() ? id : question.getReplyWith();
         passParts(events, answered, reply, onPart);

@@ -62,46 +62,69 @@ final class Call {
     end = end.offset(by.toNanos(), TimeUnit.NANOSECONDS);
   }
 
-  /**
-   * Calls a method with one response. {@code request} gets the remaining milliseconds. In {@code
-   * grace}, which follows the timeout, the server can still answer.
-   */
-  <Q, A> CompletableFuture<A> unary(
-      MethodDescriptor<Q, A> method, Function<Long, Q> request, Duration grace) {
+  long remainingMs() {
+    return Math.max(1, end.timeRemaining(TimeUnit.MILLISECONDS));
+  }
+
+  boolean isAttemptSent() {
+    return isAttemptSent;
+  }
+
+  /** Records whether the present attempt has got as far as a connection. */
+  void noteAttempt(boolean hasConnection) {
+    isAttemptSent = hasConnection;
+    if (hasConnection) {
+      isSent = true;
+    }
+  }
+
+  /** Calls a method with one response. */
+  <Q, A> CompletableFuture<A> unary(MethodDescriptor<Q, A> method, Q request) {
     return run(
-        node -> {
-          CompletableFuture<A> answer = new CompletableFuture<>();
-          Deadline deadline = end.offset(grace.toNanos(), TimeUnit.NANOSECONDS);
-          ClientCall<Q, A> attempt = create(node, method, deadline);
-          ClientCall.Listener<A> listener =
-              new ClientCall.Listener<>() {
-                private A response;
-
-                @Override
-                public void onMessage(A message) {
-                  response = message;
-                }
-
-                @Override
-                public void onClose(Status status, Metadata trailers) {
-                  if (status.isOk() && response != null) {
-                    answer.complete(response);
-                  } else {
-                    answer.completeExceptionally(failure(node, status, trailers));
-                  }
-                }
-              };
-          long remainingMs = Math.max(1, end.timeRemaining(TimeUnit.MILLISECONDS));
-          start(attempt, listener, request.apply(remainingMs));
-          answer.whenComplete(
-              (response, failure) -> {
-                if (answer.isCancelled()) {
-                  attempt.cancel("The call was cancelled.", null);
-                }
-              });
-          return answer;
-        },
+        node -> once(node, method, request, connection.headers(), Duration.ZERO, same -> same),
         null);
+  }
+
+  /**
+   * Makes one attempt at a method with one response, which {@code read} converts. In {@code grace},
+   * which follows the timeout, the server can still answer.
+   */
+  <Q, A, T> CompletableFuture<T> once(
+      Node node,
+      MethodDescriptor<Q, A> method,
+      Q request,
+      Metadata headers,
+      Duration grace,
+      Function<A, T> read) {
+    CompletableFuture<T> answer = new CompletableFuture<>();
+    Deadline deadline = end.offset(grace.toNanos(), TimeUnit.NANOSECONDS);
+    ClientCall<Q, A> attempt = create(node, method, deadline);
+    ClientCall.Listener<A> listener =
+        new ClientCall.Listener<>() {
+          private A response;
+
+          @Override
+          public void onMessage(A message) {
+            response = message;
+          }
+
+          @Override
+          public void onClose(Status status, Metadata trailers) {
+            if (status.isOk() && response != null) {
+              answer.complete(read.apply(response));
+            } else {
+              answer.completeExceptionally(failure(node, status, trailers));
+            }
+          }
+        };
+    start(attempt, listener, request, headers);
+    answer.whenComplete(
+        (response, failure) -> {
+          if (answer.isCancelled()) {
+            attempt.cancel("The call was cancelled.", null);
+          }
+        });
+    return answer;
   }
 
   /**
@@ -125,7 +148,7 @@ final class Call {
   <Q, A> ClientCall<Q, A> create(Node node, MethodDescriptor<Q, A> method, Deadline deadline) {
     CallOptions options =
         CallOptions.DEFAULT.withDeadline(deadline).withStreamTracerFactory(new SentTracer());
-    isAttemptSent = false;
+    noteAttempt(false);
     // Keeps the gRPC context of the caller out, which only the first attempt would have.
     Context callers = Context.ROOT.attach();
     try {
@@ -136,7 +159,12 @@ final class Call {
   }
 
   <Q, A> void start(ClientCall<Q, A> attempt, ClientCall.Listener<A> listener, Q request) {
-    attempt.start(listener, connection.headers());
+    start(attempt, listener, request, connection.headers());
+  }
+
+  private static <Q, A> void start(
+      ClientCall<Q, A> attempt, ClientCall.Listener<A> listener, Q request, Metadata headers) {
+    attempt.start(listener, headers);
     attempt.request(2);
     attempt.sendMessage(request);
     attempt.halfClose();
@@ -249,8 +277,7 @@ final class Call {
       return new ClientStreamTracer() {
         @Override
         public void streamCreated(Attributes transport, Metadata sentHeaders) {
-          isSent = true;
-          isAttemptSent = true;
+          noteAttempt(true);
         }
       };
     }

@@ -1,8 +1,7 @@
 package caxton.client;
 
 import caxton.v1.AgentServiceGrpc;
-import caxton.v1.MessageServiceGrpc;
-import caxton.v1.SendMessageRequest;
+import caxton.v1.MessageAnswer;
 import caxton.v1.SendMessageResponse;
 import caxton.v1.SubscribeMessagesRequest;
 import io.grpc.MethodDescriptor;
@@ -21,6 +20,8 @@ import java.util.regex.Pattern;
  * <p>Calls that are safe to repeat are repeated when a node is lost or refuses for now. They fail
  * with a {@link CaxtonException}. Interrupting a blocked thread or cancelling a returned future
  * ends the call; it may have taken effect all the same.
+ *
+ * <p>Sends and asks that overlap share a stream, which keeps their order for each receiver.
  */
 public final class CaxtonClient implements AutoCloseable {
   /** Matches the methods that have the same effect when they are called twice. */
@@ -32,10 +33,12 @@ public final class CaxtonClient implements AutoCloseable {
   private static final Duration DEPLOY_TIMEOUT = Duration.ofMinutes(5);
 
   private final Connection connection;
+  private final MessageCalls calls;
   private final String name;
 
   CaxtonClient(Connection connection, String name) {
     this.connection = connection;
+    this.calls = new MessageCalls(connection);
     this.name = name;
   }
 
@@ -54,10 +57,7 @@ public final class CaxtonClient implements AutoCloseable {
 
   /** Sends a message. The future completes when the message is durable. */
   public CompletableFuture<SendMessageResponse> sendAsync(Envelope message) {
-    SendMessageRequest request =
-        SendMessageRequest.newBuilder().setMessage(message.completed(name)).build();
-    return callOf(message)
-        .unary(MessageServiceGrpc.getSendMessageMethod(), remainingMs -> request, Duration.ZERO);
+    return calls.make(callOf(message), message.completed(name), false, MessageAnswer::getSent);
   }
 
   /** Sends a message, and returns the reply of the actor. */
@@ -68,12 +68,12 @@ public final class CaxtonClient implements AutoCloseable {
   /** Asks, and calls {@code onPart} on this thread with each part that precedes the reply. */
   public Reply ask(Envelope message, Consumer<Content> onPart) {
     Duration timeout = message.timeoutOr(connection.timeout);
-    return Asks.askWithParts(connection, message.completed(name), timeout, onPart);
+    return Asks.askWithParts(connection, calls, message.completed(name), timeout, onPart);
   }
 
   /** Sends a message. The future completes with the reply of the actor. */
   public CompletableFuture<Reply> askAsync(Envelope message) {
-    return Asks.ask(callOf(message), message.completed(name));
+    return Asks.ask(calls, callOf(message), message.completed(name));
   }
 
   /** Asks, and calls {@code onPart} with each part. The ask has a thread of its own. */
@@ -124,8 +124,7 @@ public final class CaxtonClient implements AutoCloseable {
       throw new IllegalArgumentException(method.getBareMethodName() + " streams: use stream().");
     }
     boolean isRepeatable = REPEATABLE.matcher(method.getBareMethodName()).find();
-    return new Call(connection, timeout, isRepeatable)
-        .unary(method, remainingMs -> request, Duration.ZERO);
+    return new Call(connection, timeout, isRepeatable).unary(method, request);
   }
 
   /** Calls a method that streams, and returns when it has begun. The stream is not resumed. */

@@ -36,9 +36,17 @@ final class Connection {
     this.renewsToken = renewsToken;
   }
 
+  /** Returns the token of the moment, which is empty if the client has none. */
+  String token() {
+    return tokens.get();
+  }
+
   Metadata headers() {
+    return headersOf(token());
+  }
+
+  static Metadata headersOf(String token) {
     Metadata headers = new Metadata();
-    String token = tokens.get();
     if (!token.isEmpty()) {
       headers.put(AUTHORIZATION, "Bearer " + token);
     }

@@ -4,7 +4,6 @@ import caxton.v1.OutgoingMessage;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.UUID;
 import java.util.function.Consumer;
 
 /** A message to send or ask, with the options of its call. Immutable: methods return a copy. */
@@ -56,11 +55,9 @@ public final class Envelope {
     return Objects.requireNonNullElse(timeout, usual);
   }
 
-  /** Returns the message with an id, without which it could not be sent again safely. */
+  /** Returns the message, with the name of the client unless it has another. */
   OutgoingMessage completed(String client) {
-    return message.toBuilder()
-        .setId(message.getId().isEmpty() ? UUID.randomUUID().toString() : message.getId())
-        .setClient(message.getClient().isEmpty() ? client : message.getClient())
-        .build();
+    boolean isComplete = client.isEmpty() || !message.getClient().isEmpty();
+    return isComplete ? message : message.toBuilder().setClient(client).build();
   }
 }

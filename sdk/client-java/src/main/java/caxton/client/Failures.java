@@ -78,6 +78,13 @@ final class Failures {
     }
   }
 
+  /** Returns the trailers with which a single call would have brought this answer. */
+  static Metadata trailersOf(ErrorDetail answer) {
+    Metadata trailers = new Metadata();
+    trailers.put(ERROR_TRAILER, answer.toByteArray());
+    return trailers;
+  }
+
   /** Explains a status that has no answer of the server. */
   static ErrorDetail onTheWay(Status status, String endpoint, boolean isSent) {
     String text = Objects.toString(status.getDescription(), status.getCode().name());

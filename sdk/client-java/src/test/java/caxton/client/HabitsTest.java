@@ -8,7 +8,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import caxton.v1.AskRequest;
 import caxton.v1.AskResponse;
+import caxton.v1.ExchangeLimits;
+import caxton.v1.ExchangeMessagesRequest;
+import caxton.v1.ExchangeMessagesResponse;
 import caxton.v1.Message;
+import caxton.v1.MessageCall;
 import caxton.v1.MessageServiceGrpc;
 import caxton.v1.SubscribeMessagesRequest;
 import caxton.v1.SubscribeMessagesResponse;
@@ -37,6 +41,8 @@ class HabitsTest {
 
   private final Semaphore called = new Semaphore(0);
   private final Semaphore cancelled = new Semaphore(0);
+  private volatile boolean hasStream;
+  private volatile CompletableFuture<Void> mayAnswer = CompletableFuture.completedFuture(null);
   private Server server;
   private CaxtonClient client;
 
@@ -56,6 +62,39 @@ class HabitsTest {
         events.onNext(
             SubscribeMessagesResponse.newBuilder().setMessage(part).setResumeToken(token).build());
       }
+    }
+
+    /** Answers each send, and no ask. */
+    @Override
+    public StreamObserver<ExchangeMessagesRequest> exchangeMessages(
+        StreamObserver<ExchangeMessagesResponse> answers) {
+      if (!hasStream) {
+        return super.exchangeMessages(answers);
+      }
+      ExchangeLimits.Builder limits = ExchangeLimits.newBuilder().setBatchBytesMax(1000);
+      limits.setCallsMax(2).setBatchCallsMax(2);
+      answers.onNext(ExchangeMessagesResponse.newBuilder().setLimits(limits).build());
+      return new StreamObserver<>() {
+        @Override
+        public void onNext(ExchangeMessagesRequest request) {
+          ExchangeMessagesResponse.Builder response = ExchangeMessagesResponse.newBuilder();
+          for (MessageCall call : request.getCallsList()) {
+            if (call.getAsk()) {
+              called.release();
+            } else {
+              response.addAnswersBuilder().setCallId(call.getCallId()).getSentBuilder();
+            }
+          }
+          mayAnswer.join();
+          answers.onNext(response.build());
+        }
+
+        @Override
+        public void onError(Throwable cause) {}
+
+        @Override
+        public void onCompleted() {}
+      };
     }
 
     private void hold(StreamObserver<?> call) {
@@ -104,6 +143,34 @@ class HabitsTest {
     called.acquire(3);
     replies.forEach(reply -> assertTrue(reply.cancel(true)));
     cancelled.acquire(3);
+  }
+
+  /** Leaves an ask in flight, so that further calls overlap. */
+  private void useStream() throws InterruptedException {
+    hasStream = true;
+    client.askAsync(QUESTION);
+    called.acquire();
+  }
+
+  @Test
+  void cancelledAsksDoNotFillTheStream() throws InterruptedException {
+    useStream();
+    for (int i = 0; i < 5; i++) {
+      CompletableFuture<Reply> reply = client.askAsync(QUESTION);
+      called.acquire();
+      assertTrue(reply.cancel(true));
+    }
+  }
+
+  @Test
+  void callbackMayWaitForAnotherAnswerOfTheStream() throws InterruptedException {
+    useStream();
+    mayAnswer = new CompletableFuture<>();
+    var first = client.sendAsync(QUESTION);
+    var second = client.sendAsync(QUESTION);
+    var both = first.thenRun(second::join).thenRun(() -> client.send(QUESTION));
+    mayAnswer.complete(null);
+    both.join();
   }
 
   @Test
