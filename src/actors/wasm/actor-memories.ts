@@ -84,7 +84,7 @@ export class ActorMemories {
   private assign(actor: Actor, instance: WasmInstance): WasmInstance {
     this.live.drop(actor);
     actor.live = instance;
-    this.live.add(actor);
+    this.live.ran(actor);
     return instance;
   }
 

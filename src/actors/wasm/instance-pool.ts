@@ -31,7 +31,6 @@ export class InstancePool {
     instance.reset();
     instance.undo = undefined;
     instance.isUsed = true;
-    instance.recountMs = 0;
     const instances = this.byModule.get(loaded);
     if (instances === undefined) this.byModule.set(loaded, [instance]);
     else instances.push(instance);

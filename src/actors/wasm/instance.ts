@@ -51,9 +51,8 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   place = -1;
   /** Bytes that LiveInstances or its pool count for this instance. */
   countedBytes = 0;
-  /** Duration of the turns since the instance's own pages were counted, and the duration at which that is due again. */
-  uncountedMs = 0;
-  recountMs = 0;
+  /** Upper bound of the pages that were written to for the first time since `recount`. */
+  uncountedPages = 0;
   /** True if the instance was used since LiveInstances last considered evicting it. */
   isUsed = true;
   readonly exports: WebAssembly.Exports;
@@ -110,6 +109,7 @@ export class WasmInstance implements LiveMemory, GuestMemory {
   /** Counts the pages that were written to, if the instance shares its template. */
   recount(): void {
     const { shared, memoryBytes, loaded } = this;
+    this.uncountedPages = 0;
     if (shared !== undefined) {
       const ownBytes = shared.own(memoryBytes).length * DELTA_PAGE_BYTES;
       this.baseBytes = INSTANCE_BYTES + ownBytes + memoryBytes / BYTES_PER_TABLE_BYTE;

@@ -15,6 +15,7 @@ import type { WasmInstance } from "./instance.ts";
 import { InstancePool } from "./instance-pool.ts";
 import { instanceBytes } from "./loaded-module.ts";
 import type { LoadedModule } from "./loaded-module.ts";
+import { systemCalls } from "./sharing/system-calls.ts";
 
 /** Limits for the live instances of one worker. They are the worker's share of the node's limits. */
 export interface LiveInstanceBounds {
@@ -46,11 +47,11 @@ const LIMIT_SHARE_MIN = 0.125;
 /** The share of its size by which an actor that gets memory raises the limit again after a relief. */
 const RISE_SHARE = 0.125;
 /**
- * The pages that an instance has written to are counted after its first turns, and then after turns of this duration, or
- * of a millisecond for each RECOUNT_BYTES_PER_MS of its memory. The first write to a page takes time, so few are missed.
+ * The pages of an instance that shares its template are counted again when it may have got this many more, and one more
+ * for each UNCOUNTED_STEP_BYTES of its memory. A count then takes less time than the system needed to allocate them.
  */
-const RECOUNT_MS = 2;
-const RECOUNT_BYTES_PER_MS = 4 * 1024 * 1024;
+const UNCOUNTED_PAGES_MAX = 8;
+const UNCOUNTED_STEP_BYTES = 256 * 1024;
 
 export class LiveInstances {
   private readonly bounds: LiveInstanceBounds;
@@ -93,15 +94,16 @@ export class LiveInstances {
     countMemory(actor, instance.memoryBytes);
   }
 
-  /** Like `add`, after guest code has run for `tookMs`. Infinity has the actor's pages counted in any case. */
-  ran(actor: Actor, tookMs: number): void {
+  /** Like `add`, after guest code has run. The page faults of code that `ranElsewhere` are unknown. */
+  ran(actor: Actor, ranElsewhere = false): void {
     const instance = actor.live as WasmInstance | undefined;
-    if (instance?.isShared === true && (instance.uncountedMs += tookMs) >= instance.recountMs) {
-      const afterMs = Math.max(RECOUNT_MS, instance.memoryBytes / RECOUNT_BYTES_PER_MS);
-      instance.recountMs = Math.min(afterMs, 2 * instance.uncountedMs);
-      instance.uncountedMs = 0;
-      instance.recount();
-      this.expectedBytes.set(instance.loaded, instance.usedBytes);
+    if (instance?.isShared === true) {
+      instance.uncountedPages += ranElsewhere ? Infinity : systemCalls().newFaults();
+      const pagesMax = UNCOUNTED_PAGES_MAX + instance.memoryBytes / UNCOUNTED_STEP_BYTES;
+      if (instance.uncountedPages > pagesMax) {
+        instance.recount();
+        this.expectedBytes.set(instance.loaded, instance.usedBytes);
+      }
     }
     this.add(actor);
   }

@@ -86,13 +86,15 @@ function changedRanges(base: Buffer, memory: Buffer, pages: readonly number[]): 
     rangeList[count++] = to - from;
   };
   const words = wordsOf(memory);
-  const known = wordsOf(base);
+  const [baseWords, zeroWords] = [wordsOf(base), wordsOf(ZEROS)];
   let from = 0;
-  let to = -Infinity;
+  let to = -2 * GAP_BYTES_MAX;
   for (const page of pages) {
-    const end = (page + DELTA_PAGE_BYTES) / WORD_BYTES;
-    for (let i = page / WORD_BYTES; i < end; i++) {
-      if (words[i] === (i < known.length ? known[i] : 0)) continue;
+    const first = page / WORD_BYTES;
+    const known = page < base.length ? baseWords : zeroWords;
+    const shift = page < base.length ? 0 : first;
+    const end = first + DELTA_PAGE_BYTES / WORD_BYTES;
+    for (let i = first; (i = nextChange(words, known, shift, i, end)) < end; i++) {
       const at = i * WORD_BYTES;
       if (at - to > GAP_BYTES_MAX) {
         add(from, to);
@@ -103,6 +105,25 @@ function changedRanges(base: Buffer, memory: Buffer, pages: readonly number[]): 
   }
   add(from, to);
   return rangeList.subarray(0, count);
+}
+
+/** Returns the index of the next word that differs from the one `shift` words earlier in `known`, or `end`. */
+function nextChange(
+  words: Int32Array,
+  known: Int32Array,
+  shift: number,
+  from: number,
+  end: number,
+): number {
+  let i = from | 0;
+  let k = (from - shift) | 0;
+  // Four words in one step take a third of the time.
+  for (; i + 4 <= end; i += 4, k += 4) {
+    const low = (words[i]! ^ known[k]!) | (words[i + 1]! ^ known[k + 1]!);
+    if ((low | (words[i + 2]! ^ known[k + 2]!) | (words[i + 3]! ^ known[k + 3]!)) !== 0) break;
+  }
+  while (i < end && words[i] === known[k++]) i++;
+  return i;
 }
 
 /** Returns the offsets of the pages in which a memory differs from its base. */

@@ -180,7 +180,7 @@ export class WasmExecutor implements TurnExecutor {
           this.memories.keep(lent);
           lent.lentFuel += batch.fuel[i]!;
         }
-        this.liveInstances.ran(actor, batch.tookMs[i]!);
+        this.liveInstances.ran(actor, true);
         batch.ran = i + 1;
         continue;
       }
@@ -188,7 +188,6 @@ export class WasmExecutor implements TurnExecutor {
       const beganMs = nowMs;
       nowMs = this.clock.monotonicMs();
       batch.tookMs[i] = nowMs - beganMs;
-      this.liveInstances.ran(actor, nowMs - beganMs);
       batch.ran = i + 1;
     }
   }
@@ -241,6 +240,7 @@ export class WasmExecutor implements TurnExecutor {
     }
     const left = (actor.live as WasmInstance | undefined)?.fuelLeft() ?? fuel;
     batch.fuel[i] = fuel - Math.max(0, left);
+    this.liveInstances.ran(actor);
   }
 
   runLong(turn: LongTurn, ended: (result: LongTurnResult) => void): boolean {
@@ -343,6 +343,8 @@ export class WasmExecutor implements TurnExecutor {
     } catch (thrown) {
       const { code, reason } = this.explain(actor, thrown);
       return diverged(`message ${String(seq)} fails in replay: ${code}: ${reason}`);
+    } finally {
+      this.liveInstances.ran(actor);
     }
   }
 
@@ -391,7 +393,7 @@ export class WasmExecutor implements TurnExecutor {
     this.liveInstances.drop(actor);
     this.memories.makeSpace(revision);
     const report = this.upgrader.import(this.memories.create(actor, revision), actor, imported);
-    this.liveInstances.ran(actor, Infinity);
+    this.liveInstances.ran(actor);
     return report;
   }
 
@@ -411,7 +413,7 @@ export class WasmExecutor implements TurnExecutor {
 
   finishReplay(actor: Actor): void {
     this.replays.delete(actor);
-    this.liveInstances.ran(actor, Infinity);
+    this.liveInstances.add(actor);
   }
 
   drop(actor: Actor): void {

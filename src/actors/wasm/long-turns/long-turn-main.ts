@@ -77,8 +77,6 @@ function run(request: LongTurnRequest): LongTurnOutcome {
   module = modules[moduleSlot]!;
   const instance = instanceFor(request);
   instance.receive(request.memory);
-  // The worker counts the actor's pages.
-  instance.recountMs = Infinity;
   const actor = planAlone(batch, job);
   actor.live = instance;
   executor.run(batch);

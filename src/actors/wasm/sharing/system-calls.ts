@@ -18,6 +18,10 @@ const MREMAP_DONTUNMAP = 0x4;
 const MADV_DONTNEED = 4;
 const MADV_DONTFORK = 10;
 const MFD_CLOEXEC = 0x1;
+const RUSAGE_THREAD = 1;
+/** Size of `struct rusage` in words of 32 bits, and the index of the lower half of `ru_minflt`. */
+const USAGE_WORDS = 36;
+const USAGE_AT_FAULTS = 16;
 
 /** Size of an entry of pagemap, and the flags in its last byte. */
 const ENTRY_BYTES = 8;
@@ -27,6 +31,7 @@ const OF_FILE = 0x20;
 
 const SIGNATURES = {
   getpagesize: { arguments: [], return: "i32" },
+  getrusage: { arguments: ["i32", "pointer"], return: "i32" },
   memfd_create: { arguments: ["string", "u32"], return: "i32" },
   mmap: { arguments: ["pointer", "u64", "i32", "i32", "i32", "i64"], return: "pointer" },
   mremap: { arguments: ["pointer", "u64", "u64", "i32", "pointer"], return: "pointer" },
@@ -35,6 +40,7 @@ const SIGNATURES = {
 
 interface Libc {
   getpagesize(): number;
+  getrusage(who: number, usage: bigint): number;
   memfd_create(name: string, flags: number): number;
   mmap(at: bigint, bytes: bigint, access: number, flags: number, fd: number, from: bigint): bigint;
   mremap(from: bigint, bytes: bigint, newBytes: bigint, flags: number, to: bigint): bigint;
@@ -52,7 +58,16 @@ export class SystemCalls {
   readonly #libc = this.#ffi.dlopen(null, SIGNATURES).functions;
   readonly #pageBytes = this.#libc.getpagesize();
   readonly #pagemap = openSync("/proc/self/pagemap", "r");
+  readonly #usage = new Int32Array(new ArrayBuffer(4 * USAGE_WORDS));
+  readonly #usageAt = this.#ffi.getRawPointer(this.#usage.buffer);
   #entries = Buffer.alloc(0);
+
+  /** Returns the number of this thread's page faults since the last call. Each first write to a page is one. */
+  newFaults(): number {
+    const before = this.#usage[USAGE_AT_FAULTS]!;
+    this.#libc.getrusage(RUSAGE_THREAD, this.#usageAt);
+    return (this.#usage[USAGE_AT_FAULTS]! - before) >>> 0;
+  }
 
   addressOf(memory: Buffer): bigint {
     return this.#ffi.getRawPointer(memory.buffer) + BigInt(memory.byteOffset);

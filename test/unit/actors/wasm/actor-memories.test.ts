@@ -141,7 +141,7 @@ if (isLinux) {
       const { usedBytes } = instance;
       instance.bytes.includes("read, but not written");
       instance.bytes.fill(1, 0, 5 * PAGE_BYTES);
-      live.ran(actor, 1);
+      live.ran(actor);
       expect(instance.countedBytes - usedBytes).toBe(5 * PAGE_BYTES);
       expect(mappingsOf(instance).join()).toMatch(/^Anonymous: +320 kB/m);
       expect(templateKib[0]).toBe(TEMPLATE_BYTES / 1024);
