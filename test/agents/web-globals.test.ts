@@ -54,6 +54,7 @@ const EXPRESSIONS = {
   clone: [
     "(() => { const e = structuredClone(new RangeError('x', { cause: new Map([[1, 2]]) })); return [e instanceof RangeError, e.message, e.cause.get(1)]; })()",
     "structuredClone(() => 1)",
+    "JSON.stringify(structuredClone(JSON.parse('{\\x22__proto__\\x22: {}, \\x22a\\x22: null}')))",
     "structuredClone([1, , 3]).length + String(structuredClone(Object(1n)))",
     "structuredClone(new WeakMap())",
     "(() => { const b = new ArrayBuffer(4); const c = structuredClone({ b }, { transfer: [b] }); return [b.byteLength, c.b.byteLength]; })()",

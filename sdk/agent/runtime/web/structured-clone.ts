@@ -11,33 +11,55 @@ interface Options {
   readonly transfer?: readonly ArrayBuffer[];
 }
 
-function structuredClone<T>(value: T, { transfer = [] }: Options = {}): T {
+type Fields = Record<string, unknown>;
+
+const { getPrototypeOf, keys, prototype: plainPrototype } = Object;
+const { isArray } = Array;
+const ownField = { writable: true, enumerable: true, configurable: true };
+
+function structuredClone<T>(value: T, options?: Options): T {
   const copy = clone(value, new Map()) as T;
+  if (options?.transfer === undefined) return copy;
   // Empties the transferred buffers, because the caller must not use them any longer.
-  for (const buffer of transfer) if (buffer instanceof ArrayBuffer) buffer.transfer(0);
+  for (const buffer of options.transfer) if (buffer instanceof ArrayBuffer) buffer.transfer(0);
   return copy;
 }
 
-type Fields = Record<string, unknown>;
-
+/**
+ * Frameworks for agents clone the whole conversation several times for each message. So the code for plain data has no
+ * closures and no iterators, which are slow in QuickJS.
+ */
 function clone(value: unknown, seen: Map<object, unknown>): unknown {
-  if (typeof value === "function" || typeof value === "symbol") throw notCloned(String(value));
-  if (typeof value !== "object" || value === null) return value;
+  if (typeof value !== "object") {
+    if (typeof value === "function" || typeof value === "symbol") throw notCloned(String(value));
+    return value;
+  }
+  if (value === null) return value;
   const known = seen.get(value);
   if (known !== undefined) return known;
+  if (isArray(value)) return cloneFields(value, new Array(value.length), seen);
+  if (getPrototypeOf(value) === plainPrototype) return cloneFields(value, {}, seen);
+  return cloneInstance(value, seen);
+}
+
+function cloneFields(value: object, copy: object, seen: Map<object, unknown>): object {
+  seen.set(value, copy);
+  const names = keys(value);
+  for (let i = 0, { length } = names; i < length; i++) {
+    const name = names[i]!;
+    const field = (value as Fields)[name];
+    // An assignment to this name would set the prototype.
+    if (name === "__proto__") Object.defineProperty(copy, name, ownField);
+    (copy as Fields)[name] = typeof field === "string" ? field : clone(field, seen);
+  }
+  return copy;
+}
+
+function cloneInstance(value: object, seen: Map<object, unknown>): unknown {
   const keep = <C extends object>(copy: C): C => {
     seen.set(value, copy);
     return copy;
   };
-  const copyOf = (fields: object): unknown => {
-    const copy = keep((Array.isArray(fields) ? new Array(fields.length) : {}) as Fields);
-    for (const key of Object.keys(fields)) copy[key] = clone((fields as Fields)[key], seen);
-    return copy;
-  };
-  // Comes first, because most values are plain data, and the checks below take most of the time.
-  if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) {
-    return copyOf(value);
-  }
   if (value instanceof Date) return keep(new Date(value.getTime()));
   if (value instanceof RegExp) return keep(new RegExp(value.source, value.flags));
   if (value instanceof ArrayBuffer) return keep(value.slice(0));
@@ -59,7 +81,7 @@ function clone(value: unknown, seen: Map<object, unknown>): unknown {
   for (const Other of [Promise, WeakMap, WeakSet, WeakRef]) {
     if (value instanceof Other) throw notCloned(`#<${Other.name}>`);
   }
-  return copyOf(value);
+  return cloneFields(value, {}, seen);
 }
 
 function cloneError(
