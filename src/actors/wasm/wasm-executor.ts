@@ -58,9 +58,10 @@ import type { LiveInstanceBounds } from "./live-instances.ts";
 const REPLAYED_TURNS_MAX = 100;
 
 /**
- * Fuel of turns on other threads after which the actor gets an image before its next turn in a batch. If that turn is
- * stopped or fails, the worker's thread would otherwise have to replay them.
+ * If a turn in a batch is stopped or fails, the worker's thread has to replay the actor's long turns. So this many turns
+ * after a long one get an undo copy. If more follow, the actor gets an image once its long turns have used LENT_FUEL_MAX.
  */
+const GUARDED_AFTER_LONG = 4;
 const LENT_FUEL_MAX = 10 * LONG_TURN_FUEL;
 
 const OK: ReplayResult = { kind: "ok" };
@@ -179,6 +180,7 @@ export class WasmExecutor implements TurnExecutor {
         if (lent !== undefined) {
           this.memories.keep(lent);
           lent.lentFuel += batch.fuel[i]!;
+          actor.guardedTurns = Math.max(actor.guardedTurns, GUARDED_AFTER_LONG);
         }
         this.liveInstances.ran(actor, true);
         batch.ran = i + 1;
@@ -218,7 +220,7 @@ export class WasmExecutor implements TurnExecutor {
     const fuel = this.batchFuel(actor, revision);
     try {
       const instance = this.memories.instanceOf(actor, revision);
-      if (instance.lentFuel >= LENT_FUEL_MAX) this.takeImage(actor, instance);
+      if (instance.lentFuel >= LENT_FUEL_MAX && actor.guardedTurns === 0) this.takeImage(actor, instance);
       turn.nowMs = batch.nowMs;
       turn.random.reseed(batch.seeds[i]!);
       turn.begin(actor, message, batch.handlers[i], revision);
