@@ -90,8 +90,9 @@ class Sandbox {
         // would take too much fuel, all actors share the random numbers of this run.
         if (isRandom && fuelStart < START_FUEL / 2) template = unstarted;
       }
-      template ??= templateOf();
       const fuelInitialize = request.fuel - instance.fuelLeft() + fuelStart;
+      if (program !== undefined && template === undefined) this.finishTemplate(instance);
+      template ??= templateOf();
       seen = { fuelInitialize, template };
       seen = { ...seen, allocated: this.call("alloc", "caxton_alloc", SANDBOX_ALLOC_BYTES) };
       seen = { ...seen, health: this.call("health", "caxton_health") };
@@ -107,6 +108,12 @@ class Sandbox {
       if (!(error instanceof StepFailed)) throw error;
       return { memoryBytes: this.instance?.memoryBytes ?? 0, ...seen, failure: error.failure };
     }
+  }
+
+  private finishTemplate(instance: WasmInstance): void {
+    if (2 * instance.memoryBytes > this.request.memoryPagesMax * PAGE_BYTES) return;
+    instance.begin(INTERPRETER_FUEL);
+    this.step("program", () => instance.adapter.finishTemplate?.());
   }
 
   /** Compiles the program in a separate instance, so that data of the compiler does not become part of the template. */

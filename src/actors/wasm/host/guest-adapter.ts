@@ -32,6 +32,11 @@ export interface GuestAdapter {
    * `exportState` and `importState` also run the top level first, with START_FUEL.
    */
   start?(fuel: number): number;
+  /**
+   * Prepares the memory for being shared by actors. Called at deployment, after `start`, if the memory has at most half of
+   * its limit.
+   */
+  finishTemplate?(): void;
   /** Returns the names that the program exports. Called at deployment, after `start`. */
   exports?(): readonly string[];
   /** Runs the guest's health check and returns the problem it reports. Called at deployment, before any message. */

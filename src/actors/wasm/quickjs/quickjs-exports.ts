@@ -7,6 +7,7 @@ type Address = number;
 export interface QuickJsExports {
   readonly wasm_malloc: (bytes: number) => Address;
   readonly wasm_free: (at: Address) => void;
+  readonly js_malloc: (context: Address, bytes: number) => Address;
   readonly qjs_init: () => number;
   readonly qjs_set_max_stack_size: (bytes: number) => void;
   readonly qjs_set_promise_rejection_handler: (on: number) => void;
@@ -71,6 +72,7 @@ export interface QuickJsExports {
 const NAMES: Readonly<Record<keyof QuickJsExports, true>> = {
   wasm_malloc: true,
   wasm_free: true,
+  js_malloc: true,
   qjs_init: true,
   qjs_set_max_stack_size: true,
   qjs_set_promise_rejection_handler: true,

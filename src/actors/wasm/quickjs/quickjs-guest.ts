@@ -15,6 +15,7 @@ import { OwnBudget } from "../host/own-budget.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
 import { describeFailure } from "./failure.ts";
+import { fillGaps } from "./fill-gaps.ts";
 import { HOST_FUNCTION_NAMES, HOST_OBJECT, nameOf } from "./host-function-names.ts";
 import { STRIP_SOURCE } from "./quickjs-exports.ts";
 import type { QuickJsExports } from "./quickjs-exports.ts";
@@ -223,6 +224,10 @@ export class QuickJsGuest implements GuestAdapter {
         throw new HostTrap("AGENT_FAILED", "the program does not serve");
       }
     });
+  }
+
+  finishTemplate(): void {
+    fillGaps(this.calls, this.bytes().length);
   }
 
   /** Returns the names that the program exports. The runtime stores them in a property of the function for messages. */
