@@ -94,14 +94,17 @@ export class ActorMemories {
     const loaded = this.moduleOf(revision);
     const pages = Math.max(memoryBytes, loaded.template?.memoryBytes ?? 0) / PAGE_BYTES;
     const fits = pages <= revision.manifest.limits.memoryPagesMax;
-    const pooled = fits ? this.live.take(loaded, memoryBytes) : undefined;
+    const pooled = fits ? this.live.pool.take(loaded, memoryBytes) : undefined;
     if (pooled !== undefined) return pooled;
     const instance = this.instantiate(revision, pages);
     if (loaded.template === undefined) {
       turn.beginInitialisation(instance);
       instance.initialize(BigInt(revision.manifest.limits.fuelPerMessage));
-    } else if (templates?.accepts(loaded) === true) templates.share(instance);
-    else instance.advance(loaded.template);
+    } else if (templates?.accepts(loaded) === true) {
+      const donor = this.live.pool.takeDonor(loaded);
+      templates.share(instance, donor);
+      this.live.dropped(donor?.countedBytes ?? 0);
+    } else instance.advance(loaded.template);
     return instance;
   }
 
@@ -207,7 +210,7 @@ export class ActorMemories {
     if (!instance.isLent) return instance.encodeChanges(this.encoder, key);
     const before = this.withChanges(revision, instance.undo!);
     const image = before.encodeChanges(this.encoder, key);
-    this.live.give(before);
+    this.live.pool.give(before.loaded, before);
     return image;
   }
 

@@ -17,8 +17,9 @@ export class InstancePool {
   count = 0;
   bytes = 0;
 
+  /** Whether `take` or `takeDonor` would return an instance. */
   has(loaded: LoadedModule, memoryBytes = 0): boolean {
-    return this.indexOf(loaded, memoryBytes) >= 0;
+    return this.indexOf(loaded, memoryBytes) >= 0 || this.hasDonor(loaded);
   }
 
   /**
@@ -43,12 +44,24 @@ export class InstancePool {
   /** Takes an instance whose memory is no larger than `memoryBytes` or the template. A program would notice a larger one. */
   take(loaded: LoadedModule, memoryBytes = 0): WasmInstance | undefined {
     const index = this.indexOf(loaded, memoryBytes);
-    if (index < 0) return undefined;
+    return index < 0 ? undefined : this.remove(loaded, index);
+  }
+
+  /** Takes an instance of any size that shares its template, so that a new instance can have its allocated pages. */
+  takeDonor(loaded: LoadedModule): WasmInstance | undefined {
+    return this.hasDonor(loaded) ? this.remove(loaded, -1) : undefined;
+  }
+
+  private hasDonor(loaded: LoadedModule): boolean {
+    return this.byModule.get(loaded)?.at(-1)!.isShared === true;
+  }
+
+  private remove(loaded: LoadedModule, index: number): WasmInstance {
     const instances = this.byModule.get(loaded)!;
-    const [instance] = instances.splice(index, 1);
+    const instance = instances.splice(index, 1)[0]!;
     if (instances.length === 0) this.byModule.delete(loaded);
     this.count--;
-    this.bytes -= instance!.countedBytes;
+    this.bytes -= instance.countedBytes;
     return instance;
   }
 

@@ -57,7 +57,7 @@ export class LiveInstances {
   private readonly bounds: LiveInstanceBounds;
   private readonly ports: LiveInstancePorts;
   private readonly actors: Actor[] = [];
-  private readonly pool = new InstancePool();
+  readonly pool = new InstancePool();
   /** Bytes of the last counted instance that shares the module's template. The next one will probably need as many. */
   private readonly expectedBytes = new WeakMap<LoadedModule, number>();
   /** Bytes of all instances in the list. */
@@ -128,22 +128,13 @@ export class LiveInstances {
   recycle(actor: Actor): void {
     const instance = actor.live as WasmInstance | undefined;
     this.drop(actor);
-    if (instance !== undefined && this.give(instance)) this.garbageBytes -= instance.countedBytes;
-  }
-
-  /** Keeps an instance that no actor has. Returns false if the pool does not take it. */
-  give(instance: WasmInstance): boolean {
-    return this.pool.give(instance.loaded, instance);
+    if (instance !== undefined && this.pool.give(instance.loaded, instance))
+      this.garbageBytes -= instance.countedBytes;
   }
 
   /** Called after buffers of this size were dropped. */
   dropped(bytes: number): void {
     this.garbageBytes += bytes;
-  }
-
-  /** Takes an instance of this module from the pool. Returns undefined if the pool has none. */
-  take(loaded: LoadedModule, memoryBytes = 0): WasmInstance | undefined {
-    return this.pool.take(loaded, memoryBytes);
   }
 
   /**

@@ -220,7 +220,8 @@ export class WasmExecutor implements TurnExecutor {
     const fuel = this.batchFuel(actor, revision);
     try {
       const instance = this.memories.instanceOf(actor, revision);
-      if (instance.lentFuel >= LENT_FUEL_MAX && actor.guardedTurns === 0) this.takeImage(actor, instance);
+      if (instance.lentFuel >= LENT_FUEL_MAX && actor.guardedTurns === 0)
+        this.takeImage(actor, instance);
       turn.nowMs = batch.nowMs;
       turn.random.reseed(batch.seeds[i]!);
       turn.begin(actor, message, batch.handlers[i], revision);

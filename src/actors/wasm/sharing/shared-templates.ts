@@ -45,12 +45,16 @@ export class SharedTemplates {
     return this.#left > 0 && (template?.content.length ?? 0) >= TEMPLATE_BYTES_MIN;
   }
 
-  /** Gives a new instance the state of its template. The module must be accepted. */
-  share(instance: WasmInstance): void {
+  /**
+   * Gives a new instance the state of its template. The module must be accepted. `donor` is an instance from the pool that
+   * is not used again. Its pages are equal to the template's, and spare the new instance most page faults.
+   */
+  share(instance: WasmInstance, donor?: WasmInstance): void {
     const { loaded } = instance;
     const { memoryBytes, globals } = loaded.template!;
     const mappings = this.#mappings.get(loaded) ?? this.#map(loaded);
-    instance.share(memoryBytes, globals, (memory) => mapSecond(mappings, memory));
+    const source = donor?.isShared ? donor.bytes : mappings.subarray(memoryBytes);
+    instance.share(memoryBytes, globals, (memory) => mapFrom(source, memory));
     this.#left--;
     this.#instances.register(instance);
   }
@@ -80,12 +84,12 @@ function mapTwice(content: Buffer): Buffer {
   return mappings;
 }
 
-function mapSecond(mappings: Buffer, memory: Buffer): SharedPages {
+/** Moves the mapping of a template at the start of `source` over all of `memory`. */
+function mapFrom(source: Buffer, memory: Buffer): SharedPages {
   const calls = systemCalls();
-  const bytes = mappings.length / 2;
   const address = calls.addressOf(memory);
-  calls.moveOut(calls.addressOf(mappings) + BigInt(bytes), bytes, address);
-  return new SharedPages(address, bytes);
+  calls.moveOut(calls.addressOf(source), memory.length, address);
+  return new SharedPages(address, memory.length);
 }
 
 /**
@@ -95,7 +99,7 @@ function mapSecond(mappings: Buffer, memory: Buffer): SharedPages {
 export function sharedInstancesMax(liveActorsMax: number): number {
   const content = Buffer.alloc(2 * PAGE_BYTES, 1);
   const [one, other] = [reserve(content.length), reserve(content.length)];
-  const first = mapSecond(mapTwice(content), one);
+  const first = mapFrom(mapTwice(content).subarray(content.length), one);
   one[PAGE_BYTES] = one[0]! + 1;
   const own = SharedPages.of(other, first.moveOut(one.length)).own(other.length);
   const isMoved = other[PAGE_BYTES] === 2 && one.equals(content);

@@ -158,6 +158,18 @@ if (isLinux) {
       memories.returned(instance, sent, true);
     });
 
+    test("gets the pages of a larger instance from the pool, and nothing of their content", () => {
+      const { memories, live, newActor, fresh } = worker(2);
+      const actor = newActor();
+      const large = memories.instanceOf(actor, revision);
+      grow(large, 1);
+      large.bytes.fill(1, 28 * PAGE_BYTES);
+      live.recycle(actor);
+      const small = memories.initialised(revision);
+      expect(mappingsOf(small).join()).toMatch(/^Anonymous: +256 kB/m);
+      expect([small.bytes.equals(fresh()), live.pool.count]).toEqual([true, 0]);
+    });
+
     test("keeps two mappings while it grows on both threads", () => {
       const { memories, newActor } = worker(1);
       const actor = newActor();

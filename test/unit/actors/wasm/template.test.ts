@@ -191,10 +191,10 @@ describe("a spare instance", () => {
       while (actor.live !== undefined) live.sweep();
     };
     evicted();
-    expect(live.take(loaded)).toBe(instance);
+    expect(live.pool.take(loaded)).toBe(instance);
     evicted();
     live.sweep();
-    expect(live.take(loaded)).toBe(undefined);
+    expect(live.pool.take(loaded)).toBe(undefined);
   });
 });
 
