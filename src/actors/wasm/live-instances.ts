@@ -26,6 +26,8 @@ export interface LiveInstanceBounds {
 export interface LiveInstancePorts {
   /** Called before an actor is evicted from memory. */
   leaving(actor: Actor): void;
+  /** Calls `work` once when the worker has nothing to do. If absent, actors are evicted only when their space is needed. */
+  whenIdle?: ((work: () => void) => void) | undefined;
 }
 
 /** The share of `bytesMax` that the pool may use when idle actors are evicted. */
@@ -46,6 +48,8 @@ const RELIEF_SHARE = 0.25;
 const LIMIT_SHARE_MIN = 0.125;
 /** The share of its size by which an actor that gets memory raises the limit again after a relief. */
 const RISE_SHARE = 0.125;
+/** Evicting a larger actor takes several times as long as waking one, so it is done in advance. */
+const EARLY_EVICTION_BYTES = 1024 * 1024;
 /**
  * The pages of an instance that shares its template are counted again when it may have got this many more, and one more
  * for each UNCOUNTED_STEP_BYTES of its memory. A count then takes less time than the system needed to allocate them.
@@ -71,6 +75,8 @@ export class LiveInstances {
   private garbageBytes = 0;
   /** Index at which the next search for an actor to evict begins. */
   private hand = 0;
+  /** The module for which `makeSpace` is due when the worker is idle. */
+  private awaited: LoadedModule | undefined;
 
   constructor(bounds: LiveInstanceBounds, ports: LiveInstancePorts) {
     this.bounds = bounds;
@@ -142,6 +148,23 @@ export class LiveInstances {
    * Returns false if no actor can be evicted.
    */
   makeSpace(loaded: LoadedModule, memoryBytes = 0): boolean {
+    if (!this.fits(1, this.bytesOfNew(loaded))) this.expect(loaded);
+    return this.evictFor(loaded, memoryBytes);
+  }
+
+  /** Makes space for another actor of the module when the worker is idle. */
+  private expect(loaded: LoadedModule): void {
+    if (this.bytesOfNew(loaded) < EARLY_EVICTION_BYTES) return;
+    const isWaiting = this.awaited !== undefined;
+    this.awaited = loaded;
+    if (isWaiting) return;
+    this.ports.whenIdle?.(() => {
+      this.evictFor(this.awaited!, 0);
+      this.awaited = undefined;
+    });
+  }
+
+  private evictFor(loaded: LoadedModule, memoryBytes: number): boolean {
     const { pool } = this;
     for (let looks = 2 * this.actors.length; !this.hasSpace(loaded, memoryBytes); looks--) {
       if (pool.count > 1 || (pool.count === 1 && !pool.has(loaded, memoryBytes))) {
@@ -153,12 +176,18 @@ export class LiveInstances {
   }
 
   private hasSpace(loaded: LoadedModule, memoryBytes: number): boolean {
+    if (this.pool.has(loaded, memoryBytes)) return this.fits(0, 0);
+    return this.fits(1, this.bytesOfNew(loaded));
+  }
+
+  private fits(moreInstances: number, moreBytes: number): boolean {
     const { actors, pool, bounds } = this;
-    const isNew = !pool.has(loaded, memoryBytes);
-    const newBytes = isNew ? (this.expectedBytes.get(loaded) ?? instanceBytes(loaded)) : 0;
-    const count = actors.length + pool.count + (isNew ? 1 : 0);
-    const bytes = this.bytes + pool.bytes + newBytes;
-    return count <= bounds.actorsMax && bytes <= this.bytesMax;
+    const count = actors.length + pool.count + moreInstances;
+    return count <= bounds.actorsMax && this.bytes + pool.bytes + moreBytes <= this.bytesMax;
+  }
+
+  private bytesOfNew(loaded: LoadedModule): number {
+    return this.expectedBytes.get(loaded) ?? instanceBytes(loaded);
   }
 
   /**

@@ -9,6 +9,7 @@
 import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { Scheduler } from "../../base/scheduler.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
@@ -64,6 +65,9 @@ const REPLAYED_TURNS_MAX = 100;
 const GUARDED_AFTER_LONG = 4;
 const LENT_FUEL_MAX = 10 * LONG_TURN_FUEL;
 
+/** Time without a batch after which the worker counts as idle. Longer than most commits. */
+const IDLE_MS = 5;
+
 const OK: ReplayResult = { kind: "ok" };
 
 interface Replay {
@@ -91,6 +95,8 @@ export interface ExecutorOptions {
   readonly longTurnThread?: LongTurnThread;
   /** If undefined, each instance gets a copy of its template. */
   readonly templates?: SharedTemplates | undefined;
+  /** Runs work for which no turn has to wait. If undefined, this work is done when it is needed. */
+  readonly scheduler?: Scheduler;
 }
 
 export class WasmExecutor implements TurnExecutor {
@@ -110,10 +116,12 @@ export class WasmExecutor implements TurnExecutor {
     this.batch = batch;
     this.clock = clock;
     this.host = host;
+    const { scheduler } = options;
     this.liveInstances = new LiveInstances(options.liveInstances, {
       leaving: (actor) => {
         host.leaving(actor);
       },
+      whenIdle: scheduler && ((work) => this.whenIdle(scheduler, work)),
     });
     this.turn = new TurnContext(batch.ring, batch.logs, options.askChainMax);
     this.turn.eventKey = options.eventKey;
@@ -129,6 +137,15 @@ export class WasmExecutor implements TurnExecutor {
       mapTrace: (revision, text) => this.mapTrace(revision, text),
     });
     this.longTurnThread = options.longTurnThread;
+  }
+
+  private whenIdle(scheduler: Scheduler, work: () => void): void {
+    const { number } = this.batch;
+    scheduler.after(IDLE_MS, () => {
+      const isIdle = this.batch.number === number && this.longTurnThread?.isBusy !== true;
+      if (isIdle) work();
+      else this.whenIdle(scheduler, work);
+    });
   }
 
   run(batch: TurnBatch): void {

@@ -27,6 +27,7 @@ const shard = new Shard(start, {
       askChainMax: start.limits.askChainMax,
       eventKey: start.eventKey,
       liveInstances: start.liveInstances,
+      scheduler: systemScheduler,
       templates: start.sharing && new SharedTemplates(start.sharing, start.worker),
       longTurnThread: new LongTurnThread({
         effectsBytesMax: start.limits.effectsBytesMax,

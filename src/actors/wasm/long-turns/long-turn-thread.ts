@@ -38,6 +38,10 @@ export class LongTurnThread {
     this.#start = start;
   }
 
+  get isBusy(): boolean {
+    return this.#ended !== undefined;
+  }
+
   /** Runs a turn. `memory` is the actor's memory before the turn. If this thread is busy, a further one runs it. */
   run(
     turn: LongTurn,
@@ -45,7 +49,7 @@ export class LongTurnThread {
     memory: TravellingMemory,
     ended: (outcome: LongTurnOutcome) => void,
   ): void {
-    if (this.#ended !== undefined) {
+    if (this.isBusy) {
       (this.#further ??= new LongTurnThread(this.#start)).run(turn, module, memory, ended);
       return;
     }

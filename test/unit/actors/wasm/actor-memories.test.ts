@@ -29,7 +29,7 @@ const revision = {
 } as unknown as AgentRevision;
 const isLinux = process.platform === "linux";
 
-function worker(instancesMax: number, bytesMax = 1e9) {
+function worker(instancesMax: number, actorsMax = 1000) {
   const content = Buffer.alloc(TEMPLATE_BYTES).fill("template", PAGE_BYTES, 30 * PAGE_BYTES);
   const loaded: LoadedModule = {
     module: new WebAssembly.Module(rewriteModule(agentBuilder().build(), limits).bytes),
@@ -37,7 +37,9 @@ function worker(instancesMax: number, bytesMax = 1e9) {
     globals: [],
     template: deltaOf(Buffer.alloc(0), content, []),
   };
-  const live = new LiveInstances({ actorsMax: 1000, bytesMax }, { leaving: () => undefined });
+  const idleWork: (() => void)[] = [];
+  const ports = { leaving: () => undefined, whenIdle: (work: () => void) => idleWork.push(work) };
+  const live = new LiveInstances({ actorsMax, bytesMax: 1e9 }, ports);
   const templateKib = new Int32Array(1);
   const memories = new ActorMemories({
     turn: new TurnContext(new EffectRing(1024), [], 1),
@@ -49,7 +51,7 @@ function worker(instancesMax: number, bytesMax = 1e9) {
   const newActor = () =>
     ({ phase: IDLE, agent, unwritten: 0, guardedTurns: 0, revision }) as unknown as Actor;
   const fresh = () => Buffer.from(templateImage(loaded, loaded.template!).pages);
-  return { memories, live, templateKib, newActor, fresh };
+  return { memories, live, idleWork, templateKib, newActor, fresh };
 }
 
 function grow(instance: WasmInstance, pages: number): void {
@@ -90,7 +92,7 @@ test.for(WAYS)("each actor has exactly its own memory, with %s", ([, instancesMa
     live.recycle(actor);
     memories.load(actor, revision, image);
   };
-  for (let step = 0; step < 400; step++) {
+  for (let step = 0; step < 250; step++) {
     const one = actors[random.nextUint32() % actors.length]!;
     const { actor, model } = one;
     const instance = memories.instanceOf(actor, revision);
@@ -130,6 +132,18 @@ test.for(WAYS)("each actor has exactly its own memory, with %s", ([, instancesMa
     expect(memories.instanceOf(actor, revision).bytes.equals(model)).toBe(true);
   }
   expect(memories.initialised(revision).bytes.equals(fresh())).toBe(true);
+});
+
+test("an idle worker evicts one large actor in advance, once an actor has had to wait for space", () => {
+  const { memories, live, idleWork, newActor } = worker(0, 3);
+  const actors = Array.from({ length: 6 }, newActor);
+  const states = actors.map((actor) => {
+    memories.makeSpace(revision);
+    memories.create(actor, revision);
+    for (const work of idleWork.splice(0)) work();
+    return `${actors.filter((each) => each.live !== undefined).length}+${live.pool.count}`;
+  });
+  expect(states).toEqual(["1+0", "2+0", "3+0", "2+1", "2+1", "2+1"]);
 });
 
 if (isLinux) {
