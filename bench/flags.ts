@@ -143,8 +143,8 @@ const before = {
 
 export const realAgents = {
   agents: { array: true, choices: CHATS, default: CHATS, describe: "chats to measure" },
-  actors: { type: "number", default: 100 },
-  messages: { type: "number", default: 5, describe: "measured messages to each actor" },
+  actors: { type: "number", default: 40 },
+  messages: { type: "number", default: 18, describe: "measured messages to each actor" },
   before,
 } as const;
 

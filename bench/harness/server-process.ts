@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { endsWithUs } from "./at-exit.ts";
 import { emptyStorage } from "./nats-storage.ts";
 import { onServerCores } from "./pinning.ts";
-import { cpuSecondsOf } from "./process-stat.ts";
+import { cpuSecondsOf, ownMemoryMbOf } from "./process-stat.ts";
 
 export const LAUNCHER = join(import.meta.dirname, "../../bin/caxton");
 const READY = / grpc=(\S+) http=(\S+) rest=(\S+)/;
@@ -71,11 +71,11 @@ export class ServerProcess {
     return cpuSecondsOf(this.pid);
   }
 
-  /** Returns the physical memory of the whole process. Returns NaN on systems other than Linux. */
+  /** Returns the physical memory of the whole process, with each shared page once. Returns NaN on systems other than Linux. */
   rssMb(): number {
     if (process.platform !== "linux") return NaN;
     const status = readFileSync(`/proc/${this.pid}/status`, "latin1");
-    return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)![1]) / 1024;
+    return Number(/^RssFile:\s+(\d+) kB/m.exec(status)![1]) / 1024 + ownMemoryMbOf(this.pid);
   }
 
   /** Returns the number of bytes that the process has written to the disk. Returns NaN on systems other than Linux. */

@@ -5,6 +5,7 @@
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { launcherOf } from "../../test/upgrade/versions.ts";
 import { answerTo, type Chat, QUESTION, withModel, writeChat } from "../harness/chat-agents.ts";
@@ -43,7 +44,17 @@ const PLAIN = join(import.meta.dirname, "../plain-chat");
 const FIRST_MESSAGES = 2;
 /** Share of the actors that may stay in memory while waking is measured. */
 const LIVE_SHARE = 0.1;
-const COMPARED = ["cpu_ms_per_message", "kb_per_actor", "wake_cpu_ms_per_message", "wake_p99_ms"];
+/** Measured messages that count as the beginning of a conversation. Later ones carry more history, and take longer. */
+const EARLY_MESSAGES = 3;
+/** Time between an answer and the next question. Without it, a server would never be idle, which real ones mostly are. */
+const PAUSE_MS = 15;
+const COMPARED = [
+  "cpu_ms_per_message",
+  "early_cpu_ms_per_message",
+  "kb_per_actor",
+  "wake_cpu_ms_per_message",
+  "wake_p99_ms",
+];
 
 export async function realAgents(
   options: RealAgentsOptions,
@@ -168,15 +179,21 @@ async function measureMessages(
 ) {
   const samplesMs: number[] = [];
   const cpuBefore = cpuSecondsOf(host.pid);
+  const cpuMsOf = (rounds: number): number =>
+    ((cpuSecondsOf(host.pid) - cpuBefore) * 1000) / (actors * rounds);
+  let earlyMs = NaN;
   for (let message = 1; message <= messages; message++) {
     for (let actor = 0; actor < actors; actor++) {
+      await sleep(PAUSE_MS);
       const isLive = (await host.isLive?.(actor)) ?? true;
       const [ms] = await inTurn(1, () => askChecked(host, actor, FIRST_MESSAGES + message));
       if (isLive === (state === "live")) samplesMs.push(ms!);
     }
+    if (message <= EARLY_MESSAGES) earlyMs = cpuMsOf(message);
   }
   return {
-    cpu_ms_per_message: ((cpuSecondsOf(host.pid) - cpuBefore) * 1000) / (actors * messages),
+    cpu_ms_per_message: cpuMsOf(messages),
+    early_cpu_ms_per_message: earlyMs,
     p50_ms: percentile(samplesMs, 0.5),
     p99_ms: percentile(samplesMs, 0.99),
     verified_messages: samplesMs.length,

@@ -231,7 +231,7 @@ const limitsSchema = z
       1,
       10_000_000,
       16_000,
-      "Live actors in the process. Beyond it idle actors are unloaded, and restored when needed. Stay well below half of the system's vm.max_map_count.",
+      "Live actors in the process. Beyond it idle actors are unloaded, and restored when needed. Stay well below half of the system's vm.max_map_count, and below a fifth so that all can share their templates.",
     ),
     actorCopyBytesMax: count(
       KIB,
