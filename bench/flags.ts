@@ -150,6 +150,8 @@ export const realAgents = {
 
 export const clients = { before } as const;
 
+export const neighbours = { before } as const;
+
 export const fanOut = {
   asks: { type: "number", default: 800, describe: "asks of one handler" },
   rounds: { type: "number", default: 5, describe: "handlers of each kind" },

@@ -3,13 +3,14 @@
  * asks are measured before, without the other agent. Before that, crowd.ts does the same with a namespace of 50 agents.
  */
 import { join } from "node:path";
+import { launcherOf } from "../../test/upgrade/versions.ts";
 import { withChild } from "../harness/child.ts";
 import { type Call, inTurn } from "../harness/latency.ts";
 import { allCores } from "../harness/pinning.ts";
 import { percentile } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { deployRing, ringAddress } from "../harness/ring.ts";
-import { ServerProcess } from "../harness/server-process.ts";
+import { LAUNCHER, ServerProcess } from "../harness/server-process.ts";
 import { deployTypeScript, Wire } from "../harness/wire.ts";
 import { besideCrowd, GREEDY, HOSTILE } from "./crowd.ts";
 import type { ScenarioOptions } from "./options.ts";
@@ -23,12 +24,34 @@ const CALLS_PER_ROUND = 20;
 const WARM_UP_SECONDS = 5;
 const CONTENT = Buffer.alloc(256, 7);
 
-export async function neighbours(
+export interface NeighboursOptions extends ScenarioOptions {
+  /** Commit to compare with. Empty for none. */
+  readonly before: string;
+}
+
+type Measured = Pick<Report, "figures" | "ratios">;
+
+export async function neighbours(options: NeighboursOptions): Promise<Measured> {
+  const now = await onRelease(LAUNCHER, "data", options);
+  if (options.before === "") return now;
+  const before = await onRelease(launcherOf(options.before), "before", options);
+  const both = (part: keyof Measured): Record<string, number> => {
+    const earlier = Object.entries(before[part]).map(
+      ([name, value]) => [`before_${name}`, value] as const,
+    );
+    return { ...now[part], ...Object.fromEntries(earlier) };
+  };
+  return { figures: both("figures"), ratios: both("ratios") };
+}
+
+async function onRelease(
+  launcher: string,
+  folder: string,
   options: ScenarioOptions,
-): Promise<Pick<Report, "figures" | "ratios">> {
+): Promise<Measured> {
   const { directory, say } = options;
   const seconds = options.seconds / (2 * DEEDS.length);
-  const server = await ServerProcess.start(join(directory, "data"), [], allCores);
+  const server = await ServerProcess.start(join(directory, folder), [], allCores, launcher);
   const wire = new Wire(server.endpoint);
   try {
     await deployRing(wire, "c", "durable");
