@@ -46,7 +46,6 @@ export const AT_CORRELATION = 24;
 
 const NO_BYTES = new Uint8Array(0);
 const utf8 = new TextEncoder();
-const utf8Decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 interface EnvelopeHead {
   readonly flags: number;
@@ -234,50 +233,50 @@ export function extensionsAreValid(bytes: Uint8Array, from: number, to: number):
   return at === to;
 }
 
-/** Decodes a message for the API. Copies the content. */
-export function decodeMessage(bytes: Buffer, offset: number): Message {
+const TEXT_FIELD_OF_TAG = new Map<number, TextField>(
+  TEXT_FIELDS.map((name) => [ENVELOPE_FIELDS[name].tag, name]),
+);
+
+/** Decodes a message for the API. Copies the content, unless the caller owns the bytes and lets the message share them. */
+export function decodeMessage(bytes: Buffer, offset: number, isShared = false): Message {
   const parts = envelopeParts(bytes, offset);
-  const text = (from: number, to: number): string => bytes.toString("utf8", from, to);
-  const fields = new Map<number, string>();
-  const headers = new Map<string, string>();
+  const content = bytes.subarray(parts.content, parts.end);
+  const message: { -readonly [K in keyof Message]: Message[K] } = {
+    id: bytes.toString("utf8", parts.id, parts.sender),
+    sender: bytes.toString("utf8", parts.sender, parts.receiver),
+    receiver: bytes.toString("utf8", parts.receiver, parts.extensions),
+    performative: PERFORMATIVES[bytes[offset + AT_PERFORMATIVE]!] ?? "inform",
+    contentType: CONTENT_TYPES[bytes[offset + AT_CONTENT_TYPE]!] ?? CONTENT_TYPES[0],
+    content: isShared ? content : new Uint8Array(content),
+    headers: {},
+  };
+  const headers: [string, string][] = [];
+  let errorCode: string | undefined;
   for (let at = parts.extensions; at + 4 <= parts.content;) {
     const tag = bytes[at]!;
-    const value = bytes.subarray(at + 4, at + 4 + bytes.readUInt16LE(at + 2));
-    if (tag === TAG_HEADER) {
-      const cut = value.indexOf(0);
-      const name = utf8Decoder.decode(value.subarray(0, cut));
-      headers.set(name, utf8Decoder.decode(value.subarray(cut + 1)));
-    } else if (tag === TAG_REPLY_BY) {
-      fields.set(tag, String(value.readBigUInt64LE(0)));
-    } else if (tag !== TAG_CHAIN) {
-      fields.set(tag, utf8Decoder.decode(value));
+    const from = at + 4;
+    at = from + uint16At(bytes, at + 2);
+    if (tag === TAG_CHAIN) continue;
+    if (tag === TAG_REPLY_BY) {
+      message.replyByMs = Number(bytes.readBigUInt64LE(from));
+      continue;
     }
-    at += 4 + value.length;
+    const text = bytes.toString("utf8", from, at);
+    const name = TEXT_FIELD_OF_TAG.get(tag);
+    if (name !== undefined) message[name] = text;
+    else if (tag === TAG_HEADER) {
+      const cut = text.indexOf("\0");
+      headers.push([text.slice(0, cut), text.slice(cut + 1)]);
+    } else if (tag === TAG_ERROR_CODE) errorCode = text;
+    else if (tag === TAG_PERFORMATIVE && bytes[offset + AT_PERFORMATIVE]! >= PERFORMATIVES.length)
+      message.performative = text;
+    else if (tag === TAG_CONTENT_TYPE && bytes[offset + AT_CONTENT_TYPE]! >= CONTENT_TYPES.length)
+      message.contentType = text;
   }
-  const errorCode = fields.get(TAG_ERROR_CODE);
-  if (errorCode !== undefined) headers.set("caxton-error-code", errorCode);
-  const texts: Partial<Record<TextField, string>> = {};
-  for (const name of TEXT_FIELDS) {
-    const text = fields.get(ENVELOPE_FIELDS[name].tag);
-    if (text !== undefined) texts[name] = text;
-  }
-  const replyBy = fields.get(TAG_REPLY_BY);
-  return {
-    id: text(parts.id, parts.sender),
-    sender: text(parts.sender, parts.receiver),
-    receiver: text(parts.receiver, parts.extensions),
-    performative:
-      PERFORMATIVES[bytes[offset + AT_PERFORMATIVE]!] ?? fields.get(TAG_PERFORMATIVE) ?? "inform",
-    contentType:
-      CONTENT_TYPES[bytes[offset + AT_CONTENT_TYPE]!] ??
-      fields.get(TAG_CONTENT_TYPE) ??
-      CONTENT_TYPES[0],
-    content: new Uint8Array(bytes.subarray(parts.content, parts.end)),
-    // `fromEntries` also keeps a header named __proto__, which an assignment would lose.
-    headers: Object.fromEntries(headers),
-    ...texts,
-    ...(replyBy === undefined ? {} : { replyByMs: Number(replyBy) }),
-  };
+  if (errorCode !== undefined) headers.push(["caxton-error-code", errorCode]);
+  // `fromEntries` also keeps a header named __proto__, which an assignment would lose.
+  if (headers.length > 0) message.headers = Object.fromEntries(headers);
+  return message;
 }
 
 /** Returns the hash of the receiver's address in a message. */

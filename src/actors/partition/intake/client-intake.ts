@@ -294,8 +294,11 @@ export class ClientIntake {
     this.waiters.delete(key);
     for (const { requestId } of waiters) this.waiting.delete(requestId);
     const isUnlogged = this.unlogged.delete(key);
-    for (const waiter of waiters) {
-      const result = { ...waiter, ...outcome };
+    for (const { requestId, duplicate } of waiters) {
+      const result: ClientResult =
+        outcome.kind === "reply"
+          ? { kind: "reply", requestId, duplicate, envelope: outcome.envelope }
+          : { requestId, duplicate, ...outcome };
       if (isUnlogged) this.answer(result);
       else this.answerAfterCommit(result);
     }
