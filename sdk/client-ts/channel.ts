@@ -37,6 +37,8 @@ const CHANNEL_OPTIONS = {
   // While a call waits for its answer, the client checks whether the node is still there.
   "grpc.keepalive_time_ms": 5000,
   "grpc.keepalive_timeout_ms": 10_000,
+  // With the default of 64 KiB, few replies would arrive in each round trip.
+  "grpc-node.flow_control_window": 1024 * 1024,
 };
 
 /** The parts of a generated gRPC method definition that a client needs. */

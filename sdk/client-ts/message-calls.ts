@@ -8,7 +8,6 @@
  *    outside the present stream. An ask in flight holds nothing back, because its reply may depend on a later call.
  */
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { MinHeap } from "../../src/base/collections/heap.ts";
 import {
   type AskResponse,
   type MessageAnswer,
@@ -16,6 +15,7 @@ import {
   type OutgoingMessage,
   type SendMessageResponse,
 } from "../../src/gen/caxton/v1/message.ts";
+import { CallQueue } from "./call-queue.ts";
 import { CaxtonError, statusError } from "./caxton-error.ts";
 import { ATTEMPT_MS_MAX, type Channel, endOf, type Route } from "./channel.ts";
 import { Exchange } from "./exchange.ts";
@@ -63,7 +63,7 @@ interface Held {
 export class MessageCalls {
   readonly #channel: Channel;
   readonly #ids = new IdSeries();
-  readonly #queue = new MinHeap<Call>();
+  readonly #queue = new CallQueue<Call>();
   readonly #held = new Map<string, Held>();
   /** Endpoints that were called since the last success. */
   readonly #tried = new Set<string>();
@@ -98,7 +98,7 @@ export class MessageCalls {
       };
       this.#unsettled++;
       this.#startTimer(call, timeoutMs);
-      this.#queue.push(call.number, call);
+      this.#queue.add(call);
       this.#wake();
     });
   }
@@ -156,7 +156,7 @@ export class MessageCalls {
   /** Takes the next call that may leave from the queue. */
   #next(): Call | undefined {
     for (;;) {
-      const call = this.#queue.pop();
+      const call = this.#queue.take();
       if (call === undefined) return undefined;
       if (call.isSettled) continue;
       const held = this.#held.size === 0 ? undefined : this.#held.get(call.message.receiver);
@@ -321,7 +321,7 @@ export class MessageCalls {
   #release(receiver: string, held: Held): void {
     if (held.sends > 0 || held.delay !== undefined) return;
     this.#held.delete(receiver);
-    for (const call of held.calls) this.#queue.push(call.number, call);
+    for (const call of held.calls) this.#queue.putBack(call);
     this.#wake();
   }
 }

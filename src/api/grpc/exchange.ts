@@ -8,7 +8,7 @@
  * 3. Replies that clients do not read take at most limits.inflightBytesMax, and UNREAD_BYTES_MAX more for each stream.
  *    A further reply is replaced by a failure.
  */
-import type { ServerHttp2Stream } from "node:http2";
+import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { CaxtonError } from "../../base/errors.ts";
 import type {
@@ -39,6 +39,9 @@ const FAILURE_BYTES = 1024;
 /** Bytes that gRPC puts before each request. */
 const PREFIX_BYTES = 5;
 const RETRY_AFTER_MS = 1000;
+/** Flow control window of HTTP/2 on a connection that an admitted caller has opened a stream on. */
+const WINDOW_BYTES = 1024 * 1024;
+const widened = new WeakSet<Http2Session>();
 
 export type ExchangeStream = ServerDuplexStream<
   ExchangeMessagesRequest | CaxtonError,
@@ -87,6 +90,7 @@ export class Exchange {
       // The status can't leave if the client does not read, and grpc-js would keep the requests until then.
       setTimeout(() => http2.close(), RETRY_AFTER_MS).unref();
     });
+    widenWindow(http2.session);
     http2.on("data", (chunk: Buffer) => this.#received.add(chunk.length));
     // When the node stops, the first of these is ended at once, and the second after api.drainMs.
     const taking: OpenCall = { isStream: true, end: (error) => this.#refuse(error) };
@@ -234,6 +238,14 @@ interface InnerCall {
 function http2StreamOf(stream: ExchangeStream): ServerHttp2Stream {
   const { call } = stream as unknown as { call: InnerCall };
   return call.stream ?? call.nextCall.stream!;
+}
+
+/** With the default of 64 KiB, a client could send only about 200 small messages in each round trip. */
+function widenWindow(session: Http2Session | undefined): void {
+  if (session === undefined || session.closed || session.destroyed || widened.has(session)) return;
+  widened.add(session);
+  session.settings({ initialWindowSize: WINDOW_BYTES });
+  session.setLocalWindowSize(WINDOW_BYTES);
 }
 
 function bytesOf({ result }: MessageAnswer): number {
