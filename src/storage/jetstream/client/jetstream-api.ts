@@ -17,7 +17,6 @@ import type { NatsLink } from "./nats-link.ts";
 
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 400;
-const COLLECTED_AFTER_BYTES = 2 * 1024 * 1024;
 
 /** Error for a request that JetStream answered with a refusal. */
 export class JetStreamRefusal extends Error {
@@ -108,8 +107,6 @@ interface NamesPage extends ApiResponse {
 
 export class JetStreamApi {
   readonly link: NatsLink;
-  /** Size of the messages that were read since the last collection. */
-  #readBytes = 0;
 
   constructor(link: NatsLink) {
     this.link = link;
@@ -181,21 +178,7 @@ export class JetStreamApi {
       query,
     );
     const response = await ifFound(MESSAGE_NOT_FOUND, call);
-    if (response === undefined) return undefined;
-    const message = fromWire(response.message);
-    this.#collectAfter(message.body.length);
-    return message;
-  }
-
-  /**
-   * The client library leaves buffers of three times a message's size. V8 would answer them with full collections, which
-   * cost a standby more than its frames do. A collection of the young generation frees them too.
-   */
-  #collectAfter(readBytes: number): void {
-    this.#readBytes += readBytes;
-    if (this.#readBytes < COLLECTED_AFTER_BYTES) return;
-    this.#readBytes = 0;
-    globalThis.gc?.({ type: "minor" });
+    return response === undefined ? undefined : fromWire(response.message);
   }
 
   /** Deletes all messages below the sequence, on every subject of the stream. */
