@@ -52,15 +52,15 @@ const MESSAGES: Behaviours = {
     const send = (more = {}) => client("send", { to, text: "", ...more });
     const [first, second] = [await send(), await send()];
     expect(second).toEqual({ id: expect.not.stringContaining(first.id), duplicate: false });
-    expect(await send({ messageId: second.id })).toEqual({ id: second.id, duplicate: true });
-    // The server keeps only the newest id of a series.
-    await expect(send({ messageId: first.id })).rejects.toMatchObject({
-      code: "MESSAGE_ID_REUSED",
-    });
+    expect(await send({ messageId: first.id })).toEqual({ id: first.id, duplicate: true });
     for (const duplicate of [false, true]) {
       const reply = await client("ask", { to, text: "", messageId: "third" });
       expect(reply).toEqual({ id: "third", duplicate, sender: to, content: "3" });
     }
+    const earlier = await client("ask", { to, text: "" });
+    await client("ask", { to, text: "" });
+    const again = await client("ask", { to, text: "", messageId: earlier.id });
+    expect(again).toEqual({ ...earlier, duplicate: true });
   },
 
   async "gives each of many concurrent calls its own reply"({ connect, to }) {

@@ -191,5 +191,7 @@ export function difference(live: PartitionState, logged: PartitionState): string
 }
 
 function clientIds(state: PartitionState): ClientEntry[] {
-  return [...(state.clients as unknown as { entries: Map<string, ClientEntry> }).entries.values()];
+  type Table = { entries: Map<string, ClientEntry> };
+  const { entries, series } = state.clients as unknown as Table & { series: Table };
+  return [...entries.values(), ...series.entries.values()];
 }

@@ -307,7 +307,7 @@ type OutgoingMessage struct {
 	// Chosen by the client: a repeat with the same id is not a new message. Without an id every call is a new message.
 	//
 	// The ids cx.SERIES.1, cx.SERIES.2 and so on, where SERIES is 24 random digits of 0-9 and a-f, form a series. A client
-	// uses the next id of a series only when the call with the last one has succeeded. The server then keeps only the
+	// uses the next id of a series only when the call with the last one has succeeded. The server then needs only the
 	// newest id and reply of each series, so `limits.clientIdsMax` does not limit the rate of such messages.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Default "request" for Ask, "inform" for SendMessage.

@@ -1,4 +1,4 @@
-/** Passes the messages of clients, which the main thread has packed into one buffer, to their partitions. */
+/** Passes what the main thread has received from outside to the partitions: messages of clients, and responses of servers. */
 import { asBuffer } from "../../base/bytes.ts";
 import { eachSubmission } from "./client-rows.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
@@ -26,4 +26,8 @@ export function offerStreamed(
   }
   for (const { partition, n } of disposed) partitions.get(partition)?.stream.dispose(n);
   for (const { partition, n } of abandoned) partitions.get(partition)?.stream.abandon(n);
+}
+
+export function httpOf(partitions: Partitions, { partition }: { readonly partition: number }) {
+  return partitions.get(partition)?.processor.mail.http;
 }

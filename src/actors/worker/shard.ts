@@ -24,7 +24,7 @@ import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-parti
 import { type Actor, IDLE } from "../partition/state/actor.ts";
 import { FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
-import type { PartitionPorts, PartitionProcessor } from "../partition/processor.ts";
+import type { PartitionPorts } from "../partition/processor.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { Moment } from "../partition/state/pending-message.ts";
 import { onOwnClock } from "../partition/state/partition-clock.ts";
@@ -36,7 +36,7 @@ import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 import { BatchPlanner } from "./batch-planner.ts";
 import { WorkerQuotas } from "./quotas/worker-quotas.ts";
-import { offerStreamed, offerSubmitted } from "./offer-messages.ts";
+import { httpOf, offerStreamed, offerSubmitted } from "./offer-messages.ts";
 import { Relays } from "./relays.ts";
 import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
@@ -286,10 +286,10 @@ export class Shard {
         return;
       case "http-responded":
         // A partition that is being recovered gets the result when it announces its requests again.
-        this.httpOf(message.partition)?.responded(message.ask, message.result);
+        httpOf(this.partitions, message)?.responded(message.ask, message.result);
         return;
       case "http-piped":
-        this.httpOf(message.partition)?.piped(message.ask, message.bytes);
+        httpOf(this.partitions, message)?.piped(message.ask, message.bytes);
         return;
       case "control":
         this.partition(message.partition).processor.control(message.control, () => {
@@ -300,10 +300,6 @@ export class Shard {
         this.query(message.requestId, message.query);
         return;
     }
-  }
-
-  private httpOf(partition: number): PartitionProcessor["mail"]["http"] | undefined {
-    return this.partitions.get(partition)?.processor.mail.http;
   }
 
   private query(requestId: number, query: Query): void {

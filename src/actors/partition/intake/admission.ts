@@ -106,16 +106,12 @@ function hasSpaceForId(
   );
 }
 
-/** Returns a refusal for a message whose id is unknown, if that is because a later id of its series has replaced it. */
-export function supersededOf(
-  { clients }: PartitionState,
-  message: ClientMessage,
-): Refusal | undefined {
-  if (!clients.isSuperseded(message)) return undefined;
-  const reason =
-    "A client library has generated this id, has got its result, and has used the next id of its series. To send a new message, choose an id that does not begin with cx.";
-  return { code: "MESSAGE_ID_REUSED", reason };
-}
+/** Refusal of an ask whose id a later one of its series has replaced, and whose reply had no space. */
+export const SUPERSEDED: Refusal = {
+  code: "MESSAGE_ID_REUSED",
+  reason:
+    "A client library has generated this id and has got its reply, which is no longer kept. To ask again later, choose the id yourself.",
+};
 
 /**
  * Compares two messages that have the same receiver, client and message id. Returns a refusal if `again` is not a

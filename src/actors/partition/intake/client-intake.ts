@@ -19,7 +19,7 @@ import {
   type Refusal,
   refusalOf,
   reuseOf,
-  supersededOf,
+  SUPERSEDED,
   unansweredOf,
 } from "./admission.ts";
 import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
@@ -136,7 +136,6 @@ export class ClientIntake {
       }
     }
     const refusal =
-      (message && supersededOf(this.processor.state, message)) ??
       eventRefusalOf(this.processor, envelope) ??
       refusalOf(this.processor, envelope, message !== undefined);
     if (this.mailboxWaits.keeps(request, refusal)) return;
@@ -233,7 +232,7 @@ export class ClientIntake {
       entry = state.clients.get(key);
     }
     const first = entry ?? (this.unlogged.size === 0 ? undefined : this.unlogged.get(key));
-    if (first === undefined) return false;
+    if (first === undefined) return this.answerSuperseded(requestId, message);
     // Services may change the body of a webhook between two attempts, so its id alone decides.
     const reuse = reuseOf(
       first,
@@ -252,6 +251,15 @@ export class ClientIntake {
       const { outcome } = entry;
       this.answerAfterCommit({ requestId, duplicate: true, ...outcome });
     }
+    return true;
+  }
+
+  /** A series goes on only after a success, so a message with an earlier id is durable. Returns false if there is no later id. */
+  private answerSuperseded(requestId: number, message: ClientMessage): boolean {
+    const { state, frames } = this.processor;
+    if (!state.clients.isSuperseded(message)) return false;
+    if (message.wantsReply) this.answer({ kind: "refused", requestId, ...SUPERSEDED });
+    else this.acceptedAfterCommit(requestId, true, frames.stateFrameNo);
     return true;
   }
 

@@ -12,7 +12,7 @@
 import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
-import { receiverOf, type Refusal, refusalOf, reuseOf, supersededOf } from "./admission.ts";
+import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import type { StreamOffset } from "../../contract/kernel.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
@@ -209,8 +209,9 @@ export class StreamIntake {
     if (!frames.hasSpace(NOTE_BYTES)) return "no space";
     const known = chosenId ? clientMessageOf(envelope, 0, state) : undefined;
     const first = known && state.clients.get(known.key);
-    const reuse = known && (first ? reuseOf(first, known) : supersededOf(state, known));
-    if (first !== undefined && reuse === undefined) return this.pass(n);
+    const reuse = known && first && reuseOf(first, known);
+    const isRepeat = first ? reuse === undefined : known && state.clients.isSuperseded(known);
+    if (isRepeat === true) return this.pass(n);
     const refusal = reuse ?? refusalOf(processor, envelope, chosenId);
     if (refusal !== undefined) return this.refuse(n, refusal);
     if (!frames.hasSpace(spaceFor(message))) return "no space";

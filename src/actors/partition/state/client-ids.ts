@@ -22,8 +22,9 @@ import {
   isUnscoped,
   unscopedKeyOf,
 } from "./client-message.ts";
-import { IdSeries, type SeriesEntry, seriesPlaceOf } from "./id-series.ts";
+import { IdSeries, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 import { RoutedSends } from "./routed-sends.ts";
+import { SupersededAsks } from "./superseded-asks.ts";
 
 export type ClientOutcome =
   | { readonly kind: "reply"; readonly envelope: Buffer }
@@ -48,6 +49,7 @@ export class ClientIds {
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
   private readonly series: IdSeries;
+  private readonly superseded: SupersededAsks;
   /** None of `entries` expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
   private expiresFromMs = 0;
   private bytes = 0;
@@ -68,6 +70,7 @@ export class ClientIds {
     this.bytesMax = bytesMax;
     this.windowMs = windowMs;
     this.series = new IdSeries(windowMs);
+    this.superseded = new SupersededAsks(windowMs);
   }
 
   get size(): number {
@@ -93,7 +96,7 @@ export class ClientIds {
   }
 
   private find(key: string): ClientEntry | undefined {
-    return this.plain(key) ?? this.webhooks?.get(key);
+    return this.plain(key) ?? this.superseded.get(key) ?? this.webhooks?.get(key);
   }
 
   /** A look-up in an empty map would compute the hash of the key too. */
@@ -104,6 +107,7 @@ export class ClientIds {
   /** Returns the entries in the order in which a checkpoint restores them. */
   *values(): Generator<ClientEntry> {
     if (this.webhooks !== undefined) yield* this.webhooks.values();
+    yield* this.superseded.entries.values();
     yield* this.series.entries.values();
     yield* this.entries.values();
   }
@@ -142,19 +146,27 @@ export class ClientIds {
     const newest = place && this.series.entries.get(place.series);
     if (newest !== undefined && newest.n < place!.n) {
       this.replace(newest, message, nowMs, frame);
-      return;
-    }
+    } else
+      this.add(
+        { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined },
+        newest ? undefined : place,
+      );
+    this.superseded.fit(this.countMax - this.size, this.bytesMax - this.bytes, nowMs);
+  }
+
+  /** With a place, the entry begins a series. */
+  private add(entry: ClientEntry, place: SeriesPlace | undefined): void {
+    const { key, keptFromMs } = entry;
     if (this.size >= this.countMax) this.forgetOldest();
-    const entry = { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined };
-    if (place !== undefined && newest === undefined) this.series.begin(entry, place);
+    if (place !== undefined) this.series.begin(entry, place);
     else this.entries.set(key, entry);
-    this.expiresFromMs = Math.min(this.expiresFromMs, nowMs + this.windowMs);
+    this.expiresFromMs = Math.min(this.expiresFromMs, keptFromMs + this.windowMs);
     this.hasUnscoped ||= isUnscoped(key);
     this.hasErased ||= isErased(key);
   }
 
   private replace(entry: SeriesEntry, next: ClientMessage, nowMs: number, frame: number): void {
-    this.uncount(entry);
+    this.superseded.keep(entry, this.uncount(entry), nowMs);
     entry.key = next.key;
     entry.digest = next.digest;
     entry.wantsReply = next.wantsReply;
@@ -194,6 +206,7 @@ export class ClientIds {
    * name does not inherit them.
    */
   forgetAgent(agent: string): void {
+    this.superseded.forgetAll((key) => isKeyOfAgent(key, agent));
     for (const entry of [...this.series.entries.values(), ...this.entries.values()]) {
       if (!isKeyOfAgent(entry.key, agent)) continue;
       this.forget(entry);
@@ -209,6 +222,7 @@ export class ClientIds {
   eraseActor(address: string, failure: ClientOutcome, nowMs: number): void {
     // A recovery may still have expired ids that live processing had deleted.
     this.expire(nowMs);
+    this.superseded.forgetAll((key) => isKeyOfActor(key, address));
     for (const entry of [...this.values().filter(({ key }) => isKeyOfActor(key, address))]) {
       const key = erasedKeyOf(entry.key);
       this.hasErased = true;
@@ -237,8 +251,10 @@ export class ClientIds {
    * than live processing did.
    */
   private forgetOldest(): void {
-    const isDone = (entry: ClientEntry): boolean => !isPending(entry);
-    const oldest = this.entries.values().find(isDone) ?? this.series.entries.values().find(isDone);
+    let oldest = this.entries.values().find((entry) => !isPending(entry));
+    for (const entry of this.series.entries.values()) {
+      if (entry.keptFromMs < (oldest?.keptFromMs ?? Infinity) && !isPending(entry)) oldest = entry;
+    }
     if (oldest !== undefined) this.forget(oldest);
   }
 
@@ -248,8 +264,11 @@ export class ClientIds {
     this.uncount(entry);
   };
 
-  private uncount({ key, outcome }: ClientEntry): void {
-    this.count(key, -1, -(ENTRY_BYTES + key.length + (outcome ? outcomeBytes(outcome) : 0)));
+  /** Returns the size of the entry. */
+  private uncount({ key, outcome }: ClientEntry): number {
+    const bytes = ENTRY_BYTES + key.length + (outcome ? outcomeBytes(outcome) : 0);
+    this.count(key, -1, -bytes);
+    return bytes;
   }
 
   private moveToEnd(entry: ClientEntry): void {
@@ -260,6 +279,7 @@ export class ClientIds {
   /** Deletes the entries whose window has passed. Entries with a pending ask are moved to the end instead. */
   expire(nowMs: number): void {
     this.webhooks?.expire(nowMs);
+    this.superseded.expire(nowMs);
     this.series.expire(nowMs, this.forget);
     if (nowMs < this.expiresFromMs) return;
     let looks = this.entries.size;

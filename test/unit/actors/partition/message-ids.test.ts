@@ -221,6 +221,20 @@ describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
     expect(driver.ask(ADDER, "1", inSeries(11))).toMatchObject({ text: "12 12" });
   });
 
+  test("answers the repeats of its earlier sends, and of its earlier asks while there is space", () => {
+    const driver = driverOf(7, 10);
+    for (const n of [1, 2]) driver.ask(ADDER, "1", inSeries(n));
+    for (const n of [3, 4]) said(driver, ADDER, "1", { id: inSeries(n) });
+    pass(driver);
+    expect(driver.ask(ADDER, "1", inSeries(1))).toMatchObject({ text: "1 1", duplicate: true });
+    expect(driver.ask(ADDER, "1", inSeries(2))).toMatchObject({ text: "2 2", duplicate: true });
+    expect(said(driver, ADDER, "1", { id: inSeries(3) })).toMatchObject({
+      kind: "accepted",
+      duplicate: true,
+    });
+    expect(driver.ask(ADDER, "0")).toMatchObject({ text: "4 5" });
+  });
+
   test("is forgotten after the window of its newest id", () => {
     const driver = driverOf(7, 2);
     driver.ask(ADDER, "1", inSeries(1));
@@ -244,10 +258,10 @@ test("each id of a series is kept while a node of an earlier release may take th
 test("a series keeps its number when the receiver of its newest id is deleted", () => {
   const driver = new ShardDriver([adder, { ...adder, name: "other" }]);
   driver.control({ kind: "cluster-version", version: 7 });
-  driver.ask(ADDER, "1", inSeries(1));
+  said(driver, ADDER, "1", { id: inSeries(1) });
   driver.ask("default/other/x", "1", inSeries(2));
   driver.control({ kind: "remove", agent: "default/other" });
   driver.checkpoint();
   driver.restart();
-  expect(driver.ask(ADDER, "1", inSeries(1))).toMatchObject(REUSED);
+  expect(said(driver, ADDER, "1", { id: inSeries(1) })).toMatchObject({ duplicate: true });
 });
