@@ -66,7 +66,7 @@ describe("usage errors", () => {
     [["agnt"], "Did you mean agent?"],
     [["agent", "delpoy", "x"], "Did you mean deploy?"],
     [["message", "send", "--to", "a/b", "--contnt", "x"], "Did you mean --content?"],
-    [["message", "send"], "required option '--to <address>' not specified"],
+    [["message", "ask"], "required option '--to <address>' not specified"],
     [["-o", "xml", "agent", "list"], "Allowed are table, wide, json, yaml"],
     [["-o", "custom-columns=NAME", "agent", "list"], "Write a column as TITLE:path"],
     [["message", "ask", "--to", "a/b", "--timeout", "soon"], "Write it like 500ms, 30s or 2m."],
