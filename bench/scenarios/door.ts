@@ -29,7 +29,9 @@ type Figures = Record<string, number>;
 
 /** The actors count this message of 256 bytes and do not pass it on. As an ask, they return it. */
 const CONTENT = ringMessage({ actors: 0, fromMs: 0, stopMs: Infinity, copies: 1, sendsLeft: 0 });
-const WARM_UP_SECONDS_MAX = 3;
+/** The code of a message is fully compiled only after some hundred thousand calls. */
+const WARM_UP_SECONDS_MAX = 10;
+const ECHO_SECONDS_MAX = 3;
 const ECHO_BATCH = 500;
 
 const RATIOS = {
@@ -106,7 +108,7 @@ function earlierAsks(options: DoorOptions, launcher: string): Promise<Figures> {
 function echoes({ seconds, inFlight }: DoorOptions): Promise<Figures> {
   return withEchoStream(Buffer.alloc(ECHO_BATCH * CONTENT.length), async (call) => {
     const lanes = Array<Call>(Math.ceil(inFlight / ECHO_BATCH)).fill(call);
-    const { perSecond } = await atOnce(Math.min(seconds, WARM_UP_SECONDS_MAX), lanes);
+    const { perSecond } = await atOnce(Math.min(seconds, ECHO_SECONDS_MAX), lanes);
     return { echo_per_second: perSecond * ECHO_BATCH };
   });
 }

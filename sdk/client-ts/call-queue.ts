@@ -16,8 +16,8 @@ export class CallQueue<C extends { readonly number: number }> {
 
   /** Takes back a call that `take` has returned. */
   putBack(call: C): void {
+    this.#isSorted &&= call.number < (this.#first.at(-1)?.number ?? Infinity);
     this.#first.push(call);
-    this.#isSorted = false;
   }
 
   peek(): C | undefined {

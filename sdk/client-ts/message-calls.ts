@@ -25,7 +25,7 @@ import { IdSeries, type Series } from "./id-series.ts";
 const ASK_GRACE_MS = 5000;
 /** Time for which the client makes single calls after it has found no stream. */
 const UNSUPPORTED_MS = 60_000;
-/** The node begins with a request of this size while the client encodes the next one. */
+/** Size at which a request takes no further call. */
 const BATCH_BYTES = 256 * 1024;
 /** Bounds for what a call, and each of its headers, has besides its texts and its content. */
 const CALL_BYTES = 160;
@@ -185,6 +185,7 @@ export class MessageCalls {
   #writeTo(exchange: Exchange<Call>): void {
     if (exchange.limits === undefined) return;
     const { batchCallsMax, batchBytesMax } = exchange.limits;
+    const bytesMax = Math.min(BATCH_BYTES, batchBytesMax);
     const nowMs = Date.now();
     let [calls, bytes] = [0, 0];
     for (let call; exchange.hasSpace && (call = this.#next()) !== undefined;) {
@@ -192,11 +193,12 @@ export class MessageCalls {
       const added = bytesAtMost(message);
       if (nowMs > endMs) this.#timeOut(call);
       else if (added > batchBytesMax) void this.#single(call, true);
-      else {
-        if (calls === batchCallsMax || bytes + added > Math.min(BATCH_BYTES, batchBytesMax)) {
-          exchange.write();
-          [calls, bytes] = [0, 0];
-        }
+      else if (calls === batchCallsMax || (calls > 0 && bytes + added > bytesMax)) {
+        // Lets this request leave, so that the node works while the client encodes the next one.
+        this.#queue.putBack(call);
+        setImmediate(() => this.#wake());
+        break;
+      } else {
         this.#beginAttempt(call);
         const timeoutMs = isAsk ? Math.max(1, Math.ceil(endMs - nowMs)) : 0;
         exchange.add(call, { callId: 0, message, ask: isAsk, timeoutMs, traceparent: "" });

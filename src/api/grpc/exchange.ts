@@ -28,6 +28,7 @@ import { encodedBytesOf } from "./decode.ts";
 
 /** Size at which a response takes no further answer. Clients of gRPC accept 4 MiB by default. */
 const RESPONSE_BYTES = 1024 * 1024;
+const YIELD_CALLS = 100;
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Share of limits.inflightBytesMax for the sends of one stream, so that it waits before the kernel refuses them. */
 const SEND_BYTES_SHARE = 1 / 4;
@@ -70,6 +71,7 @@ export class Exchange {
   /** Answers for the next response. */
   #answers: MessageAnswer[] = [];
   #answerBytes = 0;
+  #isYielding = false;
   #hasAllRequests = false;
   /** The error of all further calls, and then of the stream. */
   #refusal: CaxtonError | undefined;
@@ -144,8 +146,19 @@ export class Exchange {
       this.#sendBytes += bytes;
       makeCall(batch, call, bytes);
     }
+    this.#yield(request.calls.length);
     this.#regulate();
     this.#endIfDone();
+  }
+
+  /** Lets a large batch go to the workers before the next is read. Otherwise the node and the client would take turns being idle. */
+  #yield(calls: number): void {
+    if (calls < YIELD_CALLS) return;
+    this.#isYielding = true;
+    setImmediate(() => {
+      this.#isYielding = false;
+      this.#regulate();
+    });
   }
 
   #answered(made: MessageAnswer, sendBytes: number): void {
@@ -198,6 +211,7 @@ export class Exchange {
   #regulate(): void {
     const { inflightBytesMax } = this.#ports.api.config.current.limits;
     const isFull =
+      this.#isYielding ||
       this.#unanswered >= this.#limits.callsMax ||
       this.#sendBytes >= inflightBytesMax * SEND_BYTES_SHARE ||
       this.#unreadBytes >= UNREAD_BYTES_MAX;
