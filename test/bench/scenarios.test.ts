@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
 import { measureCounters } from "../../bench/scenarios/peer-restate.ts";
@@ -140,8 +140,18 @@ test("a chat is measured live, passivated and in plain Node.js", async () => {
   expect(report.figures["agents_plain_verified_messages"]).toBe(20);
 });
 
+test("a client library is measured with and without the stream", async () => {
+  vi.stubEnv("CLIENTS", "go");
+  const report = await bench("clients", "--seconds", "0.4").finally(() => vi.unstubAllEnvs());
+  expectFigures(report, ["go_stream_per_second", "go_single_per_second"]);
+});
+
 test("a search of vectors is measured beside a loop", async () => {
-  expectFigures(await bench("retrieval"), ["loop_cpu_ms", "list_cpu_ms", "matrix_cpu_ms"]);
+  expectFigures(await bench("retrieval", "--seconds", "0.4"), [
+    "loop_cpu_ms",
+    "list_cpu_ms",
+    "matrix_cpu_ms",
+  ]);
 });
 
 test("asks at once are measured beside asks in groups", async () => {
