@@ -36,9 +36,15 @@ export async function clients(
     say(language.name);
     const name = language.name.replace("-", "_");
     for (const [way, launcher] of Object.entries(launchers)) {
-      const { perSecond, cpuUs } = await measure(language, launcher, `${name}-${way}`, options);
+      const { perSecond, cpuUs, serverCpuUs } = await measure(
+        language,
+        launcher,
+        `${name}-${way}`,
+        options,
+      );
       figures[`${name}_${way}_per_second`] = perSecond;
       figures[`${name}_${way}_client_cpu_us`] = cpuUs;
+      figures[`${name}_${way}_server_cpu_us`] = serverCpuUs;
     }
     ratios[`${name}_stream_to_single`] =
       figures[`${name}_stream_per_second`]! / figures[`${name}_single_per_second`]!;
@@ -69,6 +75,7 @@ async function measure(
     let [count, total] = [width, 0];
     const sendFor = async (forSeconds: number) => {
       const [startMs, startCpu, first] = [performance.now(), cpuSecondsOf(driver.pid), total];
+      const startServerCpu = server.cpuSeconds();
       while (performance.now() - startMs < forSeconds * 1000) {
         const roundMs = performance.now();
         await client("sendMany", { receivers: RECEIVERS, count, width });
@@ -76,7 +83,12 @@ async function measure(
         if (performance.now() - roundMs < ROUND_MS) count *= 2;
       }
       const cpuUs = ((cpuSecondsOf(driver.pid) - startCpu) * 1e6) / (total - first);
-      return { perSecond: ((total - first) * 1000) / (performance.now() - startMs), cpuUs };
+      const serverCpuUs = ((server.cpuSeconds() - startServerCpu) * 1e6) / (total - first);
+      return {
+        serverCpuUs,
+        perSecond: ((total - first) * 1000) / (performance.now() - startMs),
+        cpuUs,
+      };
     };
     // Warms up.
     await sendFor(seconds);
