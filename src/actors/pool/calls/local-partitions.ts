@@ -299,7 +299,11 @@ export class LocalPartitions implements PartitionCalls {
         return;
       case "reply":
         this.accepted++;
-        resolve({ id, duplicate: result.duplicate, reply: decodeMessage(result.envelope, 0, true) });
+        resolve({
+          id,
+          duplicate: result.duplicate,
+          reply: decodeMessage(result.envelope, 0, true),
+        });
         return;
       case "refused":
         reject(refusalError(result.code, result.reason));
