@@ -5,7 +5,7 @@
  *    the server has refused.
  * 2. Lines that an earlier run left in flight are the first round. They keep their ids, so the server recognises repeats.
  */
-import { randomBytes } from "node:crypto";
+import { IdSeries } from "../../sdk/client-ts/id-series.ts";
 import { type CaxtonClient, CaxtonError as CallError } from "../../sdk/client-ts/index.ts";
 import { CaxtonError, ensureError, shorten } from "../../src/base/errors.ts";
 import type { OutgoingMessage } from "../../src/gen/caxton/v1/message.ts";
@@ -44,17 +44,11 @@ interface Pending extends Line {
   isSettled?: boolean;
 }
 
-/** Ids of a series don't fill `limits.clientIdsMax`: see OutgoingMessage.id. */
-interface Series {
-  readonly name: string;
-  used: number;
-}
-
 export class LineSender {
   readonly #client: CaxtonClient;
   readonly #progress: ProgressFile;
   readonly #options: SenderOptions;
-  readonly #freeSeries: Series[] = [];
+  readonly #ids = new IdSeries();
   /** The lines that were read and are not settled, in their order. */
   #pending: Pending[] = [];
 
@@ -108,8 +102,8 @@ export class LineSender {
     const calls = lines.map((line) => {
       const message = this.#messageOf(line);
       const earlierId = progress.inFlight.get(line.number) ?? message.id;
-      const series = earlierId === "" ? this.#takeSeries() : undefined;
-      const id = series === undefined ? earlierId : `cx.${series.name}.${++series.used}`;
+      const series = earlierId === "" ? this.#ids.take(message.receiver) : undefined;
+      const id = series === undefined ? earlierId : series.prefix + series.last;
       progress.sending(line, id);
       return { line, series, message: { ...message, id } };
     });
@@ -121,7 +115,7 @@ export class LineSender {
         } catch (error) {
           return this.#failed(line, ensureError(error), isRepeat);
         }
-        if (series !== undefined) this.#freeSeries.push(series);
+        if (series !== undefined) this.#ids.putBack(series);
         this.#settle(line, "accepted");
         return undefined;
       }),
@@ -178,10 +172,6 @@ export class LineSender {
 
   #messageOf(line: Pending): OutgoingMessage {
     return (line.message ??= messageOf(line, this.#options.defaults));
-  }
-
-  #takeSeries(): Series {
-    return this.#freeSeries.pop() ?? { name: randomBytes(12).toString("hex"), used: 0 };
   }
 
   /** Returns the error if it ends the command. The line stays in flight unless the server certainly does not have it. */

@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"crypto/rand"
-	"encoding/hex"
+	"fmt"
+	"hash/fnv"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,12 +27,27 @@ const (
 	unsupportedFor = time.Minute
 	// callBytes is the most that a call adds to a request besides its message and its trace context.
 	callBytes = 32
+	// receiversMax is the number of receivers from which on all free series are forgotten.
+	receiversMax = 65536
 )
 
 // series gives the ids cx.SERIES.1, cx.SERIES.2 and so on. OutgoingMessage.id in message.proto says why.
 type series struct {
-	prefix string
-	last   int64
+	receiver string
+	prefix   string
+	last     int64
+}
+
+func newSeries(receiver string) *series {
+	address := receiver
+	if strings.Count(receiver, "/") == 1 {
+		address += "/default"
+	}
+	hash := fnv.New32a()
+	hash.Write([]byte(address))
+	var random [8]byte
+	rand.Read(random[:])
+	return &series{receiver: receiver, prefix: fmt.Sprintf("cx.%08x%x.", hash.Sum32(), random)}
 }
 
 // messageCalls chooses the way for each send and ask: a single call if it is alone, and otherwise a stream.
@@ -42,7 +59,7 @@ type messageCalls struct {
 	inFlight         int
 	current          *exchange
 	unsupportedUntil time.Time
-	free             []*series
+	free             map[string][]*series
 }
 
 // begin counts a call. If its message has no id, it gives it one, because the message could not be sent again safely.
@@ -53,12 +70,10 @@ func (m *messageCalls) begin(message *caxtonv1.OutgoingMessage) (taken *series) 
 	if message.Id != "" {
 		return nil
 	}
-	if last := len(m.free) - 1; last >= 0 {
-		taken, m.free = m.free[last], m.free[:last]
+	if free := m.free[message.Receiver]; len(free) > 0 {
+		taken, m.free[message.Receiver] = free[len(free)-1], free[:len(free)-1]
 	} else {
-		var random [12]byte
-		rand.Read(random[:])
-		taken = &series{prefix: "cx." + hex.EncodeToString(random[:]) + "."}
+		taken = newSeries(message.Receiver)
 	}
 	taken.last++
 	message.Id = taken.prefix + strconv.FormatInt(taken.last, 10)
@@ -70,9 +85,13 @@ func (m *messageCalls) end(freed *series) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.inFlight--
-	if freed != nil {
-		m.free = append(m.free, freed)
+	if freed == nil {
+		return
 	}
+	if m.free == nil || len(m.free) > receiversMax {
+		m.free = map[string][]*series{}
+	}
+	m.free[freed.receiver] = append(m.free[freed.receiver], freed)
 }
 
 func (m *messageCalls) wantsStream() bool {

@@ -213,7 +213,7 @@ export class MessageCalls {
     call.attempts++;
     call.error = undefined;
     if (call.message.id !== "") return;
-    call.series = this.#ids.take();
+    call.series = this.#ids.take(call.message.receiver);
     call.message.id = call.series.prefix + call.series.last;
   }
 

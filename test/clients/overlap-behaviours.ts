@@ -6,6 +6,8 @@ import { PATIENTLY } from "../cluster-cases/clients.ts";
 import { type Attempt, BatchingNode, LIMITS } from "./batching-node.ts";
 import type { Client, Connection } from "./driver.ts";
 import { type Behaviours, countOf, range, type Scene, subscribed } from "./scene.ts";
+import { escapeAddress } from "../../src/actors/message/address.ts";
+import { isSeriesOfReceiver } from "../../src/actors/partition/state/id-series.ts";
 
 const OFTEN = { ...PATIENTLY, interval: 5 };
 
@@ -35,12 +37,19 @@ export function expectNumbers(texts: unknown[], expected: number[], isOrdered: b
 }
 
 export const OVERLAPS: Behaviours = {
-  async "makes lone calls without a stream, with the ids of one series"({ connect, to }) {
+  async "makes lone calls without a stream, with one series of ids for each receiver"({
+    connect,
+    to,
+  }) {
     const node = await BatchingNode.start();
     const client = await connect({ endpoints: [node.endpoint], ca: undefined });
-    await client("sendMany", { receivers: [to], count: 3, width: 1 });
-    const [series] = /^cx\.[0-9a-f]{24}\./.exec(node.attempts[0]!.id)!;
-    expect(node.attempts.map(({ id }) => id)).toEqual([1, 2, 3].map((n) => `${series}${n}`));
+    const receivers = [`${to}-ü 1`, to.slice(0, to.lastIndexOf("/"))];
+    await client("sendMany", { receivers, count: 4, width: 1 });
+    const ids = node.attempts.map(({ id }) => id);
+    const series = ids.slice(0, 2).map((id) => /^cx\.[0-9a-f]{24}\./.exec(id)![0]);
+    expect(ids).toEqual([1, 2].flatMap((n) => series.map((prefix) => `${prefix}${n}`)));
+    const keys = receivers.map((receiver, i) => `${escapeAddress(receiver)}\0client\0${ids[i]}`);
+    expect(keys.map(isSeriesOfReceiver)).toEqual([true, true]);
     expect(node.streams).toEqual([]);
   },
 

@@ -22,6 +22,7 @@ import type { Swarm } from "./swarm.ts";
 import type { Timeline } from "./timeline.ts";
 import type { LostTail } from "./history.ts";
 import { Workload } from "./workload.ts";
+import { seriesPrefix } from "../support/series.ts";
 
 const CLIENTS = 3;
 const RETRY_MS = 40;
@@ -92,8 +93,8 @@ export class Clients {
   private readonly requests = new Map<string, Request>();
   /** The newest request from each sender to each receiver. */
   private readonly newest = new Map<string, Request>();
-  /** Series of ids whose last request has succeeded, by client. */
-  private readonly freeSeries = Array.from({ length: CLIENTS }, (): Series[] => []);
+  /** Series of ids whose last request has succeeded, by client and receiver. */
+  private readonly freeSeries = new Map<string, Series[]>();
   readonly poison = new Set<string>();
   /** Tokens of acknowledged sends. */
   readonly acked = new Set<string>();
@@ -158,9 +159,10 @@ export class Clients {
     if (previous !== undefined && previous.outcome === undefined) previous.isConcurrent = true;
     const place = (previous?.place ?? 0) + 1;
     const counts = chosenId && random.chance(0.5);
-    const free = this.freeSeries[client]!;
+    const free = this.freeSeries.get(`${client} ${receiver}`) ?? [];
+    this.freeSeries.set(`${client} ${receiver}`, free);
     const isInSeries = counts && i % 3 > 0;
-    const prefix = `cx.${String(i).padStart(24, "0")}.`;
+    const prefix = seriesPrefix(receiver, i);
     const series = isInSeries ? (free.pop() ?? { free, prefix, n: 0 }) : undefined;
     const envelope = encodeEnvelope({
       flags: FLAG_CLIENT | (asks ? FLAG_WANTS_REPLY : 0),

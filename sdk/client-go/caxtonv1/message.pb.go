@@ -306,9 +306,10 @@ type OutgoingMessage struct {
 	Receiver string `protobuf:"bytes,1,opt,name=receiver,proto3" json:"receiver,omitempty"`
 	// Chosen by the client: a repeat with the same id is not a new message. Without an id every call is a new message.
 	//
-	// The ids cx.SERIES.1, cx.SERIES.2 and so on, where SERIES is 24 random digits of 0-9 and a-f, form a series. A client
-	// uses the next id of a series only when the call with the last one has succeeded. The server then needs only the
-	// newest id and reply of each series, so `limits.clientIdsMax` does not limit the rate of such messages.
+	// The ids cx.SERIES.1, cx.SERIES.2 and so on form a series for one receiver. SERIES is 24 digits of 0-9 and a-f: the
+	// 32-bit FNV-1a hash of the receiver's address with its key, in UTF-8, and 16 random ones. A client uses the next id of a
+	// series only when the call with the last one has succeeded. The server then needs only the newest id of each series, so
+	// `limits.clientIdsMax` does not limit the rate of such messages. For another receiver, such an id is an ordinary one.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Default "request" for Ask, "inform" for SendMessage.
 	Performative string `protobuf:"bytes,3,opt,name=performative,proto3" json:"performative,omitempty"`

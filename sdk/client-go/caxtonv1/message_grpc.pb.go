@@ -68,8 +68,8 @@ type MessageServiceClient interface {
 	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
 	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
 	//     older one, or a proxy can't stream.
-	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps a stack of
-	//     free series. A call takes one from it, or a new one, when it is first written, and puts it back only on success.
+	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+	//     for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
 	ExchangeMessages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeMessagesRequest, ExchangeMessagesResponse], error)
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(ctx context.Context, in *SubscribeMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeMessagesResponse], error)
@@ -199,8 +199,8 @@ type MessageServiceServer interface {
 	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
 	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
 	//     older one, or a proxy can't stream.
-	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps a stack of
-	//     free series. A call takes one from it, or a new one, when it is first written, and puts it back only on success.
+	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+	//     for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
 	ExchangeMessages(grpc.BidiStreamingServer[ExchangeMessagesRequest, ExchangeMessagesResponse]) error
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(*SubscribeMessagesRequest, grpc.ServerStreamingServer[SubscribeMessagesResponse]) error

@@ -16,8 +16,8 @@ const SHOWN_LENGTH_MAX = 120;
  */
 export const ADDRESS_BYTES_MAX = 63 + 1 + 63 + 1 + KEY_BYTES_MAX * 3;
 
-const FNV_OFFSET = 0x811c9dc5;
-const FNV_PRIME = 0x01000193;
+export const FNV_OFFSET = 0x811c9dc5;
+export const FNV_PRIME = 0x01000193;
 const SLASH = 0x2f;
 const TILDE = 0x7e;
 

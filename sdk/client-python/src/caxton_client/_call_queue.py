@@ -13,6 +13,9 @@ from .v1.message_pb2 import MessageAnswer, OutgoingMessage
 if TYPE_CHECKING:
     from ._exchange import Exchange
 
+_RECEIVERS_MAX = 65_536
+"""Number of receivers from which on all free series are forgotten."""
+
 
 @dataclass(slots=True)
 class Series:
@@ -20,6 +23,13 @@ class Series:
 
     prefix: str
     last: int = 0
+
+
+def _new_series(receiver: str) -> Series:
+    fnv = 0x811C9DC5
+    for byte in (f"{receiver}/default" if receiver.count("/") == 1 else receiver).encode():
+        fnv = (fnv ^ byte) * 0x01000193 & 0xFFFFFFFF
+    return Series(f"cx.{fnv:08x}{os.urandom(8).hex()}.")
 
 
 @dataclass(slots=True, eq=False)
@@ -52,7 +62,7 @@ class CallQueue:
     def __init__(self) -> None:
         self._heap: list[tuple[int, Call]] = []
         self._held: dict[str, _Held] = {}
-        self._free: list[Series] = []
+        self._free: dict[str, list[Series]] = {}
         self._pid = os.getpid()
 
     def push(self, call: Call) -> None:
@@ -94,11 +104,14 @@ class CallQueue:
             return
         if self._pid != os.getpid():
             # After a fork, the server would take the messages of one process for repeats of the other's.
-            self._free, self._pid = [], os.getpid()
-        series = call.series = self._free.pop() if self._free else Series(f"cx.{os.urandom(12).hex()}.")
+            self._free, self._pid = {}, os.getpid()
+        free = self._free.get(call.message.receiver)
+        series = call.series = free.pop() if free else _new_series(call.message.receiver)
         series.last += 1
         call.message.id = f"{series.prefix}{series.last}"
 
     def succeeded(self, call: Call) -> None:
         if call.series:
-            self._free.append(call.series)
+            if len(self._free) > _RECEIVERS_MAX:
+                self._free.clear()
+            self._free.setdefault(call.message.receiver, []).append(call.series)

@@ -21,6 +21,7 @@ import {
   isKeyOfAgent,
   isUnscoped,
   unscopedKeyOf,
+  withoutReceiver,
 } from "./client-message.ts";
 import { IdSeries, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 import { RoutedSends } from "./routed-sends.ts";
@@ -238,10 +239,10 @@ export class ClientIds {
     }
   }
 
-  /** Keeps the number of a series without the deleted receiver of its newest id, because earlier ids had other receivers. */
+  /** Keeps the number of a series without its deleted receiver, so that a late copy of an earlier message has no effect. */
   private keepNumber(entry: ClientEntry): void {
     if (!("series" in entry) || this.size >= this.countMax) return;
-    const key = `${namespaceOf(entry.key)}/-${entry.key.slice(entry.key.indexOf("\0"))}`;
+    const key = withoutReceiver(entry.key);
     const message = { key, digest: 0, wantsReply: false, place: seriesPlaceOf(key) };
     this.accept(message, entry.keptFromMs, 0);
   }

@@ -7,6 +7,7 @@ import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { uint16At } from "../../../base/bytes.ts";
 import { SPEED_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { namespaceOf } from "../../message/address.ts";
 import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import {
   AT_CONTENT_TYPE,
@@ -15,7 +16,7 @@ import {
   envelopeParts,
   findHeader,
 } from "../../message/envelope.ts";
-import { type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
+import { isSeriesOfReceiver, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 
 export interface ClientMessage {
   /** Key that consists of the receiver, the client, the message id and, for an HTTP request, its route. */
@@ -110,7 +111,13 @@ export function placeIn(
   { clusterVersion }: Pick<KeyContext, "clusterVersion">,
   key: string,
 ): SeriesPlace | undefined {
-  return clusterVersion >= SPEED_CLUSTER_VERSION ? seriesPlaceOf(key) : undefined;
+  const place = clusterVersion >= SPEED_CLUSTER_VERSION ? seriesPlaceOf(key) : undefined;
+  return place && (isSeriesOfReceiver(key) || key === withoutReceiver(key)) ? place : undefined;
+}
+
+/** Returns the key under which a series keeps its number when its receiver is deleted. No actor has this address. */
+export function withoutReceiver(key: string): string {
+  return `${namespaceOf(key)}/-${key.slice(key.indexOf(SEPARATOR))}`;
 }
 
 /** Returns the name of the client in the key. */

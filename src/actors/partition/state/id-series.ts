@@ -4,6 +4,7 @@
  * Part of ClientIds, which counts these entries against its limits. An entry is changed in place, because a busy client replaces
  * it many times a second. So the entries have no order, and expire together at whole seconds.
  */
+import { FNV_OFFSET, FNV_PRIME, plainAddress } from "../../message/address.ts";
 import type { ClientEntry } from "./client-ids.ts";
 
 export interface SeriesPlace {
@@ -18,6 +19,8 @@ export interface SeriesEntry extends ClientEntry {
 }
 
 const IN_SERIES = /\0[^\0]*\0cx\.[0-9a-f]{24}\.[1-9]\d{0,14}$/y;
+const SERIES_DIGITS = 24;
+const HASH_DIGITS = 8;
 const EXPIRY_STEP_MS = 1000;
 
 /** Returns undefined if the id in the key of a client's message is not of a series. */
@@ -28,6 +31,22 @@ export function seriesPlaceOf(key: string): SeriesPlace | undefined {
   let [dot, n] = [key.length - 1, 0];
   for (let unit = 1; key[dot] !== "."; unit *= 10) n += unit * (key.charCodeAt(dot--) - 0x30);
   return { series: key.slice(from, dot), n };
+}
+
+/**
+ * Whether the series of the key is one for the key's receiver. Otherwise a program has passed on the id of another message,
+ * and nothing is known about the earlier ids.
+ */
+export function isSeriesOfReceiver(key: string): boolean {
+  const end = key.indexOf("\0");
+  const isEscaped = key.lastIndexOf("~", end) >= 0;
+  const address = isEscaped ? Buffer.from(plainAddress(key.slice(0, end))).toString("latin1") : key;
+  let hash = FNV_OFFSET;
+  for (let at = 0, length = isEscaped ? address.length : end; at < length; at++) {
+    hash = Math.imul(hash ^ address.charCodeAt(at), FNV_PRIME);
+  }
+  const digitsAt = key.lastIndexOf(".") - SERIES_DIGITS;
+  return hash >>> 0 === parseInt(key.slice(digitsAt, digitsAt + HASH_DIGITS), 16);
 }
 
 export class IdSeries {

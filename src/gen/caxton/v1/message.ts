@@ -213,9 +213,10 @@ export interface OutgoingMessage {
   /**
    * Chosen by the client: a repeat with the same id is not a new message. Without an id every call is a new message.
    *
-   * The ids cx.SERIES.1, cx.SERIES.2 and so on, where SERIES is 24 random digits of 0-9 and a-f, form a series. A client
-   * uses the next id of a series only when the call with the last one has succeeded. The server then needs only the
-   * newest id and reply of each series, so `limits.clientIdsMax` does not limit the rate of such messages.
+   * The ids cx.SERIES.1, cx.SERIES.2 and so on form a series for one receiver. SERIES is 24 digits of 0-9 and a-f: the
+   * 32-bit FNV-1a hash of the receiver's address with its key, in UTF-8, and 16 random ones. A client uses the next id of a
+   * series only when the call with the last one has succeeded. The server then needs only the newest id of each series, so
+   * `limits.clientIdsMax` does not limit the rate of such messages. For another receiver, such an id is an ordinary one.
    */
   id: string;
   /** Default "request" for Ask, "inform" for SendMessage. */
@@ -2708,8 +2709,8 @@ export const MessageServiceService = {
    * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
    *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
    *    older one, or a proxy can't stream.
-   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps a stack of
-   *    free series. A call takes one from it, or a new one, when it is first written, and puts it back only on success.
+   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+   *    for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
    */
   exchangeMessages: {
     path: "/caxton.v1.MessageService/ExchangeMessages" as const,
@@ -2791,8 +2792,8 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
    * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
    *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
    *    older one, or a proxy can't stream.
-   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps a stack of
-   *    free series. A call takes one from it, or a new one, when it is first written, and puts it back only on success.
+   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+   *    for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
    */
   exchangeMessages: handleBidiStreamingCall<ExchangeMessagesRequest, ExchangeMessagesResponse>;
   /** Sends messages as they become durable: new ones, or all after the resume token. */
@@ -2884,8 +2885,8 @@ export interface MessageServiceClient extends Client {
    * 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
    *    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
    *    older one, or a proxy can't stream.
-   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps a stack of
-   *    free series. A call takes one from it, or a new one, when it is first written, and puts it back only on success.
+   * 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+   *    for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
    */
   exchangeMessages(): ClientDuplexStream<ExchangeMessagesRequest, ExchangeMessagesResponse>;
   exchangeMessages(

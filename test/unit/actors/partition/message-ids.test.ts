@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
+import { seriesPrefix } from "../../../support/series.ts";
 
 const module = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
@@ -201,7 +202,7 @@ test("asks of an ephemeral agent with one id get one reply while they wait, othe
   expect(driver.ask(ADDER, "6", "1")).toMatchObject({ text: "11 2" });
 });
 
-const inSeries = (n: number): string => `cx.${"0".repeat(24)}.${n}`;
+const inSeries = (n: number): string => `${seriesPrefix(ADDER)}${n}`;
 
 function driverOf(version: number, clientIdsMax: number): ShardDriver {
   const driver = new ShardDriver([adder], 1, { clientIdsMax });
@@ -255,12 +256,20 @@ test("each id of a series is kept while a node of an earlier release may take th
   expect(driver.ask(ADDER, "1", inSeries(1))).toMatchObject({ text: "1 1", duplicate: true });
 });
 
-test("a series keeps its number when the receiver of its newest id is deleted", () => {
-  const driver = new ShardDriver([adder, { ...adder, name: "other" }]);
-  driver.control({ kind: "cluster-version", version: 7 });
-  said(driver, ADDER, "1", { id: inSeries(1) });
-  driver.ask("default/other/x", "1", inSeries(2));
-  driver.control({ kind: "remove", agent: "default/other" });
+test("the ids of a series are ordinary ones for another receiver, in any order", () => {
+  const driver = driverOf(7, 10);
+  for (const n of [1, 2, 3]) said(driver, ADDER, "1", { id: inSeries(n) });
+  const passOn = (n: number) => said(driver, `${ADDER}-2`, "1", { id: inSeries(n) })?.duplicate;
+  expect([2, 1].map(passOn)).toEqual([false, false]);
+  driver.checkpoint();
+  driver.restart();
+  expect([4, 3, 1].map(passOn)).toEqual([false, false, true]);
+});
+
+test("a series keeps its number when its receiver is deleted", () => {
+  const driver = driverOf(7, 10);
+  for (const n of [1, 2]) said(driver, ADDER, "1", { id: inSeries(n) });
+  driver.control({ kind: "remove", agent: "default/adder" });
   driver.checkpoint();
   driver.restart();
   expect(said(driver, ADDER, "1", { id: inSeries(1) })).toMatchObject({ duplicate: true });

@@ -2,6 +2,7 @@ package caxton.client;
 
 import caxton.v1.MessageAnswer;
 import caxton.v1.OutgoingMessage;
+import java.nio.charset.StandardCharsets;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -19,7 +20,9 @@ import java.util.concurrent.CompletableFuture;
  */
 final class MessageQueue {
   private static final SecureRandom RANDOM = new SecureRandom();
-  private static final int SERIES_BYTES = 12;
+
+  /** Number of receivers from which on all free series are forgotten. */
+  private static final int RECEIVERS_MAX = 65_536;
 
   /** A send or an ask, with all its attempts. */
   static final class Entry implements Comparable<Entry> {
@@ -64,7 +67,7 @@ final class MessageQueue {
 
   private final PriorityQueue<Entry> ready = new PriorityQueue<>();
   private final Map<String, Held> held = new HashMap<>();
-  private final Deque<Series> free = new ArrayDeque<>();
+  private final Map<String, Deque<Series>> free = new HashMap<>();
   private long lastNumber;
 
   /** Gives a call its place. It holds later calls back while it looks for a node. */
@@ -131,20 +134,30 @@ final class MessageQueue {
     if (!entry.message.getId().isEmpty()) {
       return;
     }
-    Series used = free.isEmpty() ? newSeries() : free.pop();
+    String receiver = entry.message.getReceiver();
+    Deque<Series> own = free.get(receiver);
+    Series used = own == null || own.isEmpty() ? newSeries(receiver) : own.pop();
     entry.series = new Series(used.prefix, used.last + 1);
     entry.message = entry.message.toBuilder().setId(used.prefix + entry.series.last).build();
   }
 
   void succeeded(Entry entry) {
-    if (entry.series != null) {
-      free.push(entry.series);
+    if (entry.series == null) {
+      return;
     }
+    if (free.size() > RECEIVERS_MAX) {
+      free.clear();
+    }
+    free.computeIfAbsent(entry.message.getReceiver(), key -> new ArrayDeque<>()).push(entry.series);
   }
 
-  private static Series newSeries() {
-    byte[] random = new byte[SERIES_BYTES];
-    RANDOM.nextBytes(random);
-    return new Series("cx." + HexFormat.of().formatHex(random) + ".", 0);
+  private static Series newSeries(String receiver) {
+    boolean hasKey = receiver.indexOf('/') != receiver.lastIndexOf('/');
+    int fnv = 0x811c9dc5;
+    for (byte b : (hasKey ? receiver : receiver + "/default").getBytes(StandardCharsets.UTF_8)) {
+      fnv = (fnv ^ (b & 0xff)) * 0x01000193;
+    }
+    HexFormat hex = HexFormat.of();
+    return new Series("cx." + hex.toHexDigits(fnv) + hex.toHexDigits(RANDOM.nextLong()) + ".", 0);
   }
 }
