@@ -5,6 +5,7 @@
  *    the server has refused.
  * 2. Lines that an earlier run left in flight are the first round. They keep their ids, so the server recognises repeats.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { IdSeries } from "../../sdk/client-ts/id-series.ts";
 import { type CaxtonClient, CaxtonError as CallError } from "../../sdk/client-ts/index.ts";
 import { CaxtonError, ensureError, shorten } from "../../src/base/errors.ts";
@@ -21,6 +22,8 @@ const ROUND_LINES_MAX = 1000;
 const WINDOW_LINES = 4000;
 const WINDOW_BYTES = 16 * 1024 * 1024;
 const LISTED_LENGTH_MAX = 2000;
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 1000;
 /** Statuses which say that the line itself is wrong. */
 const WRONG_LINE = ["INVALID_ARGUMENT", "NOT_FOUND", "ALREADY_EXISTS"];
 /** Codes with which a partition refuses a message only after it has looked for its id. */
@@ -36,7 +39,11 @@ export interface SenderOptions {
   readonly dedupWindowMs: number;
   /** Ends the work after the current round. */
   readonly signal: AbortSignal;
+  /** Whether a later run may find more at the end of the input. */
+  readonly mayGrow: boolean;
   readonly progressed: () => void;
+  /** Called before each wait for a repeat. */
+  readonly waiting: (reason: string) => void;
 }
 
 interface Pending extends Line {
@@ -97,7 +104,9 @@ export class LineSender {
   async #round(): Promise<void> {
     const progress = this.#progress;
     const isRepeat = progress.inFlight.size > 0;
-    const timeoutMs = isRepeat ? this.#timeForRepeats() : CALL_TIMEOUT_MS;
+    const timeoutMs = isRepeat
+      ? this.#timeForRepeats()
+      : Math.min(CALL_TIMEOUT_MS, this.#options.dedupWindowMs);
     const lines = isRepeat ? this.#repeats(timeoutMs) : this.#nextLines();
     const calls = lines.map((line) => {
       const message = this.#messageOf(line);
@@ -108,21 +117,47 @@ export class LineSender {
       return { line, series, message: { ...message, id } };
     });
     this.#save();
+    const endMs = Date.now() + timeoutMs;
     const failures = await Promise.all(
-      calls.map(async ({ line, series, message: { receiver, content, ...fields } }) => {
-        try {
-          await this.#client.send(receiver, content, { ...fields, timeoutMs });
-        } catch (error) {
-          return this.#failed(line, ensureError(error), isRepeat);
-        }
+      calls.map(async ({ line, series, message }) => {
+        const failed = await this.#deliver(message, endMs);
+        if (failed !== undefined)
+          return this.#failed(line, failed.error, isRepeat || failed.isRepeat);
         if (series !== undefined) this.#ids.putBack(series);
         this.#settle(line, "accepted");
         return undefined;
       }),
     );
     this.#pending = this.#pending.filter(({ isSettled }) => isSettled !== true);
-    const failure = failures.find((error) => error !== undefined);
-    if (failure !== undefined) throw failure;
+    const first = failures.findIndex((error) => error !== undefined);
+    if (first < 0) return;
+    // Only here, because the calls of a lost connection share one error.
+    const failure = failures[first]!;
+    failure.message = `Line ${calls[first]!.line.number}: ${failure.message}`;
+    throw failure;
+  }
+
+  /** Repeats the message until `endMs` while that may help. Resolves with undefined when the server has accepted it. */
+  async #deliver(
+    { receiver, content, ...fields }: OutgoingMessage,
+    endMs: number,
+  ): Promise<{ error: Error; isRepeat: boolean } | undefined> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const timeoutMs = Math.max(1, endMs - Date.now());
+        await this.#client.send(receiver, content, { ...fields, timeoutMs });
+        return undefined;
+      } catch (error) {
+        const failed = { error: ensureError(error), isRepeat: attempt > 0 };
+        if (!(error instanceof CallError) || !error.retryable) return failed;
+        const ownMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** attempt);
+        const delayMs = Math.max(ownMs, error.retryAfterMs);
+        if (Date.now() + 2 * delayMs > endMs) return failed;
+        this.#options.waiting(error.message);
+        if (!(await delay(delayMs, true, { signal: this.#options.signal }).catch(() => false)))
+          return failed;
+      }
+    }
   }
 
   /** Returns the time in which the server still recognises the lines in flight. */
@@ -148,7 +183,7 @@ export class LineSender {
 
   /** Ends before an invalid line. Throws its error when all lines before it are settled. */
   #nextLines(): Pending[] {
-    const { anyOrder, keepGoing, defaults } = this.#options;
+    const { anyOrder, keepGoing, mayGrow, defaults } = this.#options;
     const first = this.#pending[0]!;
     const receivers = new Set<string>();
     const lines: Pending[] = [];
@@ -159,7 +194,9 @@ export class LineSender {
       try {
         receiver = actorOf(this.#messageOf(line).receiver);
       } catch (error) {
-        if (keepGoing) this.#skip(line, ensureError(error));
+        // The writer of a growing file may not have finished its last line.
+        const mayChange = mayGrow && line.isOpen === true;
+        if (keepGoing && !mayChange) this.#skip(line, ensureError(error).message);
         else if (line === first) throw error;
         else break;
         continue;
@@ -176,11 +213,10 @@ export class LineSender {
 
   /** Returns the error if it ends the command. The line stays in flight unless the server certainly does not have it. */
   #failed(line: Pending, error: Error, isRepeat: boolean): Error | undefined {
-    error.message = `Line ${line.number}: ${error.message}`;
     if (!(error instanceof CallError) || !error.isAnswer) return error;
     const isWrong = WRONG_LINE.includes(error.status);
     if (isWrong && this.#options.keepGoing) {
-      this.#skip(line, error);
+      this.#skip(line, `Line ${line.number}: ${error.message}`);
       return undefined;
     }
     if (isWrong || FULL.includes(error.code) || (!isRepeat && DENIED.includes(error.status))) {
@@ -189,7 +225,7 @@ export class LineSender {
     return error;
   }
 
-  #skip(line: Pending, { message }: Error): void {
+  #skip(line: Pending, message: string): void {
     note(`skipped: ${message}`);
     this.#settle(line, "skipped");
   }

@@ -13,6 +13,8 @@ export interface Line {
   readonly number: number;
   /** Has no white space around it. A line that is too long is cut, but still exceeds LINE_BYTES_MAX. */
   readonly bytes: Buffer;
+  /** True for a last line without a line feed. */
+  readonly isOpen?: boolean;
 }
 
 /** Yields the lines that each read completes, except for blank ones. */
@@ -52,7 +54,7 @@ export async function* readLines(
   }
   const last: Line[] = [];
   endLine(last);
-  yield last;
+  yield last.map((line) => ({ ...line, isOpen: true }));
 }
 
 /** Any line can begin with a byte-order mark, if files were joined with cat(1). */

@@ -12,7 +12,7 @@ import { UsageError } from "../usage-error.ts";
 import type { Defaults } from "./line-message.ts";
 import { LineSender, type SenderOptions } from "./line-sender.ts";
 import { ProgressFile } from "./progress-file.ts";
-import { readLines } from "./read-lines.ts";
+import { type Line, readLines } from "./read-lines.ts";
 
 export interface LinesOptions {
   readonly lines: string;
@@ -31,29 +31,30 @@ export async function sendLines(
 ): Promise<void> {
   const { lines: source, anyOrder = false, keepGoing = false, uncertain } = options;
   const size = sizeOf(source);
+  const mayGrow = options.progress !== undefined;
   // Fails before a line is in flight if the server can't be reached.
   const dedupWindowMs = (await client.node.getStatus({})).status!.limits["dedupWindowMs"]!;
   const ownPath =
     size === undefined ? join(tmpdir(), `caxton-${randomUUID()}.progress`) : `${source}.progress`;
   const progress = new ProgressFile(options.progress ?? ownPath, defaults);
-  const earlier = progress.accepted;
+  const [earlier, skippedEarlier] = [progress.accepted, progress.skipped];
   if (!progress.isEmpty)
     note(`continuing after the ${many(earlier, "accepted line")} of ${progress.path}`);
 
-  const input = source === "-" ? process.stdin : createReadStream(source);
-  const report = progressNotes();
-  const progressed = (): void => {
-    const share =
-      size && "bytesRead" in input ? `, ${Math.floor((100 * input.bytesRead) / size)}% read` : "";
-    report(`${many(progress.accepted, "line")} accepted${share}`);
-  };
-  const lines = progress.unsettled(readLines(input, source), (checked) =>
-    report(`${checked} earlier lines compared`),
-  );
+  const { lines, ...reports } = watchedInput(source, size, progress);
   let isComplete = false;
   try {
     isComplete = await untilSignal((signal) => {
-      const all = { defaults, anyOrder, keepGoing, uncertain, dedupWindowMs, signal, progressed };
+      const all = {
+        defaults,
+        anyOrder,
+        keepGoing,
+        uncertain,
+        dedupWindowMs,
+        signal,
+        mayGrow,
+        ...reports,
+      };
       return new LineSender(client, progress, all).send(lines);
     });
   } finally {
@@ -75,16 +76,46 @@ export async function sendLines(
     return;
   }
   const { accepted, skipped } = progress;
+  printer.sentence(summaryOf(progress, earlier), { accepted, earlier, skipped });
+  if (skipped > (mayGrow ? skippedEarlier : 0)) process.exitCode = EXIT.invalid;
+}
+
+/** Returns the unsettled lines, and the functions that show the progress. */
+function watchedInput(
+  source: string,
+  size: number | undefined,
+  progress: ProgressFile,
+): Pick<SenderOptions, "progressed" | "waiting"> & { lines: AsyncIterator<Line[]> } {
+  const input = source === "-" ? process.stdin : createReadStream(source);
+  const report = progressNotes();
+  let linesRead = 0;
+  const progressed = (): void => {
+    // The reading is ahead of the sending.
+    const readShare = size && "bytesRead" in input ? input.bytesRead / size : 0;
+    const percent = (100 * readShare * (progress.accepted + progress.skipped)) / linesRead;
+    report(
+      `${many(progress.accepted, "line")} accepted${percent > 0 ? `, about ${Math.floor(percent)}%` : ""}`,
+    );
+  };
+  const waiting = (reason: string): void => report(`retrying: ${reason}`);
+  async function* counted(): AsyncGenerator<Line[]> {
+    for await (const read of readLines(input, source)) {
+      linesRead += read.length;
+      yield read;
+    }
+  }
+  const lines = progress.unsettled(counted(), (checked) =>
+    report(`${checked} earlier lines compared`),
+  );
+  return { lines, progressed, waiting };
+}
+
+function summaryOf({ accepted, skipped }: ProgressFile, earlier: number): string {
   const remarks = [
     earlier > 0 ? `, ${earlier} of them earlier` : "",
     skipped > 0 ? `, ${skipped} skipped` : "",
   ];
-  printer.sentence(`${many(accepted, "line")} accepted${remarks.join("")}`, {
-    accepted,
-    earlier,
-    skipped,
-  });
-  if (skipped > 0) process.exitCode = EXIT.invalid;
+  return `${many(accepted, "line")} accepted${remarks.join("")}`;
 }
 
 function secondsLeft({ inFlightSinceMs }: ProgressFile, dedupWindowMs: number): number {

@@ -203,6 +203,9 @@ export class Guest {
       state_put: (key: number, keyBytes: number, at: number, bytes: number) =>
         void this.state.set(text(key, keyBytes), this.read(at, bytes)),
       state_delete: (key: number, keyBytes: number) => void this.state.delete(text(key, keyBytes)),
+      nearest: () => {
+        throw new Error("conformance.test.ts runs this call on the real host");
+      },
       state_list: (prefix: number, prefixBytes: number, at: number, bytes: number) => {
         const start = text(prefix, prefixBytes);
         const keys = [...this.state.keys()].filter((key) => key.startsWith(start)).sort();

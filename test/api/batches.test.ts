@@ -179,8 +179,9 @@ describe("the stream", () => {
 });
 
 test("REST makes the calls of a batch in order, each with its own answer", async () => {
-  const post = async (body: string): Promise<unknown> => {
+  const post = async (body: string, more = {}): Promise<unknown> => {
     const headers = {
+      ...more,
       authorization: `Bearer ${OPERATOR_TOKEN}`,
       "content-type": "application/json",
     };
@@ -203,6 +204,12 @@ test("REST makes the calls of a batch in order, each with its own answer", async
       { replied: { reply: { content: '[1.10, {"content": "],"}] after 1' } } },
     ],
   });
+  for (const duplicate of [false, true]) {
+    const twice = `{"calls": [${calls[0]}, ${calls[0]}]}`;
+    expect(await post(twice, { "idempotency-key": "k" })).toMatchObject({
+      answers: ["k.0", "k.1"].map((id) => ({ sent: { id, duplicate } })),
+    });
+  }
   expect(await post("{}")).toEqual({ answers: [] });
   expect(
     await post('{"calls": [{"message": {"content": 1, "contentType": "a/b"}}]}'),

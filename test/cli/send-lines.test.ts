@@ -10,6 +10,7 @@ import { LINE_BYTES_MAX } from "../../cli/lines/read-lines.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
+import { TcpProxy } from "../support/tcp-proxy.ts";
 import { manifest, Wire } from "../support/wire.ts";
 
 const AGENT = `const seen = [];
@@ -142,6 +143,28 @@ test("reports each wrong line with --keep-going", async () => {
   for (const [i, [, text]] of wrong.entries()) expect(stderr).toContain(`Line ${i + 1} ${text}`);
   expect(stderr).toContain("Line 10: No agent is deployed");
   expect(await seen("skip")).toEqual(["1"]);
+});
+
+test("skips no last line that a growing file may still complete", async () => {
+  const [file, progress] = [fileWith(`x\n${line("grow", 1).slice(0, 20)}`), join(folder, "grow")];
+  expect((await send(file, "--keep-going", "--progress", progress)).code).toBe(EXIT.invalid);
+  writeFileSync(file, `x\n${line("grow", 1)}`);
+  expect((await send(file, "--keep-going", "--progress", progress)).code).toBe(EXIT.ok);
+  expect(await seen("grow")).toEqual(["1"]);
+});
+
+test("waits for a server that is unreachable for a while", async () => {
+  const proxy = await TcpProxy.start(server.grpcPort);
+  const { child, ended } = startOnPipe(proxy.url);
+  child.stdin.write(line("wait", 1));
+  await expect.poll(() => seen("wait"), POLL).toEqual(["1"]);
+  proxy.disturb({ isCut: true });
+  child.stdin.end(line("wait", 2) + line("wait-too", 1));
+  await once(child.stderr, "data");
+  proxy.heal();
+  expect(await ended).toMatchObject({ code: EXIT.ok, stderr: expect.stringContaining("retrying") });
+  expect(await seen("wait")).toEqual(["1", "2"]);
+  await proxy.close();
 });
 
 test("refuses an input whose sent lines have changed", async () => {

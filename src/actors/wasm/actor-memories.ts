@@ -195,10 +195,13 @@ export class ActorMemories {
     instance.isLent = false;
   }
 
-  /** Frees the buffer that waits for the next turn on another thread. */
-  dropSpare(): void {
-    this.live.dropped(this.spare?.byteLength ?? 0);
+  /** Frees the pool, the spare buffer, and the templates that no live actor shares. */
+  dropUnused(): void {
+    const { live, templates } = this.ports;
+    live.dropped(this.spare?.byteLength ?? 0);
     this.spare = undefined;
+    live.clearPool();
+    if (templates?.keepOnly(live.modules) === true) live.collectGarbage();
   }
 
   /** See `TurnExecutor.image`. */

@@ -220,7 +220,12 @@ export class LiveInstances {
     this.collectGarbage();
   }
 
-  private collectGarbage(): void {
+  /** The modules of the live instances. */
+  get modules(): ReadonlySet<LoadedModule> {
+    return new Set(this.actors.map(({ live }) => (live as WasmInstance).loaded));
+  }
+
+  collectGarbage(): void {
     this.garbageBytes = 0;
     globalThis.gc?.();
   }

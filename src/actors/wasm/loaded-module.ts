@@ -69,6 +69,10 @@ export function replaceTemplateImage(template: MemoryDelta, pages: Buffer): void
   images.set(template, { pages, globals: template.globals });
 }
 
+export function forgetTemplateImage(template: MemoryDelta): void {
+  images.delete(template);
+}
+
 const SYSTEM_PAGE_BYTES = 4096;
 /**
  * Bytes that one instance uses in addition to its WebAssembly memory, for tables, compiled wrappers and objects.

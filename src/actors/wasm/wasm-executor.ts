@@ -447,12 +447,12 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   sweep(): void {
-    this.memories.dropSpare();
+    this.memories.dropUnused();
     this.liveInstances.sweep();
   }
 
   clearPool(): void {
-    this.liveInstances.clearPool();
+    this.memories.dropUnused();
   }
 
   dropped(bytes: number): void {
@@ -460,7 +460,7 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   relieve(): void {
-    this.memories.dropSpare();
+    this.memories.dropUnused();
     this.liveInstances.relieve();
   }
 }

@@ -85,14 +85,20 @@ function putQuery(
 
 /**
  * Uses the header Idempotency-Key as the id of the message, so that a repeated request is recognised as a duplicate.
+ * In a batch, each message without an id gets the key and its position.
  */
 function putIdempotencyKey(
   request: RequestMessage,
   key: string | string[] | undefined,
   findings: Finding[],
 ): void {
+  if (key === undefined) return;
+  const calls = (request["calls"] ?? []) as { message?: { id: string } }[];
+  for (const [i, call] of calls.entries()) {
+    if (call.message?.id === "" && key !== "") call.message.id = `${String(key)}.${i}`;
+  }
   const message = request["message"] as { id?: string } | undefined;
-  if (key === undefined || message?.id === undefined) return;
+  if (message?.id === undefined) return;
   if (message.id !== "" && message.id !== key) {
     complain(findings, { at: "id", message: "differs from the header Idempotency-Key" });
   }

@@ -42,7 +42,7 @@ export const REQUEST_ERRORS = define({
     http: 409,
     retryable: false,
     text: "Lines that 'caxton message send --lines' has already sent are changed or missing.",
-    hint: "Give the same lines with the same numbers again. To send all lines of a new input, delete the progress file.",
+    hint: "Give the same lines with the same numbers again, also those that were skipped, and append corrected ones. To send all lines of a new input, delete the progress file.",
   },
   SEND_OUTCOME_UNKNOWN: {
     grpc: "FAILED_PRECONDITION",

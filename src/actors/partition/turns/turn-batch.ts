@@ -338,7 +338,7 @@ export interface TurnExecutor {
   drop(actor: Actor): void;
   /** Drops the live memory of idle actors that were not used since the last sweep. */
   sweep(): void;
-  /** Drops the unused instances in the pool. Called when modules may have been deleted. */
+  /** Drops the instances in the pool, and unused templates. Called when modules may have been deleted. */
   clearPool(): void;
   /** Called after buffers of this size were dropped, so that their memory is collected in time. */
   dropped(bytes: number): void;

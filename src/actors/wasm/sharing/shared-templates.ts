@@ -1,12 +1,17 @@
 /**
  * Maps templates copy-on-write into the instances of one worker, so that an actor costs only the pages that it writes to.
  *
- * Owns one file in memory for each template, which ends with the last instance and the module.
+ * Owns one file in memory for each template. A file ends when its template is released and the garbage is collected.
  */
 import { readFileSync } from "node:fs";
 import { invariant } from "../../../base/assert.ts";
 import { PAGE_BYTES, type WasmInstance } from "../instance.ts";
-import { type LoadedModule, replaceTemplateImage, templateImage } from "../loaded-module.ts";
+import {
+  forgetTemplateImage,
+  type LoadedModule,
+  replaceTemplateImage,
+  templateImage,
+} from "../loaded-module.ts";
 import { DELTA_PAGE_BYTES } from "../memory-delta.ts";
 import { SharedPages } from "./shared-pages.ts";
 import { systemCalls } from "./system-calls.ts";
@@ -28,9 +33,8 @@ export interface TemplateSharing {
 
 export class SharedTemplates {
   /** Two mappings of each template. The host reads the first. The second is never touched, and the source of new mappings. */
-  readonly #mappings = new WeakMap<LoadedModule, Buffer>();
+  readonly #mappings = new Map<LoadedModule, Buffer>();
   readonly #counted: (bytes: number) => void;
-  readonly #templates = new FinalizationRegistry<number>((bytes) => this.#counted(-bytes));
   readonly #instances = new FinalizationRegistry<void>(() => this.#left++);
   #left: number;
 
@@ -59,6 +63,18 @@ export class SharedTemplates {
     this.#instances.register(instance);
   }
 
+  /** Releases the templates of all other modules. They are mapped again when needed. Returns false if there are none. */
+  keepOnly(used: ReadonlySet<LoadedModule>): boolean {
+    const before = this.#mappings.size;
+    for (const [loaded, mappings] of this.#mappings) {
+      if (used.has(loaded)) continue;
+      this.#mappings.delete(loaded);
+      forgetTemplateImage(loaded.template!);
+      this.#counted(-mappings.length / 2);
+    }
+    return this.#mappings.size < before;
+  }
+
   #map(loaded: LoadedModule): Buffer {
     const template = loaded.template!;
     const { pages } = templateImage(loaded, template);
@@ -66,7 +82,6 @@ export class SharedTemplates {
     replaceTemplateImage(template, mappings.subarray(0, pages.length));
     this.#mappings.set(loaded, mappings);
     this.#counted(pages.length);
-    this.#templates.register(mappings, pages.length);
     return mappings;
   }
 }

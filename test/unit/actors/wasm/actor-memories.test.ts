@@ -184,6 +184,19 @@ if (isLinux) {
       expect([small.bytes.equals(fresh()), live.pool.count]).toEqual([true, 0]);
     });
 
+    test("is the last reason to keep the template, which comes back for the next one", () => {
+      const { memories, live, newActor, templateKib, fresh } = worker(2);
+      const actor = newActor();
+      memories.instanceOf(actor, revision);
+      memories.dropUnused();
+      expect(templateKib[0]).toBe(TEMPLATE_BYTES / 1024);
+      live.recycle(actor);
+      memories.dropUnused();
+      expect(templateKib[0]).toBe(0);
+      const { isShared, bytes } = memories.instanceOf(actor, revision);
+      expect([isShared, bytes.equals(fresh())]).toEqual([true, true]);
+    });
+
     test("keeps two mappings while it grows on both threads", () => {
       const { memories, newActor } = worker(1);
       const actor = newActor();
