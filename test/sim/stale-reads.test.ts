@@ -5,7 +5,7 @@ import { simulate } from "./simulate.ts";
 /** The follower does not show the newest trims, deletions and appends. */
 const BROKEN = ["is missing: blob", "its image has gone", "the log has a hole"];
 /** Close to a seed with a missing blob, which is the rarest. */
-const FIRST_SEED = 18;
+const FIRST_SEED = 16;
 const SEEDS_MAX = 20;
 
 test("a node that reads at a follower breaks promises", async () => {
