@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readAgent } from "../../cli/agent-source.ts";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { startChromium } from "../support/chromium.ts";
 import { runCommand } from "../support/command-line.ts";
 import { issuersSetting, startProvider, type TestProvider } from "../support/oidc.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -205,8 +206,7 @@ describe("an agent's own host", () => {
   });
 
   test("gives a page in Chromium storage, cookies and its routes, but not the API", async () => {
-    const { chromium } = await import("playwright-core");
-    const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
+    const browser = await startChromium();
     try {
       const page = await browser.newPage();
       const read = (url: string, init = {}) =>
