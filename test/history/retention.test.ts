@@ -45,10 +45,13 @@ test("history survives a kill after a checkpoint, and expires when the agent ask
   }
   await server.kill("SIGTERM");
   [server, wire] = await start({ CAXTON_FAULT_POINT: "log.before-trim" });
-  await wire.askText(ACTOR, "1");
+  // The checkpoint that the message causes may end the server before the reply.
+  const fourth = { receiver: ACTOR, id: "m4", contentType: "text/plain", content: bytes("1") };
+  await wire.ask(fourth).catch(() => undefined);
   await server.ended;
 
   [server, wire] = await start();
+  await wire.ask(fourth);
   const caxton = (...args: string[]) => runCommand(["--endpoint", server.endpoint, ...args]);
   for (const turn of ["1", "2", "3", "4"]) {
     const { code, stderr } = await caxton("actor", "inspect", ACTOR, "--variables", "--at", turn);
