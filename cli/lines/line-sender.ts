@@ -6,8 +6,11 @@
  * 2. Lines that an earlier run left in flight are the first round. They keep their ids, so the server recognises repeats.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { IdSeries } from "../../sdk/client-ts/id-series.ts";
-import { type CaxtonClient, CaxtonError as CallError } from "../../sdk/client-ts/index.ts";
+import {
+  type CaxtonClient,
+  CaxtonError as CallError,
+  IdSeries,
+} from "../../sdk/client-ts/index.ts";
 import { CaxtonError, ensureError, shorten } from "../../src/base/errors.ts";
 import type { OutgoingMessage } from "../../src/gen/caxton/v1/message.ts";
 import { note } from "../output.ts";

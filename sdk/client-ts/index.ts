@@ -4,4 +4,5 @@ export type { EventStream } from "./channel.ts";
 export { type CaxtonClient, connect, type ConnectOptions, type Reply } from "./client.ts";
 export type { AskOptions, SendOptions } from "./client.ts";
 export { type Content, contentOf, encodeContent } from "./content.ts";
+export { IdSeries } from "./id-series.ts";
 export type { CallOptions } from "./services.ts";
