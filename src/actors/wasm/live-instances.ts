@@ -169,7 +169,7 @@ export class LiveInstances {
     for (let looks = 2 * this.actors.length; !this.hasSpace(loaded, memoryBytes); looks--) {
       if (pool.count > 1 || (pool.count === 1 && !pool.has(loaded, memoryBytes))) {
         this.clearPool();
-      } else if (looks <= 0) return false;
+      } else if (looks <= 0 || this.actors.length === 0) return false;
       else this.letNextLeave((left) => left === loaded && pool.count === 0);
     }
     return true;

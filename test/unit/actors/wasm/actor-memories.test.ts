@@ -29,7 +29,7 @@ const revision = {
 } as unknown as AgentRevision;
 const isLinux = process.platform === "linux";
 
-function worker(instancesMax: number, actorsMax = 1000) {
+function worker(instancesMax: number, actorsMax = 1000, bytesMax = 1e9) {
   const content = Buffer.alloc(TEMPLATE_BYTES).fill("template", PAGE_BYTES, 30 * PAGE_BYTES);
   const loaded: LoadedModule = {
     module: new WebAssembly.Module(rewriteModule(agentBuilder().build(), limits).bytes),
@@ -39,7 +39,7 @@ function worker(instancesMax: number, actorsMax = 1000) {
   };
   const idleWork: (() => void)[] = [];
   const ports = { leaving: () => undefined, whenIdle: (work: () => void) => idleWork.push(work) };
-  const live = new LiveInstances({ actorsMax, bytesMax: 1e9 }, ports);
+  const live = new LiveInstances({ actorsMax, bytesMax }, ports);
   const templateKib = new Int32Array(1);
   const memories = new ActorMemories({
     turn: new TurnContext(new EffectRing(1024), [], 1),
@@ -144,6 +144,15 @@ test("an idle worker evicts one large actor in advance, once an actor has had to
     return `${actors.filter((each) => each.live !== undefined).length}+${live.pool.count}`;
   });
   expect(states).toEqual(["1+0", "2+0", "3+0", "2+1", "2+1", "2+1"]);
+});
+
+test("finds no space, and does not fail, if an actor is larger than the limit", () => {
+  const { memories, idleWork, newActor } = worker(0, 1000, TEMPLATE_BYTES / 2);
+  for (const actor of [newActor(), newActor()]) {
+    memories.create(actor, revision).isUsed = false;
+  }
+  expect(memories.makeSpace(revision)).toBe(false);
+  for (const work of idleWork) work();
 });
 
 if (isLinux) {
