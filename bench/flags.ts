@@ -5,6 +5,9 @@ import { CHATS } from "./harness/chat-agents.ts";
 import { STORAGES } from "./harness/nats-storage.ts";
 import { SIZING_KINDS } from "./scenarios/sizing.ts";
 
+/** The last release without batches and shared templates. */
+const BEFORE_BATCHES = "118b8a33";
+
 const load = {
   inFlight: { type: "number", default: 4000, describe: "messages in flight" },
   agent: { choices: ["c", "assemblyscript"], default: "c", describe: "language of the agent" },
@@ -49,7 +52,7 @@ export const invoke = {
 export const door = {
   ...halfLoad,
   rounds: { type: "number", default: 3, describe: "measurements of each kind" },
-  before: { type: "string", default: "118b8a33", describe: "commit to compare with" },
+  before: { type: "string", default: BEFORE_BATCHES, describe: "commit to compare with" },
 } as const;
 
 export const recover = {
@@ -137,7 +140,7 @@ export const clusterThroughput = { ...cluster, inFlight: load.inFlight } as cons
 
 const before = {
   type: "string",
-  default: "118b8a33",
+  default: BEFORE_BATCHES,
   describe: "commit to compare with; empty for none",
 } as const;
 

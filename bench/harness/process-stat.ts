@@ -1,5 +1,5 @@
 /** Reads the processor time and the memory of a process. Works on Linux; the result is NaN on other systems. */
-import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 
 /** Number of clock ticks per second in the files of /proc. It is the same on every Linux. */
 const TICKS_PER_SECOND = 100;
@@ -14,29 +14,14 @@ export function mainThreadCpuSecondsOf(pid: number): number {
   return cpuSecondsIn(`/proc/${pid}/task/${pid}/stat`);
 }
 
-/**
- * Returns the proportional set size, in which a page counts once however often it is mapped. Open memory files count in
- * full, also with the pages that nothing maps.
- */
+/** Returns the proportional set size, in which a page counts once however often it is mapped. */
 export function ownMemoryMbOf(pid: number): number {
   if (process.platform !== "linux") return NaN;
   const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "latin1");
   const kb = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(rollup)![1]);
-  const files = new Map<number, number>();
-  for (const descriptor of readdirSync(`/proc/${pid}/fd`)) {
-    const path = `/proc/${pid}/fd/${descriptor}`;
-    try {
-      if (!readlinkSync(path).startsWith("/memfd:")) continue;
-      const { ino, blocks } = statSync(path);
-      files.set(ino, blocks / 2);
-    } catch {
-      // The process has closed the descriptor meanwhile.
-    }
-  }
-  const filesKb = files.values().reduce((sum, size) => sum + size, 0);
   // Pss_File is left out: it is the program's code, and changes with the number of processes that share it.
-  return (kb("Pss_Anon") + Math.max(kb("Pss_Shmem"), filesKb)) / 1024;
+  return (kb("Pss_Anon") + kb("Pss_Shmem")) / 1024;
 }
 
 function cpuSecondsIn(path: string): number {

@@ -4,7 +4,7 @@ import type { Report } from "../harness/report.ts";
 export interface Row {
   /** A scenario with its options. */
   readonly command: string;
-  /** What was measured, the result, and the target. `{name}` stands for a figure or a ratio of the scenario. */
+  /** Each line has a subject, a result and an optional target. `{name}` stands for a figure or a ratio of the scenario. */
   readonly lines: readonly (readonly [string, string, string?])[];
 }
 

@@ -23,7 +23,7 @@ import {
   unscopedKeyOf,
   withoutReceiver,
 } from "./client-message.ts";
-import { IdSeries, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
+import { SeriesTable, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 import { RoutedSends } from "./routed-sends.ts";
 import { SupersededAsks } from "./superseded-asks.ts";
 
@@ -49,7 +49,7 @@ export class ClientIds {
   readonly routed = new RoutedSends();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
   private readonly entries = new Map<string, ClientEntry>();
-  private readonly series: IdSeries;
+  private readonly series: SeriesTable;
   private readonly superseded: SupersededAsks;
   /** None of `entries` expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
   private expiresFromMs = 0;
@@ -70,7 +70,7 @@ export class ClientIds {
     this.countMax = countMax;
     this.bytesMax = bytesMax;
     this.windowMs = windowMs;
-    this.series = new IdSeries(windowMs);
+    this.series = new SeriesTable(windowMs);
     this.superseded = new SupersededAsks(windowMs);
   }
 

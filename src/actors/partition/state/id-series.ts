@@ -49,7 +49,7 @@ export function isSeriesOfReceiver(key: string): boolean {
   return hash >>> 0 === parseInt(key.slice(digitsAt, digitsAt + HASH_DIGITS), 16);
 }
 
-export class IdSeries {
+export class SeriesTable {
   readonly entries = new Map<string, SeriesEntry>();
   readonly #windowMs: number;
   /** No entry expires before this time. */
