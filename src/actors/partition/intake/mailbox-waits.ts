@@ -5,6 +5,8 @@
  * Owns the waiting requests. They are not acknowledged, so their clients repeat them after a crash.
  * 1. The messages to a receiver go on in the order of their arrival.
  * 2. When one has waited for MAILBOX_WAIT_MS, all that wait for its receiver are refused.
+ * 3. Further messages to that receiver do not wait, until one finds space or none has come for MAILBOX_WAIT_MS. Otherwise the
+ *    repeats for an actor that does not move would fill their streams, and hold up the calls to all other receivers.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { receiverOf, type Refusal } from "./admission.ts";
@@ -34,6 +36,8 @@ export interface MailboxWaitsPorts<R> {
 export class MailboxWaits<R extends WaitingRequest> {
   readonly #ports: MailboxWaitsPorts<R>;
   readonly #byReceiver = new Map<string, MinHeap<R>>();
+  /** The receivers of rule 3, each with the time at which it is forgotten. */
+  readonly #stuck = new Map<string, number>();
   #lookAtMs = 0;
 
   constructor(ports: MailboxWaitsPorts<R>) {
@@ -41,14 +45,22 @@ export class MailboxWaits<R extends WaitingRequest> {
   }
 
   get tickInMs(): number {
-    return this.#byReceiver.size === 0 ? Infinity : this.#lookAtMs - this.#ports.nowMs();
+    return this.#receivers === 0 ? Infinity : this.#lookAtMs - this.#ports.nowMs();
+  }
+
+  get #receivers(): number {
+    return this.#byReceiver.size + this.#stuck.size;
   }
 
   /** Keeps the request, and returns true, if it must wait: for its mailbox, or behind an earlier request. */
   keeps(request: R, refusal: Refusal | undefined): boolean {
     if (request.waitsUntilMs === undefined) return false;
-    if (refusal === undefined ? this.#byReceiver.size === 0 : !isFull(refusal)) return false;
+    if (refusal === undefined ? this.#receivers === 0 : !isFull(refusal)) return false;
     const receiver = receiverOf(request.envelope);
+    if (this.#stuck.delete(receiver) && refusal !== undefined) {
+      this.#stuck.set(receiver, request.waitsUntilMs);
+      return false;
+    }
     const waiting = this.#byReceiver.get(receiver) ?? new MinHeap<R>();
     if (refusal === undefined && waiting.minKey > request.requestId) return false;
     waiting.push(request.requestId, request);
@@ -60,18 +72,22 @@ export class MailboxWaits<R extends WaitingRequest> {
   step(): void {
     if (this.tickInMs > 0) return;
     const nowMs = this.#ports.nowMs();
-    this.#lookAtMs = nowMs + LOOK_MS + this.#byReceiver.size / RECEIVERS_PER_MS;
+    this.#lookAtMs = nowMs + LOOK_MS + this.#receivers / RECEIVERS_PER_MS;
+    for (const [receiver, untilMs] of this.#stuck) {
+      if (untilMs <= nowMs) this.#stuck.delete(receiver);
+    }
     for (const [receiver, waiting] of this.#byReceiver) {
-      this.#look(waiting, nowMs);
+      this.#look(receiver, waiting, nowMs);
       if (waiting.size === 0) this.#byReceiver.delete(receiver);
     }
   }
 
-  #look(waiting: MinHeap<R>, nowMs: number): void {
+  #look(receiver: string, waiting: MinHeap<R>, nowMs: number): void {
     for (let first; (first = waiting.peek()) !== undefined;) {
       const refusal = this.#ports.refusalOf(first);
       if (refusal !== undefined && isFull(refusal)) {
         if (nowMs < first.waitsUntilMs!) return;
+        this.#stuck.set(receiver, nowMs + MAILBOX_WAIT_MS);
         while (waiting.size > 0) this.#ports.refuse(waiting.pop()!, refusal);
       } else if (!this.#ports.goOn(waiting.pop()!)) return;
     }
