@@ -213,7 +213,7 @@ export class ActorMemories {
     if (!instance.isLent) return instance.encodeChanges(this.encoder, key);
     const before = this.withChanges(revision, instance.undo!);
     const image = before.encodeChanges(this.encoder, key);
-    this.live.pool.give(before.loaded, before);
+    this.live.pool.give(before);
     return image;
   }
 

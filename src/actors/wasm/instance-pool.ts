@@ -26,7 +26,8 @@ export class InstancePool {
    * Resets an unused instance and adds it to the pool. Returns false if the instance can't be reset. No turn may have
    * failed in the instance.
    */
-  give(loaded: LoadedModule, instance: WasmInstance): boolean {
+  give(instance: WasmInstance): boolean {
+    const { loaded } = instance;
     if (loaded.template === undefined || instance.module !== loaded.module) return false;
     if (instance.isLent) return false;
     instance.reset();

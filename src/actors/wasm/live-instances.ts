@@ -134,7 +134,7 @@ export class LiveInstances {
   recycle(actor: Actor): void {
     const instance = actor.live as WasmInstance | undefined;
     this.drop(actor);
-    if (instance !== undefined && this.pool.give(instance.loaded, instance))
+    if (instance !== undefined && this.pool.give(instance))
       this.garbageBytes -= instance.countedBytes;
   }
 

@@ -148,7 +148,7 @@ describe("a spare instance", () => {
   test("is as its template again, whatever its actor did to it", async () => {
     const { loaded, instance } = await used();
     const pool = new InstancePool();
-    pool.give(loaded, instance);
+    pool.give(instance);
     expect(pool.take(loaded)).toBe(instance);
     const { pages, globals } = templateImage(loaded, loaded.template!);
     expect([instance.bytes.equals(pages), instance.globalValues()]).toEqual([true, globals]);
@@ -158,18 +158,18 @@ describe("a spare instance", () => {
   test("goes to no other module", async () => {
     const { loaded, instance } = await used();
     const pool = new InstancePool();
-    pool.give(loaded, instance);
+    pool.give(instance);
     expect(pool.take({ ...loaded })).toBe(undefined);
   });
 
   test("that has grown goes only to an actor that is as large, with zeros", async () => {
     const { loaded, instance } = await used();
     const pool = new InstancePool();
-    expect(pool.give({ ...loaded, template: undefined }, instance)).toBe(false);
+    expect(pool.give(new WasmInstance({ ...loaded, template: undefined }, {}))).toBe(false);
     const { memoryBytes } = instance;
     instance.advance({ ...loaded.template!, memoryBytes: memoryBytes + 65_536 });
     instance.bytes.fill(1, memoryBytes);
-    pool.give(loaded, instance);
+    pool.give(instance);
     expect(pool.take(loaded)).toBe(undefined);
     expect(pool.take(loaded, memoryBytes + 65_536)).toBe(instance);
     expect(instance.bytes.indexOf(1, memoryBytes)).toBe(-1);
