@@ -7,9 +7,11 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { withChild } from "../harness/child.ts";
+import { metricSums } from "../harness/metric-sums.ts";
 import { percentile } from "../harness/percentile.ts";
 import { allCores } from "../harness/pinning.ts";
 import type { Report } from "../harness/report.ts";
+import type { ServerProcess } from "../harness/server-process.ts";
 import { eachConcurrently, type Wire } from "../harness/wire.ts";
 
 export const HOSTILE = join(import.meta.dirname, "../agents/hostile-ts");
@@ -32,7 +34,7 @@ const ROUNDS = 3;
 const SETTLE_MS = 1000;
 
 export interface CrowdOptions {
-  readonly endpoint: string;
+  readonly server: ServerProcess;
   readonly wire: Wire;
   /** Duration of all phases together. */
   readonly seconds: number;
@@ -44,7 +46,8 @@ export interface CrowdOptions {
 export async function besideCrowd(
   options: CrowdOptions,
 ): Promise<Pick<Report, "figures" | "ratios">> {
-  const { endpoint, wire, say, measure } = options;
+  const { server, wire, say, measure } = options;
+  const { endpoint } = server;
   const seconds = options.seconds / (4 * ROUNDS);
   const figures: Record<string, number> = {};
   const ratios: Record<string, number> = {};
@@ -76,23 +79,29 @@ export async function besideCrowd(
         manifest: manifestOf("Namespace", { name: NAMESPACE }, { quota }),
       });
       const [alone, beside]: [number[], number[]] = [[], []];
+      const [fuelBefore, beganMs] = [await fuelOf(server), performance.now()];
       for (let round = 0; round < ROUNDS; round++) {
         await setBusy(false);
         alone.push(...(await measure(seconds)));
         await setBusy(true);
         beside.push(...(await measure(seconds)));
       }
-      const { use } = (await client.namespaces.getNamespace({ name: NAMESPACE })).namespace!;
+      const fuel = (await fuelOf(server)) - fuelBefore;
       figures[`alone_p99_ms_before_${name}`] = percentile(alone, 0.99);
       figures[`p99_ms_beside_${name}`] = percentile(beside, 0.99);
       figures[`p50_ms_beside_${name}`] = percentile(beside, 0.5);
-      figures[`fuel_per_second_of_${name}`] = use.find(({ key }) => key === "fuelPerSecond")!.used;
+      figures[`fuel_per_second_of_${name}`] = (fuel * 1000) / (performance.now() - beganMs);
       ratios[name] = percentile(beside, 0.99) / percentile(alone, 0.99);
     }
     await setBusy(false);
   };
   await withChild(greedy, rounds, allCores).finally(() => client.close());
   return { figures, ratios };
+}
+
+/** The rate that a namespace reports would not do: with a quota it is 0 for seconds after each turn that computes. */
+async function fuelOf(server: ServerProcess): Promise<number> {
+  return (await metricSums(server))("agent_turn_fuel_sum");
 }
 
 async function deployCrowd(wire: Wire): Promise<void> {

@@ -62,7 +62,7 @@ async function onRelease(
     };
     await asksFor(WARM_UP_SECONDS, ask);
     const measure = (time: number): Promise<number[]> => asksFor(time, ask);
-    const crowd = await besideCrowd({ ...options, endpoint: server.endpoint, wire, measure });
+    const crowd = await besideCrowd({ ...options, server, wire, measure });
     const [figures, ratios] = [{ ...crowd.figures }, { ...crowd.ratios }];
     for (const deed of DEEDS) {
       say(`alone, and beside an agent that ${deed}`);

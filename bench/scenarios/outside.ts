@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { type Call, inTurn } from "../harness/latency.ts";
 import { percentile } from "../harness/percentile.ts";
+import { metricSums } from "../harness/metric-sums.ts";
 import type { Report } from "../harness/report.ts";
 import { ServerProcess } from "../harness/server-process.ts";
 import { settledRssMb } from "../harness/settle.ts";
@@ -233,6 +234,5 @@ async function wordLatency(
 
 /** Returns the number of bytes that the server has written to its log. */
 async function loggedBytes(server: ServerProcess): Promise<number> {
-  const metrics = await (await fetch(`http://${server.httpEndpoint}/metrics`)).text();
-  return Number(/^caxton_frame_size_bytes_sum(?:\{.*\})? (\S+)$/m.exec(metrics)![1]);
+  return (await metricSums(server))("frame_size_bytes_sum");
 }

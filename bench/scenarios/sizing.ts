@@ -8,6 +8,7 @@ import { readAgent } from "../../cli/agent-source.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { startModelServer } from "../../test/support/model-server.ts";
 import { counterAddress, deployCounter } from "../harness/counter.ts";
+import { metricSums } from "../harness/metric-sums.ts";
 import type { Report } from "../harness/report.ts";
 import { ServerProcess } from "../harness/server-process.ts";
 import { settledRssMb } from "../harness/settle.ts";
@@ -135,12 +136,7 @@ async function writeImages(directory: string): Promise<number> {
 }
 
 async function readTotals(server: ServerProcess) {
-  const text = await (await fetch(`http://${server.httpEndpoint}/metrics`)).text();
-  const sum = (name: string): number =>
-    [...text.matchAll(new RegExp(`^caxton_${name}(?:\\{.*\\})? (\\S+)$`, "gm"))].reduce(
-      (total, [, value]) => total + Number(value),
-      0,
-    );
+  const sum = await metricSums(server);
   return {
     cpuSeconds: server.cpuSeconds(),
     fuel: sum("agent_turn_fuel_sum"),
