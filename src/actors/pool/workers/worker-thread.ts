@@ -1,5 +1,5 @@
 /** Starts worker threads. The simulation has a function of the same type that runs the workers itself. */
-import { Worker } from "node:worker_threads";
+import { type ResourceLimits, Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { GUEST_STACK_MEGABYTES } from "../../wasm/rewrite/bounds.ts";
@@ -18,6 +18,15 @@ export interface ThreadListener {
 
 export type StartThread = (start: WorkerStart, listener: ThreadListener) => WorkerThread;
 
+/**
+ * V8 counts the whole linear memory of each actor, shared or not, against twice the limit of the heap. Beyond that, it collects
+ * all garbage for each new actor. So the heap gets a limit that is out of reach, and limits.memoryBytesMax is the real one.
+ */
+export const WORKER_RESOURCE_LIMITS: ResourceLimits = {
+  stackSizeMb: GUEST_STACK_MEGABYTES,
+  maxOldGenerationSizeMb: 1024 * 1024,
+};
+
 export const startWorkerThread: StartThread = (start, listener) => {
   const thread = createThread(start);
   thread.on("message", listener.received);
@@ -31,7 +40,7 @@ function createThread(start: WorkerStart): Worker {
     return new Worker(entryFile("worker"), {
       workerData: start,
       name: `caxton-worker-${String(start.worker)}`,
-      resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },
+      resourceLimits: WORKER_RESOURCE_LIMITS,
     });
   } catch (thrown) {
     const cause = ensureError(thrown);
