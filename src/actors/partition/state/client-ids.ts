@@ -41,6 +41,13 @@ export interface ClientEntry {
   outcome: ClientOutcome | undefined;
 }
 
+interface NamespaceUse {
+  /** The start of the namespace's keys. */
+  readonly prefix: string;
+  count: number;
+  bytes: number;
+}
+
 const ENTRY_BYTES = 64;
 /** Share of each limit that is left to the namespaces that use less than this share. */
 const RESERVED_SHARE = 0.1;
@@ -55,7 +62,9 @@ export class ClientIds {
   private expiresFromMs = 0;
   private bytes = 0;
   /** What the entries of each namespace use. */
-  private readonly used = new Map<string, { count: number; bytes: number }>();
+  private readonly used = new Map<string, NamespaceUse>();
+  /** Most keys are of the namespace of the last one, and a look-up with a new string is slow. */
+  private lastUsed: NamespaceUse | undefined;
   /** Whether an entry has ever had an unscoped key. Spares all other partitions the second look-up. */
   private hasUnscoped = false;
   /** Whether an entry has ever been of a deleted actor. Spares all other partitions a hash for each new id. */
@@ -81,13 +90,14 @@ export class ClientIds {
   get(key: string, place = seriesPlaceOf(key)): ClientEntry | undefined {
     const entry =
       this.series.find(key, place) ??
+      (this.isSuperseded({ place }) ? this.superseded.get(key) : undefined) ??
       this.find(key) ??
       (this.hasErased ? this.find(erasedKeyOf(key)) : undefined);
     return entry ?? (this.hasUnscoped ? this.entries.get(unscopedKeyOf(key)) : undefined);
   }
 
   /** Whether a later id of the message's series was accepted. */
-  isSuperseded({ place }: ClientMessage): boolean {
+  isSuperseded({ place }: Pick<ClientMessage, "place">): boolean {
     return place !== undefined && place.n < (this.series.entries.get(place.series)?.n ?? 0);
   }
 
@@ -97,7 +107,7 @@ export class ClientIds {
   }
 
   private find(key: string): ClientEntry | undefined {
-    return this.plain(key) ?? this.superseded.get(key) ?? this.webhooks?.get(key);
+    return this.plain(key) ?? this.webhooks?.get(key);
   }
 
   /** A look-up in an empty map would compute the hash of the key too. */
@@ -108,7 +118,7 @@ export class ClientIds {
   /** Returns the entries in the order in which a checkpoint restores them. */
   *values(): Generator<ClientEntry> {
     if (this.webhooks !== undefined) yield* this.webhooks.values();
-    yield* this.superseded.entries.values();
+    yield* this.superseded.entries;
     yield* this.series.entries.values();
     yield* this.entries.values();
   }
@@ -128,12 +138,17 @@ export class ClientIds {
   }
 
   private count(key: string, count: number, bytes: number): void {
-    const namespace = namespaceOf(key);
-    const used = this.used.get(namespace) ?? { count: 0, bytes: 0 };
-    if (used.count === 0) this.used.set(namespace, used);
-    used.count += count;
-    used.bytes += bytes;
-    if (used.count === 0) this.used.delete(namespace);
+    if (this.lastUsed === undefined || !key.startsWith(this.lastUsed.prefix)) {
+      const namespace = namespaceOf(key);
+      this.lastUsed = this.used.get(namespace) ?? { prefix: `${namespace}/`, count: 0, bytes: 0 };
+      this.used.set(namespace, this.lastUsed);
+    }
+    this.lastUsed.count += count;
+    this.lastUsed.bytes += bytes;
+    if (this.lastUsed.count === 0) {
+      this.used.delete(namespaceOf(key));
+      this.lastUsed = undefined;
+    }
     this.bytes += bytes;
   }
 
@@ -177,14 +192,18 @@ export class ClientIds {
     entry.outcome = undefined;
   }
 
-  /** Stores the outcome of a message. Later outcomes of the same message are ignored. */
-  complete(key: string, outcome: ClientOutcome, nowMs: number): void {
+  /**
+   * Stores the outcome of a message. Later outcomes of the same message are ignored.
+   * Returns the key, if possible as the string of the acceptance, which V8 finds faster in a map.
+   */
+  complete(key: string, outcome: ClientOutcome, nowMs: number): string {
     const entry = this.own(key);
-    if (entry === undefined || entry.outcome !== undefined) return;
+    if (entry === undefined || entry.outcome !== undefined) return key;
     entry.outcome = outcome;
     this.count(key, 0, outcomeBytes(outcome));
     entry.keptFromMs = Math.max(entry.keptFromMs, nowMs);
     if (!("series" in entry)) this.moveToEnd(entry);
+    return entry.key;
   }
 
   /**

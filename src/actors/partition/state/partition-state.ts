@@ -545,8 +545,7 @@ export class PartitionState {
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
   completeClient(root: RootMessage, outcome: ClientOutcome): void {
     if (!isClientAsk(root.flags) || !this.keepsClientIds) return;
-    const key = clientKeyOf(root.envelope, 0, this);
-    this.clients.complete(key, outcome, this.servedMs);
+    const key = this.clients.complete(clientKeyOf(root.envelope, 0, this), outcome, this.servedMs);
     this.completed?.(key, outcome);
   }
 

@@ -7,10 +7,15 @@
 import { Queue } from "../../../base/collections/queue.ts";
 import type { ClientEntry } from "./client-ids.ts";
 
+interface Kept extends ClientEntry {
+  readonly bytes: number;
+}
+
 export class SupersededAsks {
   /** In the order of their numbers within each series. */
-  readonly entries = new Map<string, ClientEntry>();
-  readonly #order = new Queue<{ key: string; bytes: number; endMs: number }>();
+  readonly entries: Queue<Kept> = new Queue();
+  /** Made for the first look-up, because few callers ever repeat such an ask, and a large map is slow to fill. */
+  #byKey: Map<string, Kept> | undefined;
   readonly #windowMs: number;
   #bytes = 0;
   #pausedUntilMs = -Infinity;
@@ -20,36 +25,48 @@ export class SupersededAsks {
   }
 
   get(key: string): ClientEntry | undefined {
-    return this.entries.size === 0 ? undefined : this.entries.get(key);
+    this.#byKey ??= new Map(Array.from(this.entries, (entry) => [entry.key, entry]));
+    return this.#byKey.get(key);
   }
 
   /** Copies the entry, which its series is about to change. */
   keep(entry: ClientEntry, bytes: number, nowMs: number): void {
     if (entry.outcome === undefined || nowMs < this.#pausedUntilMs) return;
     const { key, digest, wantsReply, keptFromMs, frame, outcome } = entry;
-    this.entries.set(key, { key, digest, wantsReply, keptFromMs, frame, outcome });
-    this.#order.push({ key, bytes, endMs: keptFromMs + this.#windowMs });
-    this.#bytes += bytes;
+    this.#add({ key, digest, wantsReply, keptFromMs, frame, outcome, bytes });
   }
 
   /** Called with the space that the other ids leave. */
   fit(count: number, bytes: number, nowMs: number): void {
-    if (this.#order.length === 0 || (this.#order.length <= count && this.#bytes <= bytes)) return;
-    this.entries.clear();
-    this.#order.clear();
-    this.#bytes = 0;
+    const { length } = this.entries;
+    if (length === 0 || (length <= count && this.#bytes <= bytes)) return;
+    this.#clear();
     this.#pausedUntilMs = nowMs + this.#windowMs;
   }
 
   expire(nowMs: number): void {
-    while ((this.#order.peek()?.endMs ?? Infinity) <= nowMs) {
-      const { key, bytes } = this.#order.shift()!;
-      this.entries.delete(key);
+    while ((this.entries.peek()?.keptFromMs ?? Infinity) + this.#windowMs <= nowMs) {
+      const { key, bytes } = this.entries.shift()!;
+      this.#byKey?.delete(key);
       this.#bytes -= bytes;
     }
   }
 
   forgetAll(matches: (key: string) => boolean): void {
-    for (const key of this.entries.keys()) if (matches(key)) this.entries.delete(key);
+    const others = [...this.entries].filter(({ key }) => !matches(key));
+    this.#clear();
+    for (const entry of others) this.#add(entry);
+  }
+
+  #add(entry: Kept): void {
+    this.entries.push(entry);
+    this.#byKey?.set(entry.key, entry);
+    this.#bytes += entry.bytes;
+  }
+
+  #clear(): void {
+    this.entries.clear();
+    this.#byKey = undefined;
+    this.#bytes = 0;
   }
 }
