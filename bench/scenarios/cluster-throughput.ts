@@ -19,7 +19,7 @@ import { waitUntil } from "./ring-run.ts";
 const NODES = [1, 2, 3];
 const CROSSINGS = ["none", "half"] as const;
 type Crossing = (typeof CROSSINGS)[number];
-/** Duration of a first measurement that is not reported. After it, the nodes have compiled their code. */
+/** Duration of a first measurement that is not reported, for each node: they share the cores on which they compile their code. */
 const WARM_UP_SECONDS_MAX = 5;
 
 /** Number of rings. It is divisible by each number of nodes, so that all nodes get the same load. */
@@ -38,7 +38,7 @@ export async function clusterThroughput(
   for (const nodes of NODES) {
     const cluster = await BenchCluster.start(join(options.directory, `nodes-${nodes}`), nodes);
     try {
-      const seconds = Math.min(options.seconds, WARM_UP_SECONDS_MAX);
+      const seconds = nodes * Math.min(options.seconds, WARM_UP_SECONDS_MAX);
       await measure(cluster, "none", { ...options, seconds }, "warm-up");
       for (const crossing of CROSSINGS.slice(0, nodes)) {
         options.say(`nodes: ${nodes}, messages to another node: ${crossing}`);
