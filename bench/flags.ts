@@ -136,7 +136,11 @@ export const failover = {
   killNats: { type: "boolean", default: false, describe: "also kill the node's nats-server" },
 } as const;
 
-export const clusterThroughput = { ...cluster, inFlight: load.inFlight } as const;
+export const clusterThroughput = {
+  ...cluster,
+  inFlight: load.inFlight,
+  rounds: { type: "number", default: 1, describe: "measurements of each cluster" },
+} as const;
 
 const before = {
   type: "string",

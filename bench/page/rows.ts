@@ -17,15 +17,16 @@ const chat = (name: string, what: string, target?: string): Row["lines"][number]
 export const ROWS: readonly Row[] = [
   { command: "tell-durable --actors 1000 --seconds 12", lines: [
     ["durable messages between actors, on one core", "{messages_per_second}/s, p50 {p50_ms} ms, p99 {p99_ms} ms, {cpu_us_per_message} µs of processor time each", "200,000/s, p99 50 ms"],
+    ["the same guests in a bare loop, as the speed of the machine", "{hot_loop_messages_per_second}/s; Caxton has {of_hot_loop} of that"],
   ] },
   { command: "history-cost --before 118b8a33 --seconds 6", lines: [
-    ["the same rate, beside the last release", "{history_of_before} of before; {history_and_archive_of_before} with an archive", "1; 0.9"],
+    ["the rate of durable messages, beside the last release", "{history_of_before} of before; {history_and_archive_of_before} with an archive", "1; 0.9"],
   ] },
   { command: "tell-half-load --seconds 15", lines: [
-    ["their latency at half load", "p50 {p50_ms} ms, p99 {p99_ms} ms, at {messages_per_second}/s", "p99 10 ms"],
+    ["the latency of durable messages at half load", "p50 {p50_ms} ms, p99 {p99_ms} ms, at {messages_per_second}/s", "p99 10 ms"],
   ] },
   { command: "tell-durable --storage jetstream --actors 1000 --seconds 8", lines: [
-    ["the same on JetStream", "{messages_per_second}/s", "80,000/s"],
+    ["their rate on JetStream", "{messages_per_second}/s", "80,000/s"],
   ] },
   { command: "tell-ephemeral --actors 1000 --seconds 6", lines: [
     ["messages without a log", "{messages_per_second}/s", "500,000/s"],
@@ -95,7 +96,7 @@ export const ROWS: readonly Row[] = [
   { command: "recover", lines: [
     ["a restart with 100,000 actors", "ready after {ready_seconds} s; {replayed_turns_per_second} turns/s replayed", "5 s; 300,000/s"],
   ] },
-  { command: "cluster-throughput --replicas 1 --seconds 6", lines: [
+  { command: "cluster-throughput --replicas 1 --seconds 6 --rounds 3", lines: [
     ["a message on three nodes with one standby", "{cpu_3_nodes_to_1} times the processor time on one node", "1.3 times"],
   ] },
   { command: "remote-ask --replicas 1 --seconds 6", lines: [

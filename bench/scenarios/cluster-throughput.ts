@@ -11,6 +11,7 @@ import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
 import { BenchCluster, ownerOf } from "../harness/cluster.ts";
 import { cpuSecondsOfServers } from "../harness/nats-server.ts";
+import { median } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { askRing, deployRing, ringAddress, startRing, verifyRing } from "../harness/ring.ts";
 import type { ClusterThroughputOptions } from "./options.ts";
@@ -19,6 +20,7 @@ import { waitUntil } from "./ring-run.ts";
 const NODES = [1, 2, 3];
 const CROSSINGS = ["none", "half"] as const;
 type Crossing = (typeof CROSSINGS)[number];
+type Figures = Record<string, number>;
 /** Duration of a first measurement that is not reported, for each node: they share the cores on which they compile their code. */
 const WARM_UP_SECONDS_MAX = 5;
 
@@ -34,7 +36,25 @@ const POLL_MS = 100;
 export async function clusterThroughput(
   options: ClusterThroughputOptions,
 ): Promise<Pick<Report, "figures" | "ratios">> {
-  const figures: Record<string, number> = {};
+  const rounds: Figures[] = [];
+  for (let round = 1; round <= options.rounds; round++) {
+    const directory = join(options.directory, `round-${round}`);
+    rounds.push(await onEachCluster({ ...options, directory }));
+  }
+  const names = Object.keys(rounds[0]!);
+  const figures = Object.fromEntries(
+    names.map((name) => [name, median(rounds.map((round) => round[name]!))]),
+  );
+  const cpu = (name: string): number => figures[`cpu_us_per_message_${name}`]!;
+  const ratios = {
+    cpu_3_nodes_to_1: cpu("3_none") / cpu("1_none"),
+    cpu_half_to_none: cpu("3_half") / cpu("3_none"),
+  };
+  return { figures, ratios };
+}
+
+async function onEachCluster(options: ClusterThroughputOptions): Promise<Figures> {
+  const figures: Figures = {};
   for (const nodes of NODES) {
     const cluster = await BenchCluster.start(join(options.directory, `nodes-${nodes}`), nodes);
     try {
@@ -51,12 +71,7 @@ export async function clusterThroughput(
       await cluster.close();
     }
   }
-  const cpu = (name: string): number => figures[`cpu_us_per_message_${name}`]!;
-  const ratios = {
-    cpu_3_nodes_to_1: cpu("3_none") / cpu("1_none"),
-    cpu_half_to_none: cpu("3_half") / cpu("3_none"),
-  };
-  return { figures, ratios };
+  return figures;
 }
 
 async function measure(
@@ -64,7 +79,7 @@ async function measure(
   crossing: Crossing,
   { inFlight, nats, seconds }: ClusterThroughputOptions,
   name: string,
-): Promise<Record<string, number>> {
+): Promise<Figures> {
   const { wire } = cluster.nodes[0]!;
   const placement = await cluster.settled();
   const agents = agentsFor(crossing, placement, name);

@@ -104,6 +104,7 @@ export interface ClusterLoadOptions extends ScenarioOptions {
 }
 
 export interface ClusterThroughputOptions extends ScenarioOptions {
+  readonly rounds: number;
   readonly inFlight: number;
 }
 
