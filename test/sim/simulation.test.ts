@@ -19,7 +19,7 @@ const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ],
   ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
   ["seeds with namespaces", [1120, 1524, 1722]],
-  ["seeds with deletions", [904, 913, 926, 951]],
+  ["seeds with deletions", [904, 913, 926, 938, 951]],
   ["seeds with quotas", [27, 144, 226, 229, 326, 342, 344]],
   ["seeds with reverts", [103, 201, 299, 1699]],
 ];

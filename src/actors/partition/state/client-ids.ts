@@ -267,13 +267,15 @@ export class ClientIds {
   }
 
   /**
-   * Deletes the oldest entry that is not pending. This is needed only during recovery, which expires ids slightly later
-   * than live processing did.
+   * Deletes the entry that expires next. This is needed only during recovery, which expires ids slightly later than live
+   * processing did. An older series may expire later, and then live processing has kept it.
    */
   private forgetOldest(): void {
     let oldest = this.entries.values().find((entry) => !isPending(entry));
+    let endMs = (oldest?.keptFromMs ?? Infinity) + this.windowMs;
     for (const entry of this.series.entries.values()) {
-      if (entry.keptFromMs < (oldest?.keptFromMs ?? Infinity) && !isPending(entry)) oldest = entry;
+      const ownEndMs = this.series.endOf(entry.keptFromMs);
+      if (ownEndMs < endMs && !isPending(entry)) [oldest, endMs] = [entry, ownEndMs];
     }
     if (oldest !== undefined) this.forget(oldest);
   }

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
+import { ClientIds } from "../../../../src/actors/partition/state/client-ids.ts";
+import { seriesPlaceOf } from "../../../../src/actors/partition/state/id-series.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
 import { seriesPrefix } from "../../../support/series.ts";
 
@@ -248,6 +250,16 @@ describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
     driver.nowMs += 22_000;
     expect(driver.ask(ADDER, "1", "second")).toMatchObject({ text: "4 4" });
   });
+});
+
+test("a recovery without space forgets the id that expires next, not an older series", () => {
+  const ids = new ClientIds(2, 1_000_000, 1000);
+  const keys = [inSeries(1), "a", "b"].map((id) => `${ADDER}\0client\0${id}`);
+  keys.forEach((key, at) => {
+    const message = { key, digest: 1, wantsReply: false, place: seriesPlaceOf(key) };
+    ids.accept(message, [100, 500, 1499][at]!, at);
+  });
+  expect(keys.map((key) => ids.get(key) !== undefined)).toEqual([true, false, true]);
 });
 
 test("each id of a series is kept while a node of an earlier release may take the partition over", () => {
