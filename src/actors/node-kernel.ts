@@ -217,6 +217,7 @@ export class LocalKernel implements RunningKernel {
       directory: config.storage.directory,
       checkpointMs: config.snapshots.intervalMs,
       hasStreams: expectedConsumer !== undefined,
+      isClustered: config.cluster.enabled,
       backup: config.backup,
       dataId: `${storage.engine} ${positionIdentityOf(this.#data.identity)}`,
       keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),

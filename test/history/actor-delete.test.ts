@@ -155,5 +155,5 @@ test("completes the mark of a deletion that a kill has interrupted", async () =>
   await restart();
   await plant(client, address, "NEW-C");
   await expect.poll(() => showing(address, "SECRET-C"), POLL).toEqual([]);
-  expect(await showing(address, "NEW-C")).toEqual(ALL);
+  await expect.poll(() => showing(address, "NEW-C"), POLL).toEqual(ALL);
 });

@@ -51,6 +51,7 @@ export interface ErasurePorts
   readonly checkpointMs: number;
   /** Whether `eraseWith` will be called. No round ends before that. */
   readonly hasStreams: boolean;
+  readonly isClustered: boolean;
   /** Time for which the storage keeps history. */
   readonly keepMs: () => number;
   readonly clusterVersion: () => number;
@@ -63,6 +64,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   readonly #rounds: ErasureRounds;
   readonly #delays: ErasureDelays;
   readonly #warnings = new RateLimiter(WARN_EVERY_MS);
+  readonly #startedMs: number;
   #eraseStreams: ((isDeleted: IsDeleted) => Promise<void>) | undefined;
   #isChecking = false;
   #nextStepMs = 0;
@@ -72,6 +74,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   constructor(ports: ErasurePorts) {
     super(Math.min(CHECK_MS, ports.checkpointMs));
     this.#ports = ports;
+    this.#startedMs = ports.nowMs();
     this.#markPorts = { ...ports, log: ports.storage.log };
     this.#delays = new ErasureDelays(ports);
     this.#rounds = new ErasureRounds({
@@ -209,14 +212,16 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   }
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
-    const { nowMs, checkpointMs } = this.#ports;
+    const { nowMs, checkpointMs, isClustered } = this.#ports;
     for (const [id, { pending }] of deletions.marks) {
       if (
         pending === undefined ||
         nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
       )
         continue;
-      await completeMark(this.#markPorts, id, pending);
+      // After the restart of the only node, all that is made is of a new actor with this address.
+      const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
+      await completeMark(this.#markPorts, id, pending, hasRestarted ? this.#startedMs : nowMs());
     }
     await this.#dropKeptMarks(deletions);
     const { round, beganMs } = before;

@@ -37,15 +37,18 @@ export async function beginMark(
   return kept;
 }
 
-/** Writes the positions of the entries to the mark. Drops a new mark if the log has none. */
+/**
+ * Writes the positions of the entries to the mark. Drops a new mark if the log has none.
+ * Nothing that the deleted actors have made has a time after `quietFromMs`.
+ */
 export async function completeMark(
   { log, marks, nowMs }: MarkPorts,
   id: string,
   pending: PendingDeletion,
+  quietFromMs = nowMs(),
 ): Promise<void> {
-  const calledMs = nowMs();
   const found = await findEntries(log, id, pending);
-  const atMs = found.timeMs + Math.max(0, Math.min(calledMs - found.timeMs, LATE_MS_MAX));
+  const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
   await marks.change([id], (mark) => {
     const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
     if (found.positions.size === 0) {

@@ -10,23 +10,25 @@ import {
   readProgress,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
 import {
+  type DeletionMark,
   DeletionMarks,
   keptIdOf,
   markIdOf,
 } from "../../../../src/actors/history/deletion-marks.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
+import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const HOUR_MS = 3_600_000;
 
 /** A node without log lines, whose storage has one mark. */
-async function nodeWith(id: string) {
+async function nodeWith(id: string, mark: DeletionMark = { atMs: HOUR_MS, positions: { 0: 1 } }) {
   const directory = mkdtempSync(join(tmpdir(), "caxton-erasure-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const copy = join(directory, "before-upgrade");
   mkdirSync(copy);
   const storage = { records: recordsInMemory() };
   const marks = new DeletionMarks(storage);
-  await marks.change([id], () => ({ atMs: HOUR_MS, positions: { 0: 1 } }));
+  await marks.change([id], () => mark);
   const ports = {
     ...{ storage, marks, directory, dataId: "data", backup: {}, checkpointMs: 1000 },
     partitions: { ids: [0], query: () => Promise.resolve(undefined) },
@@ -38,7 +40,7 @@ async function nodeWith(id: string) {
   };
   const startAt = (hours: number) =>
     new Erasure({ ...ports, nowMs: () => hours * HOUR_MS } as unknown as ErasurePorts).check();
-  return { storage, marks, copy, startAt };
+  return { storage, marks, copy, ports, startAt };
 }
 
 test("an agent that was deleted without erasure begins no round, and its mark expires with the history", async () => {
@@ -60,6 +62,26 @@ test("a round removes the copy from before an upgrade, but not that of a later u
   mkdirSync(copy);
   await startAt(3);
   expect(existsSync(copy)).toBe(true);
+});
+
+test.each([
+  ["the only node hides nothing that was made after its restart", false, 300],
+  ["a cluster also hides late lines of other nodes", true, 1000],
+])("the interrupted deletion of %s", async (_what, isClustered, lateMs) => {
+  const actor = "default/notes/a";
+  const driver = new ShardDriver([]);
+  driver.control({ kind: "delete", actor });
+  driver.settle();
+  const frames = driver.log.get(0)!.map((frame, at) => ({ frame, sequence: at + 1 }));
+  const pending = { sinceMs: driver.nowMs, after: { 0: 0 } };
+  const node = await nodeWith(markIdOf(actor), { atMs: 0, positions: {}, pending });
+  const storage = { ...node.storage, log: { scan: () => frames } };
+  let nowMs = driver.nowMs + 300;
+  const ports = { ...node.ports, storage, isClustered, nowMs: () => nowMs };
+  const erasure = new Erasure(ports as unknown as ErasurePorts);
+  nowMs += HOUR_MS;
+  await erasure.check();
+  expect((await node.marks.read()).of(actor)).toMatchObject([{ atMs: driver.nowMs + lateMs }]);
 });
 
 test("a deletion in each second begins a round only after the spacing, and each deletion gets one", async () => {
