@@ -17,7 +17,7 @@ import type { SendStream } from "./send-stream.ts";
 import { Shadow } from "./shadow.ts";
 import { REENTRANT } from "./agents.ts";
 import { ACTORS_MAX, checkCounts } from "./quotas.ts";
-import { difference } from "./state-dump.ts";
+import { clientIds, difference } from "./state-dump.ts";
 import type { Swarm } from "./swarm.ts";
 
 /** Share of the commits after which the live state is compared with the log. */
@@ -26,6 +26,8 @@ const COMPARED = 0.02;
 const ROUNDING_MS = 100;
 /** Faults that end processes. */
 const CRASHES = ["kills", "powerLosses", "workerKills", "takeovers"] as const;
+
+const firstCommits = new WeakMap<PartitionProcessor, number>();
 
 export interface ChecksPorts extends LedgerPorts {
   readonly swarm: Swarm;
@@ -96,10 +98,14 @@ export class Checks {
   // --- During the run -----------------------------------------------------------------------------------
 
   committed(processor: PartitionProcessor): void {
-    const { clients, limits } = processor.state;
+    const { limits } = processor.state;
+    const openedAt = firstCommits.get(processor) ?? processor.frames.committedFrameNo;
+    firstCommits.set(processor, openedAt);
+    // A recovery may have more ids, but none is accepted beyond the limit.
+    const accepted = clientIds(processor.state).filter(({ frame }) => frame > openedAt).length;
     promise(
-      clients.size <= limits.clientIdsMax,
-      () => `${clients.size} client ids of ${limits.clientIdsMax}`,
+      accepted <= limits.clientIdsMax,
+      () => `${accepted} client ids of ${limits.clientIdsMax}`,
     );
     if (this.ports.swarm.hasQuotas) checkCounts(processor.state, this.ports.coverage);
     if (this.ports.random.chance(COMPARED)) this.compare(processor, "state compared live");

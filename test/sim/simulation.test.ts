@@ -15,7 +15,10 @@ const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds 1075 to 1088", seedsFrom(1075, 1088)],
   [
     "seeds with rare branches",
-    [1093, 1107, 1139, 1156, 1165, 1176, 1207, 1222, 1277, 1293, 1317, 1353, 1362, 1418, 1441],
+    [
+      1093, 1107, 1133, 1139, 1156, 1165, 1176, 1207, 1222, 1277, 1293, 1317, 1353, 1362, 1418,
+      1441,
+    ],
   ],
   ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
   ["seeds with namespaces", [1120, 1524, 1722]],

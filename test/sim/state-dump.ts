@@ -190,7 +190,7 @@ export function difference(live: PartitionState, logged: PartitionState): string
   return undefined;
 }
 
-function clientIds(state: PartitionState): ClientEntry[] {
+export function clientIds(state: PartitionState): ClientEntry[] {
   type Table = { entries: Map<string, ClientEntry> };
   const { entries, series } = state.clients as unknown as Table & { series: Table };
   return [...entries.values(), ...series.entries.values()];

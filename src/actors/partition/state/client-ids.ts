@@ -8,6 +8,8 @@
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
+ *    Nothing else depends on the limits. A recovery dates ids by their frames, so it may have more ids than live processing had,
+ *    and can't know which of them had expired.
  * 4. The next id of a series replaces the earlier one, whose client has its result (see id-series.ts). A late copy of the earlier
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
@@ -173,7 +175,6 @@ export class ClientIds {
   /** With a place, the entry begins a series. */
   private add(entry: ClientEntry, place: SeriesPlace | undefined): void {
     const { key, keptFromMs } = entry;
-    if (this.size >= this.countMax) this.forgetOldest();
     if (place !== undefined) this.series.begin(entry, place);
     else this.entries.set(key, entry);
     this.expiresFromMs = Math.min(this.expiresFromMs, keptFromMs + this.windowMs);
@@ -215,7 +216,7 @@ export class ClientIds {
     this.expire(nowMs);
     const entry = this.own(message.key);
     // The message is durable already, so repeats need not wait for a frame.
-    if (entry === undefined && this.size < this.countMax) this.accept(message, nowMs, 0);
+    if (entry === undefined) this.accept(message, nowMs, 0);
     if (entry?.outcome === undefined) return;
     this.count(entry.key, 0, -outcomeBytes(entry.outcome));
     entry.outcome = undefined;
@@ -260,24 +261,10 @@ export class ClientIds {
 
   /** Keeps the number of a series without its deleted receiver, so that a late copy of an earlier message has no effect. */
   private keepNumber(entry: ClientEntry): void {
-    if (!("series" in entry) || this.size >= this.countMax) return;
+    if (!("series" in entry)) return;
     const key = withoutReceiver(entry.key);
     const message = { key, digest: 0, wantsReply: false, place: seriesPlaceOf(key) };
     this.accept(message, entry.keptFromMs, 0);
-  }
-
-  /**
-   * Deletes the entry that expires next. This is needed only during recovery, which expires ids slightly later than live
-   * processing did. An older series may expire later, and then live processing has kept it.
-   */
-  private forgetOldest(): void {
-    let oldest = this.entries.values().find((entry) => !isPending(entry));
-    let endMs = (oldest?.keptFromMs ?? Infinity) + this.windowMs;
-    for (const entry of this.series.entries.values()) {
-      const ownEndMs = this.series.endOf(entry.keptFromMs);
-      if (ownEndMs < endMs && !isPending(entry)) [oldest, endMs] = [entry, ownEndMs];
-    }
-    if (oldest !== undefined) this.forget(oldest);
   }
 
   private readonly forget = (entry: ClientEntry | SeriesEntry): void => {

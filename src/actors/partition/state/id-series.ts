@@ -80,7 +80,7 @@ export class SeriesTable {
       n: place.n,
     };
     this.entries.set(series, entry);
-    this.#expiresFromMs = Math.min(this.#expiresFromMs, this.endOf(keptFromMs));
+    this.#expiresFromMs = Math.min(this.#expiresFromMs, this.#endOf(keptFromMs));
   }
 
   /** Calls `expired` for each entry whose window has passed. Asks that are pending then are looked at again later. */
@@ -89,14 +89,13 @@ export class SeriesTable {
     this.#expiresFromMs = Infinity;
     for (const entry of this.entries.values()) {
       const isPending = entry.wantsReply && entry.outcome === undefined;
-      const endMs = this.endOf(isPending ? nowMs : entry.keptFromMs);
+      const endMs = this.#endOf(isPending ? nowMs : entry.keptFromMs);
       if (endMs <= nowMs) expired(entry);
       else this.#expiresFromMs = Math.min(this.#expiresFromMs, endMs);
     }
   }
 
-  /** Returns the time at which an entry expires, unless it is pending. */
-  endOf(keptFromMs: number): number {
+  #endOf(keptFromMs: number): number {
     return Math.ceil((keptFromMs + this.#windowMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
   }
 }

@@ -252,14 +252,14 @@ describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
   });
 });
 
-test("a recovery without space forgets the id that expires next, not an older series", () => {
+test("a recovery that dates ids late forgets none of them, also beyond the limit", () => {
   const ids = new ClientIds(2, 1_000_000, 1000);
   const keys = [inSeries(1), "a", "b"].map((id) => `${ADDER}\0client\0${id}`);
-  keys.forEach((key, at) => {
-    const message = { key, digest: 1, wantsReply: false, place: seriesPlaceOf(key) };
-    ids.accept(message, [100, 500, 1499][at]!, at);
-  });
-  expect(keys.map((key) => ids.get(key) !== undefined)).toEqual([true, false, true]);
+  for (const key of keys) {
+    ids.accept({ key, digest: 1, wantsReply: false, place: seriesPlaceOf(key) }, 5000, 1);
+  }
+  expect(keys.filter((key) => ids.get(key) === undefined)).toEqual([]);
+  expect([ids.hasSpace(5999), ids.hasSpace(6000)]).toEqual([false, true]);
 });
 
 test("each id of a series is kept while a node of an earlier release may take the partition over", () => {
