@@ -4,11 +4,13 @@
  */
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
+import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
 import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
 import { promise } from "./failure.ts";
 import { tokenOf } from "./plan.ts";
+import { clientIds } from "./state-dump.ts";
 import type { Swarm } from "./swarm.ts";
 
 export interface DeadLettered {
@@ -23,6 +25,8 @@ export class Shadow {
   readonly deadLettered = new Map<string, DeadLettered>();
   /** Tokens of the messages that were in the mailbox of an actor when it was removed. */
   readonly removed = new Set<string>();
+  /** Erased keys of the ids whose window has ended. Live processing dates a deletion before its frame, and may renew them. */
+  readonly lapsed = new Set<string>();
   private readonly recovery: PartitionRecovery;
 
   constructor(
@@ -42,6 +46,12 @@ export class Shadow {
       deadLetter(message, ...rest);
     };
     if (!swarm.hasDeletions) return;
+    const expire = state.clients.expire.bind(state.clients);
+    state.clients.expire = (nowMs) => {
+      for (const { key, keptFromMs } of clientIds(state))
+        if (keptFromMs + limits.dedupWindowMs <= nowMs) this.lapsed.add(erasedKeyOf(key));
+      expire(nowMs);
+    };
     const removeActor = state.removeActor.bind(state);
     state.removeActor = (actor) => {
       const left = removeActor(actor);

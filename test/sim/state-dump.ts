@@ -168,7 +168,11 @@ function turnsOf({ turns }: Actor): string[] {
 }
 
 /** Describes the first difference. Returns undefined if the states are equal. */
-export function difference(live: PartitionState, logged: PartitionState): string | undefined {
+export function difference(
+  live: PartitionState,
+  logged: PartitionState,
+  lapsed?: ReadonlySet<string>,
+): string | undefined {
   const turns = memoryDiffers(live, logged);
   if (turns !== undefined) return turns;
   const [a, b] = [dumpState(live), dumpState(logged)];
@@ -183,7 +187,7 @@ export function difference(live: PartitionState, logged: PartitionState): string
   for (const { key, keptFromMs } of clientIds(live)) {
     const mayBeForgotten =
       keptFromMs + live.limits.dedupWindowMs <= logged.time.elapsedMs - logged.time.pausedMs;
-    if (logged.clients.get(key) === undefined && !mayBeForgotten) {
+    if (logged.clients.get(key) === undefined && !mayBeForgotten && lapsed?.has(key) !== true) {
       return `client id ${key} is not in the log`;
     }
   }
