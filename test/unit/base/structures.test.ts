@@ -211,6 +211,7 @@ describe("client ids", () => {
     ids.accept(sent("again"), 1400, 2);
     expect([...ids.values()].map(({ key }) => key)).toEqual(["second", "again"]);
     ids.accept(sent("third"), 1400, 2);
+    ids.expire(1500);
     ids.accept(sent("fourth"), 1500, 3);
     expect([...ids.values()].map(({ key }) => key)).toEqual(["again", "third", "fourth"]);
     ids.expire(2500);
