@@ -51,7 +51,18 @@ const ACTORS = [
 
 /** The files directly in src/api, such as request.ts, stand between these two lists. */
 const API_BELOW = ["http", "auth", "audit", "metrics"];
-const API_ABOVE = ["service", "json", "json-rpc", "mcp", "a2a", "rest", "grpc", "nats", "ops"];
+const API_ABOVE = [
+  "service",
+  "json",
+  "json-rpc",
+  "mcp",
+  "a2a",
+  "rest",
+  "console",
+  "grpc",
+  "nats",
+  "ops",
+];
 
 const JETSTREAM = ["client", "nats-server", "log", "records", "blobs", "membership"];
 
@@ -123,6 +134,16 @@ module.exports = {
       },
     },
     {
+      name: "the-console-speaks-only-the-wire",
+      severity: "error",
+      from: { path: "^console/" },
+      to: {
+        path: "^(src|cli|sdk|bench|test|scripts|examples)/",
+        pathNot: "^src/base/exact-json\\.ts$",
+        dependencyTypesNot: ["type-only"],
+      },
+    },
+    {
       name: "migrate-shares-only-the-static-checks-of-modules",
       severity: "error",
       from: { path: "^cli/migrate/inspect-" },
@@ -173,7 +194,7 @@ module.exports = {
     {
       name: "no-development-packages-in-the-product",
       severity: "error",
-      from: { path: "^(src|cli|sdk)/" },
+      from: { path: "^(src|cli|console|sdk)/" },
       to: { dependencyTypes: ["npm-dev"], pathNot: "@types/" },
     },
     { name: "resolvable", severity: "error", from: {}, to: { couldNotResolve: true } },

@@ -93,6 +93,13 @@ export const historyCost = {
   before: { type: "string", default: "7ffc499d", describe: "commit to compare with" },
 } as const;
 
+export const consoles = {
+  ...load,
+  actors: { type: "number", default: 100_000 },
+  turns: { type: "number", default: 100_000, describe: "turns of one actor" },
+  rounds: { type: "number", default: 6, describe: "measurements with and without consoles" },
+} as const;
+
 export const native = {
   messages: { type: "number", default: 100_000, describe: "messages to publish" },
   payloadBytes: { type: "number", default: 256, describe: "size of each message" },

@@ -13,6 +13,7 @@ import { door } from "./scenarios/door.ts";
 import { failover } from "./scenarios/failover.ts";
 import { failoverNats } from "./scenarios/failover-nats.ts";
 import { fanOut } from "./scenarios/fan-out.ts";
+import { consoles } from "./scenarios/console.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
@@ -136,6 +137,12 @@ const SCENARIOS = [
     "tell-durable with history and an archive",
     flags.historyCost,
     (options) => historyCost(ofRing(options)),
+  ),
+  scenario(
+    "console",
+    "pages of a large server, and what five open ones cost",
+    flags.consoles,
+    (options) => consoles(ofRing(options)),
   ),
   scenario("peer-restate", "the same work on Caxton and on Restate", flags.peer, peerRestate),
   scenario("soak", "memory, latency and disk space over a long time", flags.soak, soak),

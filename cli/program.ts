@@ -14,6 +14,7 @@ import { backupCommand } from "./commands/backup.ts";
 import { clusterCommand } from "./commands/cluster.ts";
 import { configCommand } from "./commands/config.ts";
 import { completeCommand, completionCommand } from "./commands/completion.ts";
+import { consoleCommand } from "./commands/console.ts";
 import { contextCommand } from "./commands/context.ts";
 import { deadLetterCommand } from "./commands/dead-letter.ts";
 import { flagCommand } from "./commands/flag.ts";
@@ -95,6 +96,7 @@ export function createProgram(showGlobalOptions = true): Command {
     backupCommand(),
     configCommand(),
     topCommand(),
+    consoleCommand(),
     adviseCommand(),
     supportCommand(),
     migrateCommand(),

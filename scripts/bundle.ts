@@ -1,11 +1,12 @@
 /**
- * Bundles the server, the command line interface and their threads into a few files. Releases have only
+ * Bundles the server, the command line interface, their threads and the console into a few files. Releases have only
  * these. In a clone they start in half the time, and bin/caxton uses them unless a source is newer.
  * Usage: node scripts/bundle.ts [FOLDER [VERSION]]
  */
-import { renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { buildPage } from "../src/api/console/build-page.ts";
 import { ENTRIES, ROOT } from "../src/base/assets.ts";
 import { VERSION } from "../src/base/version.ts";
 import { UNBUNDLED } from "./release/unbundled.ts";
@@ -57,6 +58,8 @@ await build({
   },
   plugins: [ownVersion, lazyHttp],
 });
+mkdirSync(join(made, "console"));
+for (const [name, bytes] of await buildPage()) writeFileSync(join(made, "console", name), bytes);
 // Sources that change during the build are newer than this file.
 writeFileSync(join(made, "sources"), "");
 utimesSync(join(made, "sources"), startedAt, startedAt);

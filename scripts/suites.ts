@@ -81,6 +81,7 @@ const STATIC: readonly Suite[] = [
       ".dependency-cruiser.cjs",
       "src",
       "cli",
+      "console",
       "sdk/agent/testing",
       "sdk/client-ts",
       "sdk/embedded",
@@ -151,6 +152,14 @@ const CI: readonly Suite[] = [
     inMemory: true,
   },
   {
+    name: "console",
+    budgetS: 180,
+    cores: 1,
+    prepare: ["sh", "scripts/chromium.sh"],
+    command: vitest("console"),
+    inMemory: true,
+  },
+  {
     name: "history",
     budgetS: 300,
     cores: 1,
@@ -187,7 +196,7 @@ const CI: readonly Suite[] = [
     cores: 1,
     command: ["sh", "-c", 'for check in sdk/client-*/check.sh; do sh "$check" || exit; done'],
   },
-  { name: "types", budgetS: 90, cores: 1, command: ["tsc", "--noEmit"] },
+  { name: "types", budgetS: 90, cores: 1, command: ["sh", "-c", "tsc && tsc --project console"] },
   {
     name: "breaking",
     budgetS: 10,
@@ -281,8 +290,8 @@ async function findNatsServer(...args: string[]): Promise<string | undefined> {
 async function prepareStarts(): Promise<void> {
   const bundling = spawn(process.execPath, [join(ROOT, "scripts/bundle.ts")], { stdio: "inherit" });
   await once(bundling, "close");
-  const sets = ["api.grpc.port=0", "api.http.port=0", "api.rest.port=0", "workers.count=1"];
-  sets.push(`storage.directory=${join(scratch, "first-server")}`);
+  const sets = ["api.grpc.port=0", "api.http.port=0", "api.rest.port=0", "api.console.port=0"];
+  sets.push("workers.count=1", `storage.directory=${join(scratch, "first-server")}`);
   const args = ["server", "--stop-on-eof", ...sets.flatMap((set) => ["--set", set])];
   const child = spawn(join(ROOT, "bin/caxton"), args, { stdio: "ignore", timeout: 60_000 });
   process.once("exit", () => child.kill());

@@ -71,18 +71,20 @@ async function reload(live: LiveConfig, log: Logger): Promise<void> {
   await notifyServiceManager("READY=1", log);
 }
 
-/** Prints that the node now accepts work. This is the only line that the node writes to standard output. */
+/** Prints that the node now accepts work. The node writes nothing else to standard output. */
 function announce(server: RunningServer, { node, api }: Config): void {
   const grpc = `grpc=${hostPort(api.grpc.host, server.grpcPort)}`;
   const http = `http=${hostPort(api.http.host, server.httpPort)}`;
   const rest = `rest=${hostPort(api.rest.host, server.restPort)}`;
-  process.stdout.write(`caxton ready node=${node.id} ${grpc} ${http} ${rest}\n`);
+  // A line of its own, because programs parse the first one.
+  const page = server.consoleUrl === undefined ? "" : `caxton console ${server.consoleUrl}\n`;
+  process.stdout.write(`caxton ready node=${node.id} ${grpc} ${http} ${rest}\n${page}`);
 }
 
 /** Writes the open ports to a temporary file and then renames it, so that readers never see an incomplete file. */
 function writePortsFile(file: string, server: RunningServer): void {
-  const { grpcPort, httpPort, restPort } = server;
-  const text = JSON.stringify({ pid: process.pid, grpcPort, httpPort, restPort });
+  const { grpcPort, httpPort, restPort, consolePort } = server;
+  const text = JSON.stringify({ pid: process.pid, grpcPort, httpPort, restPort, consolePort });
   writeFileSync(`${file}.tmp`, `${text}\n`);
   renameSync(`${file}.tmp`, file);
 }

@@ -12,6 +12,7 @@ import {
   apiServices,
   auditRefusal,
   AuditLog,
+  consoleUrlOf,
   EVENT_CONSUMER,
   Gate,
   limitConnections,
@@ -20,6 +21,7 @@ import {
   Pipeline,
   ReadinessProbe,
   Receiving,
+  startConsole,
   startGrpc,
   startHttp,
   startNatsGateway,
@@ -45,6 +47,9 @@ export interface RunningServer {
   readonly grpcPort: number;
   readonly httpPort: number;
   readonly restPort: number;
+  /** Both are undefined if the console is turned off. */
+  readonly consolePort: number | undefined;
+  readonly consoleUrl: string | undefined;
   /** Resolves when the node's own copy of the data is complete, or with false if the node stops before. */
   readonly caughtUp: Promise<boolean>;
   /** Accepts no more work, finishes the calls in flight and releases all resources. */
@@ -113,6 +118,8 @@ export async function startServer(
     grpcPort: grpc.port,
     httpPort: http.port,
     restPort: rest.port,
+    consolePort: api.consolePort,
+    consoleUrl: consoleUrlOf(api),
     caughtUp: nats?.started() ?? Promise.resolve(true),
     stop: () => {
       readiness.stopping();
@@ -121,7 +128,7 @@ export async function startServer(
   };
 }
 
-/** Starts gRPC and REST in one stage, so that both also stop together. Calls of both then have the same api.drainMs to finish. */
+/** Starts the listeners of the API in one stage, so that they also stop together. All calls then have the same api.drainMs to finish. */
 function startListeners(
   api: ApiContext,
   readiness: ReadinessProbe,
@@ -129,21 +136,28 @@ function startListeners(
 ): Promise<Record<"grpc" | "rest", { readonly port: number }>> {
   const { config, openCalls } = api;
   const services = apiServices(api);
+  const started: { stop(drained: Promise<void>): Promise<void> }[] = [];
+  const stop = async (): Promise<void> => {
+    const drained = openCalls.drain(config.current.api.drainMs);
+    await Promise.all(started.map((listener) => listener.stop(drained)));
+  };
   return lifecycle.start(
     "grpc and rest",
     async () => {
-      const listener = await startGrpc(config.current.api.grpc, api, services, readiness);
       try {
-        return { grpc: listener, rest: await startRest(config.current.api.rest, api, services) };
+        const grpc = await startGrpc(config.current.api.grpc, api, services, readiness);
+        started.push(grpc);
+        const rest = await startRest(config.current.api.rest, api, services);
+        started.push(rest);
+        // Last, so that its default port yields to the others.
+        if (config.current.api.console.enabled) started.push(await startConsole(api, services));
+        return { grpc, rest };
       } catch (error) {
-        await listener.stop();
+        await stop();
         throw error;
       }
     },
-    async (listeners) => {
-      const drained = openCalls.drain(config.current.api.drainMs);
-      await Promise.all([listeners.grpc.stop(), listeners.rest.stop(drained)]);
-    },
+    stop,
   );
 }
 

@@ -45,6 +45,8 @@ export class ServerProcess {
   ): Promise<ServerProcess> {
     if (!existsSync(directory)) await emptyStorage();
     const ports = ["grpc", "rest", "http"].map((name) => `api.${name}.port=0`);
+    // Earlier releases have no console.
+    if (launcher === LAUNCHER) ports.push("api.console.port=0");
     const all = [...ports, `storage.directory=${directory}`];
     const sets = [...all, ...settings].flatMap((set) => ["--set", set]);
     const [command, ...args] = onServerCores([launcher, "server", ...sets], cores);

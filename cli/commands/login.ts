@@ -1,6 +1,7 @@
 /** The commands `login` and `logout`. */
 import { resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
+import type { Login } from "../../src/base/oidc-client.ts";
 import { ensureError } from "../../src/base/errors.ts";
 import { isSafeUrl } from "../../src/base/safe-url.ts";
 import type { Issuer } from "../../src/gen/caxton/v1/login.ts";
@@ -11,13 +12,7 @@ import {
   ENDPOINT_DEFAULT,
   selectedContext,
 } from "../connection.ts";
-import {
-  changeContexts,
-  type Context,
-  isServerOf,
-  type Login,
-  readContexts,
-} from "../login/contexts.ts";
+import { changeContexts, type Context, isServerOf, readContexts } from "../login/contexts.ts";
 import { note } from "../output.ts";
 import { withoutServer } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
@@ -85,10 +80,11 @@ export function logoutCommand(): Command {
 
 async function revokeLogin(login: Login | undefined): Promise<boolean> {
   if (login?.refreshToken === undefined) return false;
-  const { revoke } = await import("../login/provider.ts");
+  const { at } = await import("../login/provider.ts");
   let reason = "The issuer does not offer that.";
   try {
-    if (await revoke(login.provider, login.refreshToken)) return true;
+    const { provider, refreshToken } = login;
+    if (await at(provider, (client) => client.revoke(refreshToken))) return true;
   } catch (error) {
     reason = ensureError(error).message;
   }

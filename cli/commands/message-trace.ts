@@ -22,6 +22,7 @@ const DEPTH_MAX = 20;
 
 interface TraceOptions {
   readonly message?: string;
+  readonly any?: string;
   readonly timeout: number;
 }
 
@@ -52,14 +53,18 @@ export function addTraceCommand(message: Command): void {
     .description("show the messages of a conversation, when each was handled, and its effects")
     .argument("[conversation]", "conversation id")
     .option("--message <id>", "start from this message instead of a conversation")
+    .option("--any <id>", "start from the message, the conversation or the W3C trace with this id")
     .option("--timeout <duration>", "how long to search", durationMs, TIMEOUT_MS)
     .action((conversation: string | undefined, options: TraceOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        const { message: messageId = "", timeout: timeoutMs } = options;
-        if ((conversation === undefined) === (messageId === "")) {
-          throw new UsageError("Give either a conversation or --message.");
+        const { message: messageId = "", any: anyId, timeout: timeoutMs } = options;
+        if ([conversation, messageId, anyId].filter(Boolean).length !== 1) {
+          throw new UsageError(
+            "Give either a conversation or --message.",
+            "If you don't know what the id belongs to, give only --any.",
+          );
         }
-        const request = { conversationId: conversation ?? "", messageId, timeoutMs };
+        const request = { conversationId: conversation ?? "", messageId, anyId, timeoutMs };
         const answer = await client.messages.traceMessage(request, { timeoutMs: timeoutMs * 2 });
         const { events, reachMs } = answer;
         if (printer.isForPrograms) printer.document(answer);

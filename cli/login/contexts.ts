@@ -17,30 +17,13 @@ import {
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import type { Login } from "../../src/base/oidc-client.ts";
 import { ensureError } from "../../src/base/errors.ts";
 import { UsageError } from "../usage-error.ts";
 
 /** Age at which a lock is taken over. Its holder makes two requests, each with a shorter timeout. */
 const LOCK_AGE_MS_MAX = 60_000;
 const LOCK_POLL_MS = 25;
-
-export interface Provider {
-  readonly url: string;
-  readonly audience: string;
-  readonly clientId: string;
-  /** File with authorities for the provider's HTTPS. */
-  readonly caFile?: string | undefined;
-}
-
-export interface Login {
-  readonly provider: Provider;
-  readonly user: string;
-  readonly token: string;
-  readonly refreshToken?: string | undefined;
-  /** Both by the clock of this machine. */
-  readonly refreshAtMs: number;
-  readonly expiresAtMs: number;
-}
 
 /** The settings of a context that are also options of each command. */
 export const SETTINGS = [

@@ -1,6 +1,7 @@
 /** Gives the token of a context's login, and refreshes it when half of its time is over. */
 import { CaxtonError } from "../../src/base/errors.ts";
-import { changeContexts, type Context, type Login } from "./contexts.ts";
+import type { Login } from "../../src/base/oidc-client.ts";
+import { changeContexts, type Context } from "./contexts.ts";
 
 /** Time for which a valid token is used without another try, after the provider has failed. */
 const RETRY_MS = 10_000;
@@ -43,8 +44,8 @@ async function renewed(name: string, login: Login): Promise<Login> {
   const { refreshToken, expiresAtMs } = login;
   try {
     if (refreshToken !== undefined) {
-      const { refresh } = await import("./provider.ts");
-      return await refresh(login.provider, refreshToken);
+      const { at } = await import("./provider.ts");
+      return await at(login.provider, (client) => client.refresh(refreshToken));
     }
     const text = `The login of the context "${name}" expired at ${new Date(expiresAtMs).toISOString()}, and the issuer gave no refresh token.`;
     throw new CaxtonError("LOGIN_FAILED", text);

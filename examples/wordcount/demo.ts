@@ -60,7 +60,7 @@ async function main(): Promise<void> {
     await program.end(outcome.faults.length === 0 ? 0 : 1);
     return;
   }
-  say(whatNext(outcome));
+  say(whatNext(outcome, await outcome.node.console));
   program.isServing = true;
   const how = await outcome.node.ended;
   if (!program.isEnding) throw new Error(`the node ended: ${how}`);
@@ -118,11 +118,11 @@ function report({ counts, faults, sent, facts, kills }: Outcome): string {
   ].join("");
 }
 
-function whatNext({ endpoint, counts }: Outcome): string {
+function whatNext({ endpoint, counts }: Outcome, consoleUrl: string): string {
   const caxton = caxtonPath();
   const word = ranked(counts)[0]?.[0] ?? "caxton";
   return `
-The node serves until Ctrl-C. In another terminal:
+The node serves until Ctrl-C. Look inside it at ${consoleUrl}, or in another terminal:
 
   export CAXTON_ENDPOINT=${endpoint}
   ${caxton} agent list

@@ -5,10 +5,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
+import { createInterface, type Interface } from "node:readline";
 import { asset } from "../../src/base/assets.ts";
 
 const READY = /^caxton ready .*grpc=(\S+) .*rest=(\S+)/;
+const CONSOLE = /^caxton console (\S+)/;
 const LOG_LINES_SHOWN = 12;
 
 export interface NodePlace {
@@ -31,6 +32,8 @@ export class NodeProcess {
   readonly ready: Promise<string>;
   /** Resolves with the address of the REST API when the node is ready. */
   readonly rest: Promise<string>;
+  /** Resolves with the address of the console, which the node prints when it is ready. */
+  readonly console: Promise<string>;
   /** Resolves with the exit code or signal when the process has ended. */
   readonly ended: Promise<string>;
   readonly #child: ChildProcess;
@@ -45,6 +48,7 @@ export class NodeProcess {
       "api.grpc.port": grpcPort,
       "api.http.port": 0,
       "api.rest.port": 0,
+      "api.console.port": 0,
       "log.level": "warn",
       "log.format": "json",
       ...further,
@@ -63,10 +67,12 @@ export class NodeProcess {
       child.once("error", (error) => resolve(error.message));
       child.once("exit", (code, signal) => resolve(signal ?? `exit code ${String(code)}`));
     });
-    const addresses = addressesOf(child);
-    this.rest = addresses.then(({ rest }) => rest);
+    const lines = createInterface(child.stdout!);
+    const addresses = printed(lines, READY);
+    this.rest = addresses.then(([, , rest]) => rest!);
+    this.console = printed(lines, CONSOLE).then(([, url]) => url!);
     this.ready = Promise.race([
-      addresses.then(({ grpc }) => grpc),
+      addresses.then(([, grpc]) => grpc!),
       this.ended.then((how): never => {
         throw new Error(`the node did not start, ${how}\n${lastLogLines(logFile)}`);
       }),
@@ -80,12 +86,12 @@ export class NodeProcess {
   }
 }
 
-/** Reads the addresses from the line that the node prints when it is ready. */
-function addressesOf(child: ChildProcess): Promise<{ grpc: string; rest: string }> {
+/** Resolves with the match of the first line that has one. */
+function printed(lines: Interface, pattern: RegExp): Promise<RegExpExecArray> {
   return new Promise((resolve) => {
-    createInterface(child.stdout!).on("line", (line) => {
-      const match = READY.exec(line);
-      if (match !== null) resolve({ grpc: match[1]!, rest: match[2]! });
+    lines.on("line", (line) => {
+      const match = pattern.exec(line);
+      if (match !== null) resolve(match);
     });
   });
 }

@@ -13,6 +13,7 @@ import { UNBUNDLED } from "./unbundled.ts";
 /** Files of a release that are the same for all platforms. */
 export const OWN_FILES = [
   "lib/*.js",
+  "lib/console/*",
   "{CHANGELOG.md,LICENSE,README.md}",
   "bin/caxton",
   "cli/shells/*",

@@ -27,6 +27,7 @@ const DEFAULTS: Settings = {
   "api.grpc.port": 0,
   "api.http.port": 0,
   "api.rest.port": 0,
+  "api.console.port": 0,
   "log.level": "warn",
 };
 const READY = /^caxton ready .* grpc=(\S+:(\d+)) http=\S+:(\d+) rest=(\S+:(\d+))/;

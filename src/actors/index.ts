@@ -64,6 +64,7 @@ export type {
   SourceLanguage,
   SupervisorNode,
 } from "./contract/kernel.ts";
+export type { ActorWait } from "./contract/activity.ts";
 export type { Quota } from "./agent/quota.ts";
 export type { QuotaUse } from "./contract/quotas.ts";
 export type { AgentName, RolloutCommand } from "./contract/releases.ts";

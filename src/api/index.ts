@@ -11,6 +11,8 @@ export { ReadinessProbe } from "./readiness.ts";
 export { limitConnections } from "./http/connection-limit.ts";
 export { Receiving } from "./http/receiving.ts";
 export { apiServices } from "./service/services.ts";
+export { startConsole } from "./console/server.ts";
+export { consoleUrlOf } from "./service/node-service.ts";
 export { startRest } from "./rest/server.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
 export { auditRefusal } from "./audit/agent-refusals.ts";

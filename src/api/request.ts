@@ -44,6 +44,8 @@ export interface ApiContext {
   readonly certificate: ServerCertificate | undefined;
   /** Port of the REST listener, which sets it when it listens. */
   restPort?: number;
+  /** The same for the console. Undefined if the node has none. */
+  consolePort?: number;
   /** Receives finished spans. Undefined if tracing is off. */
   readonly spans: SpanSink | undefined;
 }

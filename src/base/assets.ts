@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 /** True in the bundle of scripts/bundle.ts, which is the folder lib. */
-const IS_BUNDLED = import.meta.filename.endsWith(".js");
+export const IS_BUNDLED = import.meta.filename.endsWith(".js");
 
 export const ROOT = join(import.meta.dirname, IS_BUNDLED ? ".." : "../..");
 

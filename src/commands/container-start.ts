@@ -33,10 +33,12 @@ const WITH_TOKEN = { "api.operatorTokenFile": TOKEN };
 export function containerDefaults(sources: ConfigSources): Record<string, string> {
   const all = { ...ALWAYS, ...WITH_TLS, ...WITH_TOKEN };
   const { api, insecure } = loadConfig({ ...sources, defaults: all });
-  if (insecure) return ALWAYS;
+  // An operator who has kept REST on loopback does not want the console beyond it.
+  const always = { ...ALWAYS, "api.console.host": api.rest.host };
+  if (insecure) return always;
   const needsTls = !api.tls.proxy && api.tls.cert === CERT && api.tls.key === KEY;
   const needsToken = sources.env?.["CAXTON_OPERATOR_TOKEN"] === undefined;
-  return { ...ALWAYS, ...(needsTls && WITH_TLS), ...(needsToken && WITH_TOKEN) };
+  return { ...always, ...(needsTls && WITH_TLS), ...(needsToken && WITH_TOKEN) };
 }
 
 /** Makes the credentials that the configuration expects in the volume, and tells `caxton` how to reach the node. */

@@ -53,6 +53,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
       fails: "INVALID_MODULE",
     },
     ListAgents: { needs: "agents.view", isFiltered: true },
+    GetActivity: { needs: "agents.view", isFiltered: true },
     GetAgent: { needs: "agents.view", request: agent },
     DeleteAgent: {
       needs: "agents.deploy",

@@ -22,6 +22,8 @@ export interface ServerOptions {
   readonly launcher?: string;
   /** Data directory. Default: a new folder, which is deleted with the server. */
   readonly directory?: string;
+  /** Leaves api.console.port at its default. */
+  readonly hasDefaultConsole?: boolean;
   readonly sets?: readonly string[];
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
@@ -48,6 +50,7 @@ export class ServerProcess {
   readonly #host: string;
   readonly #child: ChildProcess;
   readonly #lines: string[];
+  readonly #printed: readonly string[];
   readonly #ownsDirectory: boolean;
 
   constructor(started: StartedProcess, ports: Ports) {
@@ -60,11 +63,16 @@ export class ServerProcess {
     this.#host = ports.host;
     this.#child = started.child;
     this.#lines = started.lines;
+    this.#printed = started.printed;
     this.#ownsDirectory = started.ownsDirectory;
   }
 
   get endpoint(): string {
     return `${this.#host}:${this.grpcPort}`;
+  }
+
+  get consoleUrl(): string {
+    return this.#printed.flatMap((line) => /^caxton console (.+)/.exec(line)?.[1] ?? [])[0] ?? "";
   }
 
   /** Standard error so far, with the lines that are not JSON, such as the last words of a crash. */
@@ -100,6 +108,8 @@ interface StartedProcess {
   readonly directory: string;
   readonly ownsDirectory: boolean;
   readonly lines: string[];
+  /** Standard output. */
+  readonly printed: string[];
   readonly ended: Promise<Ended>;
 }
 
@@ -108,6 +118,7 @@ export async function startServerProcess(options: ServerOptions = {}): Promise<S
   const started = spawnServer(options);
   const ready = new Promise<ServerProcess>((resolve) => {
     createInterface(started.child.stdout!).on("line", (line) => {
+      started.printed.push(line);
       const match = READY.exec(line);
       if (match === null) return;
       const [grpcPort, httpPort, restPort] = [match[3], match[5], match[7]].map(Number);
@@ -150,6 +161,8 @@ function spawnServer(options: ServerOptions): StartedProcess {
     "api.grpc.port=0",
     "api.http.port=0",
     "api.rest.port=0",
+    // Earlier releases refuse this setting.
+    ...(launcher === LAUNCHER && options.hasDefaultConsole !== true ? ["api.console.port=0"] : []),
     "log.format=json",
     "workers.count=1",
     "partitions.count=4",
@@ -171,5 +184,12 @@ function spawnServer(options: ServerOptions): StartedProcess {
   const ended = new Promise<Ended>((resolve) => {
     child.once("close", (code, signal) => resolve({ code, signal }));
   });
-  return { child, directory: folder, ownsDirectory: directory === undefined, lines, ended };
+  return {
+    child,
+    directory: folder,
+    ownsDirectory: directory === undefined,
+    lines,
+    printed: [],
+    ended,
+  };
 }

@@ -6,7 +6,8 @@ import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 
 const ROOT = join(import.meta.dirname, "../..");
-const READY = /^caxton ready .* grpc=\S+?:(\d+) http=\S+?:(\d+) rest=\S+?:(\d+)$/m;
+const READY =
+  /^caxton ready .* grpc=\S+?:(\d+) http=\S+?:(\d+) rest=\S+?:(\d+)\ncaxton console \S+:(\d+)\/$/m;
 
 interface Step {
   readonly script: string;
@@ -55,6 +56,7 @@ export class Terminal {
         CAXTON_API_GRPC_PORT: "0",
         CAXTON_API_HTTP_PORT: "0",
         CAXTON_API_REST_PORT: "0",
+        CAXTON_API_CONSOLE_PORT: "0",
         CAXTON_WORKERS_COUNT: "1",
         CAXTON_STORAGE_SIZE_BYTES_MAX: "67108864",
       },
@@ -75,8 +77,15 @@ export class Terminal {
     this.#shell.stdin.write(`${typed}echo; echo "done, $?"\n`);
     await this.seen(/^done, \d+$/m);
     if (!/^caxton server.*&$/m.test(script)) return withoutNoise(this.#output);
-    const [, grpcPort = "", httpPort = "", restPort = ""] = await this.seen(READY);
-    this.#ports = { ...this.#ports, 50051: grpcPort, 9090: httpPort, 8080: restPort };
+    const [, grpcPort = "", httpPort = "", restPort = "", consolePort = ""] =
+      await this.seen(READY);
+    this.#ports = {
+      ...this.#ports,
+      50051: grpcPort,
+      9090: httpPort,
+      8080: restPort,
+      8476: consolePort,
+    };
     this.#shell.stdin.write(`export CAXTON_ENDPOINT=127.0.0.1:${grpcPort}\n`);
     return Object.entries(this.#ports).reduce(
       (output, [shown, port]) => output.replace(`:${port}`, `:${shown}`),

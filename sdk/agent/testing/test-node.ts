@@ -34,6 +34,7 @@ const SETTINGS = [
   "api.grpc.port=0",
   "api.http.port=0",
   "api.rest.port=0",
+  "api.console.enabled=false",
   "workers.count=1",
   "partitions.count=4",
   "storage.sizeBytesMax=67108864",

@@ -94,6 +94,71 @@ func (ActorStatus) EnumDescriptor() ([]byte, []int) {
 	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{0}
 }
 
+type WaitKind int32
+
+const (
+	WaitKind_WAIT_KIND_UNSPECIFIED WaitKind = 0
+	// A handler is open.
+	WaitKind_WAIT_KIND_HANDLER WaitKind = 1
+	// The reply of an actor, or an event.
+	WaitKind_WAIT_KIND_REPLY WaitKind = 2
+	WaitKind_WAIT_KIND_HTTP  WaitKind = 3
+	WaitKind_WAIT_KIND_TIMER WaitKind = 4
+	// The next attempt at a message.
+	WaitKind_WAIT_KIND_RETRY WaitKind = 5
+	// Space in the mailbox of a receiver.
+	WaitKind_WAIT_KIND_MAILBOX WaitKind = 6
+)
+
+// Enum value maps for WaitKind.
+var (
+	WaitKind_name = map[int32]string{
+		0: "WAIT_KIND_UNSPECIFIED",
+		1: "WAIT_KIND_HANDLER",
+		2: "WAIT_KIND_REPLY",
+		3: "WAIT_KIND_HTTP",
+		4: "WAIT_KIND_TIMER",
+		5: "WAIT_KIND_RETRY",
+		6: "WAIT_KIND_MAILBOX",
+	}
+	WaitKind_value = map[string]int32{
+		"WAIT_KIND_UNSPECIFIED": 0,
+		"WAIT_KIND_HANDLER":     1,
+		"WAIT_KIND_REPLY":       2,
+		"WAIT_KIND_HTTP":        3,
+		"WAIT_KIND_TIMER":       4,
+		"WAIT_KIND_RETRY":       5,
+		"WAIT_KIND_MAILBOX":     6,
+	}
+)
+
+func (x WaitKind) Enum() *WaitKind {
+	p := new(WaitKind)
+	*p = x
+	return p
+}
+
+func (x WaitKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WaitKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_caxton_v1_actor_proto_enumTypes[1].Descriptor()
+}
+
+func (WaitKind) Type() protoreflect.EnumType {
+	return &file_caxton_v1_actor_proto_enumTypes[1]
+}
+
+func (x WaitKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WaitKind.Descriptor instead.
+func (WaitKind) EnumDescriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{1}
+}
+
 type LastingEffectKind int32
 
 const (
@@ -130,11 +195,11 @@ func (x LastingEffectKind) String() string {
 }
 
 func (LastingEffectKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_caxton_v1_actor_proto_enumTypes[1].Descriptor()
+	return file_caxton_v1_actor_proto_enumTypes[2].Descriptor()
 }
 
 func (LastingEffectKind) Type() protoreflect.EnumType {
-	return &file_caxton_v1_actor_proto_enumTypes[1]
+	return &file_caxton_v1_actor_proto_enumTypes[2]
 }
 
 func (x LastingEffectKind) Number() protoreflect.EnumNumber {
@@ -143,7 +208,7 @@ func (x LastingEffectKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LastingEffectKind.Descriptor instead.
 func (LastingEffectKind) EnumDescriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{1}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{2}
 }
 
 type Actor struct {
@@ -332,8 +397,14 @@ type ListActorsRequest struct {
 	Agent     string      `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
 	Status    ActorStatus `protobuf:"varint,3,opt,name=status,proto3,enum=caxton.v1.ActorStatus" json:"status,omitempty"`
 	// 0 means 100; at most 1,000.
-	PageSize      uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageSize  uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Only actors whose keys begin with this. Needs a namespace and an agent.
+	KeyPrefix *string `protobuf:"bytes,6,opt,name=key_prefix,json=keyPrefix,proto3,oneof" json:"key_prefix,omitempty"`
+	// Only actors that have an `upgrade_failure`.
+	UpgradeFailed *bool `protobuf:"varint,7,opt,name=upgrade_failed,json=upgradeFailed,proto3,oneof" json:"upgrade_failed,omitempty"`
+	// In the order of the addresses. Otherwise the partitions follow each other, which is faster for large pages.
+	Sorted        *bool `protobuf:"varint,8,opt,name=sorted,proto3,oneof" json:"sorted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -401,6 +472,27 @@ func (x *ListActorsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListActorsRequest) GetKeyPrefix() string {
+	if x != nil && x.KeyPrefix != nil {
+		return *x.KeyPrefix
+	}
+	return ""
+}
+
+func (x *ListActorsRequest) GetUpgradeFailed() bool {
+	if x != nil && x.UpgradeFailed != nil {
+		return *x.UpgradeFailed
+	}
+	return false
+}
+
+func (x *ListActorsRequest) GetSorted() bool {
+	if x != nil && x.Sorted != nil {
+		return *x.Sorted
+	}
+	return false
 }
 
 type ListActorsResponse struct {
@@ -501,8 +593,10 @@ func (x *GetActorRequest) GetAddress() string {
 }
 
 type GetActorResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Actor         *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// What the actor waits for; at most 100.
+	Waits         []*Wait `protobuf:"bytes,2,rep,name=waits,proto3" json:"waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,6 +638,84 @@ func (x *GetActorResponse) GetActor() *Actor {
 	return nil
 }
 
+func (x *GetActorResponse) GetWaits() []*Wait {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
+type Wait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  WaitKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.WaitKind" json:"kind,omitempty"`
+	// The sender of a handler's message, the server of an HTTP call, or the id of a timer.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Id of the message whose handler waits. Empty if the wait belongs to none.
+	MessageId string `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// Time at which the wait ends or fails. 0 if it has none.
+	UntilMs       int64 `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wait) Reset() {
+	*x = Wait{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wait) ProtoMessage() {}
+
+func (x *Wait) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wait.ProtoReflect.Descriptor instead.
+func (*Wait) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Wait) GetKind() WaitKind {
+	if x != nil {
+		return x.Kind
+	}
+	return WaitKind_WAIT_KIND_UNSPECIFIED
+}
+
+func (x *Wait) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Wait) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *Wait) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 type ReleaseActorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
@@ -553,7 +725,7 @@ type ReleaseActorRequest struct {
 
 func (x *ReleaseActorRequest) Reset() {
 	*x = ReleaseActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[5]
+	mi := &file_caxton_v1_actor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +737,7 @@ func (x *ReleaseActorRequest) String() string {
 func (*ReleaseActorRequest) ProtoMessage() {}
 
 func (x *ReleaseActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[5]
+	mi := &file_caxton_v1_actor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +750,7 @@ func (x *ReleaseActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseActorRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{5}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseActorRequest) GetAddress() string {
@@ -597,7 +769,7 @@ type ReleaseActorResponse struct {
 
 func (x *ReleaseActorResponse) Reset() {
 	*x = ReleaseActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[6]
+	mi := &file_caxton_v1_actor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +781,7 @@ func (x *ReleaseActorResponse) String() string {
 func (*ReleaseActorResponse) ProtoMessage() {}
 
 func (x *ReleaseActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[6]
+	mi := &file_caxton_v1_actor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +794,7 @@ func (x *ReleaseActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseActorResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReleaseActorResponse) GetActor() *Actor {
@@ -641,7 +813,7 @@ type DeleteActorRequest struct {
 
 func (x *DeleteActorRequest) Reset() {
 	*x = DeleteActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	mi := &file_caxton_v1_actor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +825,7 @@ func (x *DeleteActorRequest) String() string {
 func (*DeleteActorRequest) ProtoMessage() {}
 
 func (x *DeleteActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[7]
+	mi := &file_caxton_v1_actor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +838,7 @@ func (x *DeleteActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteActorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteActorRequest) GetAddress() string {
@@ -690,7 +862,7 @@ type DeleteActorResponse struct {
 
 func (x *DeleteActorResponse) Reset() {
 	*x = DeleteActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	mi := &file_caxton_v1_actor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +874,7 @@ func (x *DeleteActorResponse) String() string {
 func (*DeleteActorResponse) ProtoMessage() {}
 
 func (x *DeleteActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[8]
+	mi := &file_caxton_v1_actor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +887,7 @@ func (x *DeleteActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteActorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteActorResponse) GetExisted() bool {
@@ -748,7 +920,7 @@ type ResetActorRequest struct {
 
 func (x *ResetActorRequest) Reset() {
 	*x = ResetActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[9]
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +932,7 @@ func (x *ResetActorRequest) String() string {
 func (*ResetActorRequest) ProtoMessage() {}
 
 func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[9]
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +945,7 @@ func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorRequest.ProtoReflect.Descriptor instead.
 func (*ResetActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResetActorRequest) GetAddress() string {
@@ -792,7 +964,7 @@ type ResetActorResponse struct {
 
 func (x *ResetActorResponse) Reset() {
 	*x = ResetActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +976,7 @@ func (x *ResetActorResponse) String() string {
 func (*ResetActorResponse) ProtoMessage() {}
 
 func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +989,7 @@ func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorResponse.ProtoReflect.Descriptor instead.
 func (*ResetActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResetActorResponse) GetActor() *Actor {
@@ -841,7 +1013,7 @@ type RevertActorRequest struct {
 
 func (x *RevertActorRequest) Reset() {
 	*x = RevertActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +1025,7 @@ func (x *RevertActorRequest) String() string {
 func (*RevertActorRequest) ProtoMessage() {}
 
 func (x *RevertActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +1038,7 @@ func (x *RevertActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertActorRequest.ProtoReflect.Descriptor instead.
 func (*RevertActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RevertActorRequest) GetAddress() string {
@@ -924,7 +1096,7 @@ type RevertActorResponse struct {
 
 func (x *RevertActorResponse) Reset() {
 	*x = RevertActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1108,7 @@ func (x *RevertActorResponse) String() string {
 func (*RevertActorResponse) ProtoMessage() {}
 
 func (x *RevertActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1121,7 @@ func (x *RevertActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertActorResponse.ProtoReflect.Descriptor instead.
 func (*RevertActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RevertActorResponse) GetActor() *Actor {
@@ -1054,7 +1226,7 @@ type CopiedState struct {
 
 func (x *CopiedState) Reset() {
 	*x = CopiedState{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1238,7 @@ func (x *CopiedState) String() string {
 func (*CopiedState) ProtoMessage() {}
 
 func (x *CopiedState) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1251,7 @@ func (x *CopiedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiedState.ProtoReflect.Descriptor instead.
 func (*CopiedState) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CopiedState) GetTurn() int64 {
@@ -1140,7 +1312,7 @@ type LastingEffect struct {
 
 func (x *LastingEffect) Reset() {
 	*x = LastingEffect{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1324,7 @@ func (x *LastingEffect) String() string {
 func (*LastingEffect) ProtoMessage() {}
 
 func (x *LastingEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1337,7 @@ func (x *LastingEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastingEffect.ProtoReflect.Descriptor instead.
 func (*LastingEffect) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LastingEffect) GetKind() LastingEffectKind {
@@ -1217,7 +1389,7 @@ type ForkActorRequest struct {
 
 func (x *ForkActorRequest) Reset() {
 	*x = ForkActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1401,7 @@ func (x *ForkActorRequest) String() string {
 func (*ForkActorRequest) ProtoMessage() {}
 
 func (x *ForkActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1414,7 @@ func (x *ForkActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkActorRequest.ProtoReflect.Descriptor instead.
 func (*ForkActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ForkActorRequest) GetAddress() string {
@@ -1286,7 +1458,7 @@ type ForkActorResponse struct {
 
 func (x *ForkActorResponse) Reset() {
 	*x = ForkActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	mi := &file_caxton_v1_actor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1470,7 @@ func (x *ForkActorResponse) String() string {
 func (*ForkActorResponse) ProtoMessage() {}
 
 func (x *ForkActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	mi := &file_caxton_v1_actor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1483,7 @@ func (x *ForkActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkActorResponse.ProtoReflect.Descriptor instead.
 func (*ForkActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ForkActorResponse) GetActor() *Actor {
@@ -1360,21 +1532,35 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\aversion\x18\x0e \x01(\tR\aversion\x12\x16\n" +
 	"\x06pinned\x18\x0f \x01(\bR\x06pinned\x12'\n" +
 	"\x0fupgrade_failure\x18\x10 \x01(\tR\x0eupgradeFailure\x12.\n" +
-	"\x13restorable_until_ms\x18\x11 \x01(\x03R\x11restorableUntilMs\"\xb3\x01\n" +
+	"\x13restorable_until_ms\x18\x11 \x01(\x03R\x11restorableUntilMs\"\xcd\x02\n" +
 	"\x11ListActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12.\n" +
 	"\x06status\x18\x03 \x01(\x0e2\x16.caxton.v1.ActorStatusR\x06status\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"f\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\"\n" +
+	"\n" +
+	"key_prefix\x18\x06 \x01(\tH\x00R\tkeyPrefix\x88\x01\x01\x12*\n" +
+	"\x0eupgrade_failed\x18\a \x01(\bH\x01R\rupgradeFailed\x88\x01\x01\x12\x1b\n" +
+	"\x06sorted\x18\b \x01(\bH\x02R\x06sorted\x88\x01\x01B\r\n" +
+	"\v_key_prefixB\x11\n" +
+	"\x0f_upgrade_failedB\t\n" +
+	"\a_sorted\"f\n" +
 	"\x12ListActorsResponse\x12(\n" +
 	"\x06actors\x18\x01 \x03(\v2\x10.caxton.v1.ActorR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
 	"\x0fGetActorRequest\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\":\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"a\n" +
 	"\x10GetActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"/\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12%\n" +
+	"\x05waits\x18\x02 \x03(\v2\x0f.caxton.v1.WaitR\x05waits\"}\n" +
+	"\x04Wait\x12'\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x13.caxton.v1.WaitKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x03 \x01(\tR\tmessageId\x12\x19\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\"/\n" +
 	"\x13ReleaseActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\">\n" +
 	"\x14ReleaseActorResponse\x12&\n" +
@@ -1445,7 +1631,15 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x14ACTOR_STATUS_BACKOFF\x10\x04\x12\x1c\n" +
 	"\x18ACTOR_STATUS_QUARANTINED\x10\x05\x12\x19\n" +
 	"\x11ACTOR_STATUS_HELD\x10\x05\x1a\x02\b\x01\x12\x1b\n" +
-	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*\x93\x01\n" +
+	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*\xa6\x01\n" +
+	"\bWaitKind\x12\x19\n" +
+	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11WAIT_KIND_HANDLER\x10\x01\x12\x13\n" +
+	"\x0fWAIT_KIND_REPLY\x10\x02\x12\x12\n" +
+	"\x0eWAIT_KIND_HTTP\x10\x03\x12\x13\n" +
+	"\x0fWAIT_KIND_TIMER\x10\x04\x12\x13\n" +
+	"\x0fWAIT_KIND_RETRY\x10\x05\x12\x15\n" +
+	"\x11WAIT_KIND_MAILBOX\x10\x06*\x93\x01\n" +
 	"\x11LastingEffectKind\x12#\n" +
 	"\x1fLASTING_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18LASTING_EFFECT_KIND_SEND\x10\x01\x12\x1d\n" +
@@ -1477,64 +1671,68 @@ func file_caxton_v1_actor_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_actor_proto_rawDescData
 }
 
-var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_caxton_v1_actor_proto_goTypes = []any{
 	(ActorStatus)(0),             // 0: caxton.v1.ActorStatus
-	(LastingEffectKind)(0),       // 1: caxton.v1.LastingEffectKind
-	(*Actor)(nil),                // 2: caxton.v1.Actor
-	(*ListActorsRequest)(nil),    // 3: caxton.v1.ListActorsRequest
-	(*ListActorsResponse)(nil),   // 4: caxton.v1.ListActorsResponse
-	(*GetActorRequest)(nil),      // 5: caxton.v1.GetActorRequest
-	(*GetActorResponse)(nil),     // 6: caxton.v1.GetActorResponse
-	(*ReleaseActorRequest)(nil),  // 7: caxton.v1.ReleaseActorRequest
-	(*ReleaseActorResponse)(nil), // 8: caxton.v1.ReleaseActorResponse
-	(*DeleteActorRequest)(nil),   // 9: caxton.v1.DeleteActorRequest
-	(*DeleteActorResponse)(nil),  // 10: caxton.v1.DeleteActorResponse
-	(*ResetActorRequest)(nil),    // 11: caxton.v1.ResetActorRequest
-	(*ResetActorResponse)(nil),   // 12: caxton.v1.ResetActorResponse
-	(*RevertActorRequest)(nil),   // 13: caxton.v1.RevertActorRequest
-	(*RevertActorResponse)(nil),  // 14: caxton.v1.RevertActorResponse
-	(*CopiedState)(nil),          // 15: caxton.v1.CopiedState
-	(*LastingEffect)(nil),        // 16: caxton.v1.LastingEffect
-	(*ForkActorRequest)(nil),     // 17: caxton.v1.ForkActorRequest
-	(*ForkActorResponse)(nil),    // 18: caxton.v1.ForkActorResponse
-	(*PastPoint)(nil),            // 19: caxton.v1.PastPoint
+	(WaitKind)(0),                // 1: caxton.v1.WaitKind
+	(LastingEffectKind)(0),       // 2: caxton.v1.LastingEffectKind
+	(*Actor)(nil),                // 3: caxton.v1.Actor
+	(*ListActorsRequest)(nil),    // 4: caxton.v1.ListActorsRequest
+	(*ListActorsResponse)(nil),   // 5: caxton.v1.ListActorsResponse
+	(*GetActorRequest)(nil),      // 6: caxton.v1.GetActorRequest
+	(*GetActorResponse)(nil),     // 7: caxton.v1.GetActorResponse
+	(*Wait)(nil),                 // 8: caxton.v1.Wait
+	(*ReleaseActorRequest)(nil),  // 9: caxton.v1.ReleaseActorRequest
+	(*ReleaseActorResponse)(nil), // 10: caxton.v1.ReleaseActorResponse
+	(*DeleteActorRequest)(nil),   // 11: caxton.v1.DeleteActorRequest
+	(*DeleteActorResponse)(nil),  // 12: caxton.v1.DeleteActorResponse
+	(*ResetActorRequest)(nil),    // 13: caxton.v1.ResetActorRequest
+	(*ResetActorResponse)(nil),   // 14: caxton.v1.ResetActorResponse
+	(*RevertActorRequest)(nil),   // 15: caxton.v1.RevertActorRequest
+	(*RevertActorResponse)(nil),  // 16: caxton.v1.RevertActorResponse
+	(*CopiedState)(nil),          // 17: caxton.v1.CopiedState
+	(*LastingEffect)(nil),        // 18: caxton.v1.LastingEffect
+	(*ForkActorRequest)(nil),     // 19: caxton.v1.ForkActorRequest
+	(*ForkActorResponse)(nil),    // 20: caxton.v1.ForkActorResponse
+	(*PastPoint)(nil),            // 21: caxton.v1.PastPoint
 }
 var file_caxton_v1_actor_proto_depIdxs = []int32{
 	0,  // 0: caxton.v1.Actor.status:type_name -> caxton.v1.ActorStatus
 	0,  // 1: caxton.v1.ListActorsRequest.status:type_name -> caxton.v1.ActorStatus
-	2,  // 2: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
-	2,  // 3: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
-	2,  // 4: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
-	2,  // 5: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
-	19, // 6: caxton.v1.RevertActorRequest.to:type_name -> caxton.v1.PastPoint
-	2,  // 7: caxton.v1.RevertActorResponse.actor:type_name -> caxton.v1.Actor
-	15, // 8: caxton.v1.RevertActorResponse.copied:type_name -> caxton.v1.CopiedState
-	16, // 9: caxton.v1.RevertActorResponse.effects:type_name -> caxton.v1.LastingEffect
-	1,  // 10: caxton.v1.LastingEffect.kind:type_name -> caxton.v1.LastingEffectKind
-	19, // 11: caxton.v1.ForkActorRequest.at:type_name -> caxton.v1.PastPoint
-	2,  // 12: caxton.v1.ForkActorResponse.actor:type_name -> caxton.v1.Actor
-	15, // 13: caxton.v1.ForkActorResponse.copied:type_name -> caxton.v1.CopiedState
-	3,  // 14: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
-	5,  // 15: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
-	7,  // 16: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
-	9,  // 17: caxton.v1.ActorService.DeleteActor:input_type -> caxton.v1.DeleteActorRequest
-	11, // 18: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
-	13, // 19: caxton.v1.ActorService.RevertActor:input_type -> caxton.v1.RevertActorRequest
-	17, // 20: caxton.v1.ActorService.ForkActor:input_type -> caxton.v1.ForkActorRequest
-	4,  // 21: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
-	6,  // 22: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
-	8,  // 23: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
-	10, // 24: caxton.v1.ActorService.DeleteActor:output_type -> caxton.v1.DeleteActorResponse
-	12, // 25: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
-	14, // 26: caxton.v1.ActorService.RevertActor:output_type -> caxton.v1.RevertActorResponse
-	18, // 27: caxton.v1.ActorService.ForkActor:output_type -> caxton.v1.ForkActorResponse
-	21, // [21:28] is the sub-list for method output_type
-	14, // [14:21] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	3,  // 2: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
+	3,  // 3: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
+	8,  // 4: caxton.v1.GetActorResponse.waits:type_name -> caxton.v1.Wait
+	1,  // 5: caxton.v1.Wait.kind:type_name -> caxton.v1.WaitKind
+	3,  // 6: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
+	3,  // 7: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
+	21, // 8: caxton.v1.RevertActorRequest.to:type_name -> caxton.v1.PastPoint
+	3,  // 9: caxton.v1.RevertActorResponse.actor:type_name -> caxton.v1.Actor
+	17, // 10: caxton.v1.RevertActorResponse.copied:type_name -> caxton.v1.CopiedState
+	18, // 11: caxton.v1.RevertActorResponse.effects:type_name -> caxton.v1.LastingEffect
+	2,  // 12: caxton.v1.LastingEffect.kind:type_name -> caxton.v1.LastingEffectKind
+	21, // 13: caxton.v1.ForkActorRequest.at:type_name -> caxton.v1.PastPoint
+	3,  // 14: caxton.v1.ForkActorResponse.actor:type_name -> caxton.v1.Actor
+	17, // 15: caxton.v1.ForkActorResponse.copied:type_name -> caxton.v1.CopiedState
+	4,  // 16: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
+	6,  // 17: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
+	9,  // 18: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
+	11, // 19: caxton.v1.ActorService.DeleteActor:input_type -> caxton.v1.DeleteActorRequest
+	13, // 20: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
+	15, // 21: caxton.v1.ActorService.RevertActor:input_type -> caxton.v1.RevertActorRequest
+	19, // 22: caxton.v1.ActorService.ForkActor:input_type -> caxton.v1.ForkActorRequest
+	5,  // 23: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
+	7,  // 24: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
+	10, // 25: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
+	12, // 26: caxton.v1.ActorService.DeleteActor:output_type -> caxton.v1.DeleteActorResponse
+	14, // 27: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
+	16, // 28: caxton.v1.ActorService.RevertActor:output_type -> caxton.v1.RevertActorResponse
+	20, // 29: caxton.v1.ActorService.ForkActor:output_type -> caxton.v1.ForkActorResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_actor_proto_init() }
@@ -1543,14 +1741,15 @@ func file_caxton_v1_actor_proto_init() {
 		return
 	}
 	file_caxton_v1_past_point_proto_init()
-	file_caxton_v1_actor_proto_msgTypes[11].OneofWrappers = []any{}
+	file_caxton_v1_actor_proto_msgTypes[1].OneofWrappers = []any{}
+	file_caxton_v1_actor_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_actor_proto_rawDesc), len(file_caxton_v1_actor_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   17,
+			NumEnums:      3,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2060,6 +2060,260 @@ func (x *ListAgentsResponse) GetAgents() []*Agent {
 	return nil
 }
 
+type GetActivityRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetActivityRequest) Reset() {
+	*x = GetActivityRequest{}
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActivityRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActivityRequest) ProtoMessage() {}
+
+func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
+func (*GetActivityRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
+}
+
+type GetActivityResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by name.
+	Agents []*AgentActivity `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
+	// Numbers of dead letters by the receiver's namespace/agent, which may not be deployed.
+	DeadLetters map[string]uint32 `protobuf:"bytes,2,rep,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Upper bounds of the buckets of `latency_counts`.
+	LatencyBoundsSeconds []float64 `protobuf:"fixed64,3,rep,packed,name=latency_bounds_seconds,json=latencyBoundsSeconds,proto3" json:"latency_bounds_seconds,omitempty"`
+	// Partitions that have not answered in time, or whose node is of an earlier release. All counts lack them.
+	PartitionsMissing uint32 `protobuf:"varint,4,opt,name=partitions_missing,json=partitionsMissing,proto3" json:"partitions_missing,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *GetActivityResponse) Reset() {
+	*x = GetActivityResponse{}
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActivityResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActivityResponse) ProtoMessage() {}
+
+func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
+func (*GetActivityResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *GetActivityResponse) GetAgents() []*AgentActivity {
+	if x != nil {
+		return x.Agents
+	}
+	return nil
+}
+
+func (x *GetActivityResponse) GetDeadLetters() map[string]uint32 {
+	if x != nil {
+		return x.DeadLetters
+	}
+	return nil
+}
+
+func (x *GetActivityResponse) GetLatencyBoundsSeconds() []float64 {
+	if x != nil {
+		return x.LatencyBoundsSeconds
+	}
+	return nil
+}
+
+func (x *GetActivityResponse) GetPartitionsMissing() uint32 {
+	if x != nil {
+		return x.PartitionsMissing
+	}
+	return 0
+}
+
+type AgentActivity struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Version   string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Suspended bool                   `protobuf:"varint,4,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	// The state that GetRollout shows. Empty without a rollout.
+	Rollout           string `protobuf:"bytes,5,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Actors            int64  `protobuf:"varint,6,opt,name=actors,proto3" json:"actors,omitempty"`
+	QuarantinedActors int64  `protobuf:"varint,7,opt,name=quarantined_actors,json=quarantinedActors,proto3" json:"quarantined_actors,omitempty"`
+	// Number of actors that have an `upgrade_failure`.
+	FailedUpgrades int64 `protobuf:"varint,8,opt,name=failed_upgrades,json=failedUpgrades,proto3" json:"failed_upgrades,omitempty"`
+	// Linear memory of the live actors.
+	MemoryBytes     int64 `protobuf:"varint,9,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	MessagesHandled int64 `protobuf:"varint,10,opt,name=messages_handled,json=messagesHandled,proto3" json:"messages_handled,omitempty"`
+	MessagesFailed  int64 `protobuf:"varint,11,opt,name=messages_failed,json=messagesFailed,proto3" json:"messages_failed,omitempty"`
+	// Histogram of the times from a message's acceptance to the end of its turn. The last bucket has no bound. This field and
+	// the next one fall when a partition moves or restarts.
+	LatencyCounts []float64 `protobuf:"fixed64,12,rep,packed,name=latency_counts,json=latencyCounts,proto3" json:"latency_counts,omitempty"`
+	// Numbers of sends and asks by the receiver's namespace/agent.
+	Sent          map[string]float64 `protobuf:"bytes,13,rep,name=sent,proto3" json:"sent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentActivity) Reset() {
+	*x = AgentActivity{}
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentActivity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentActivity) ProtoMessage() {}
+
+func (x *AgentActivity) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentActivity.ProtoReflect.Descriptor instead.
+func (*AgentActivity) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *AgentActivity) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AgentActivity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AgentActivity) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *AgentActivity) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
+}
+
+func (x *AgentActivity) GetRollout() string {
+	if x != nil {
+		return x.Rollout
+	}
+	return ""
+}
+
+func (x *AgentActivity) GetActors() int64 {
+	if x != nil {
+		return x.Actors
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetQuarantinedActors() int64 {
+	if x != nil {
+		return x.QuarantinedActors
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetFailedUpgrades() int64 {
+	if x != nil {
+		return x.FailedUpgrades
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetMessagesHandled() int64 {
+	if x != nil {
+		return x.MessagesHandled
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetMessagesFailed() int64 {
+	if x != nil {
+		return x.MessagesFailed
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetLatencyCounts() []float64 {
+	if x != nil {
+		return x.LatencyCounts
+	}
+	return nil
+}
+
+func (x *AgentActivity) GetSent() map[string]float64 {
+	if x != nil {
+		return x.Sent
+	}
+	return nil
+}
+
 type GetAgentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -2070,7 +2324,7 @@ type GetAgentRequest struct {
 
 func (x *GetAgentRequest) Reset() {
 	*x = GetAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2336,7 @@ func (x *GetAgentRequest) String() string {
 func (*GetAgentRequest) ProtoMessage() {}
 
 func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[21]
+	mi := &file_caxton_v1_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2349,7 @@ func (x *GetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentRequest.ProtoReflect.Descriptor instead.
 func (*GetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{21}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetAgentRequest) GetNamespace() string {
@@ -2125,7 +2379,7 @@ type GetAgentResponse struct {
 
 func (x *GetAgentResponse) Reset() {
 	*x = GetAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2137,7 +2391,7 @@ func (x *GetAgentResponse) String() string {
 func (*GetAgentResponse) ProtoMessage() {}
 
 func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[22]
+	mi := &file_caxton_v1_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2150,7 +2404,7 @@ func (x *GetAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAgentResponse.ProtoReflect.Descriptor instead.
 func (*GetAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{22}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetAgentResponse) GetAgent() *Agent {
@@ -2186,7 +2440,7 @@ type DeleteAgentRequest struct {
 
 func (x *DeleteAgentRequest) Reset() {
 	*x = DeleteAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2452,7 @@ func (x *DeleteAgentRequest) String() string {
 func (*DeleteAgentRequest) ProtoMessage() {}
 
 func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[23]
+	mi := &file_caxton_v1_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2465,7 @@ func (x *DeleteAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{23}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteAgentRequest) GetNamespace() string {
@@ -2247,7 +2501,7 @@ type DeleteAgentResponse struct {
 
 func (x *DeleteAgentResponse) Reset() {
 	*x = DeleteAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2513,7 @@ func (x *DeleteAgentResponse) String() string {
 func (*DeleteAgentResponse) ProtoMessage() {}
 
 func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[24]
+	mi := &file_caxton_v1_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2526,7 @@ func (x *DeleteAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAgentResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{24}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteAgentResponse) GetErasedByMs() int64 {
@@ -2301,7 +2555,7 @@ type SuspendAgentRequest struct {
 
 func (x *SuspendAgentRequest) Reset() {
 	*x = SuspendAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2567,7 @@ func (x *SuspendAgentRequest) String() string {
 func (*SuspendAgentRequest) ProtoMessage() {}
 
 func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[25]
+	mi := &file_caxton_v1_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2580,7 @@ func (x *SuspendAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentRequest.ProtoReflect.Descriptor instead.
 func (*SuspendAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{25}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SuspendAgentRequest) GetNamespace() string {
@@ -2359,7 +2613,7 @@ type SuspendAgentResponse struct {
 
 func (x *SuspendAgentResponse) Reset() {
 	*x = SuspendAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2625,7 @@ func (x *SuspendAgentResponse) String() string {
 func (*SuspendAgentResponse) ProtoMessage() {}
 
 func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[26]
+	mi := &file_caxton_v1_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2638,7 @@ func (x *SuspendAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendAgentResponse.ProtoReflect.Descriptor instead.
 func (*SuspendAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{26}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SuspendAgentResponse) GetAgent() *Agent {
@@ -2404,7 +2658,7 @@ type ResumeAgentRequest struct {
 
 func (x *ResumeAgentRequest) Reset() {
 	*x = ResumeAgentRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2670,7 @@ func (x *ResumeAgentRequest) String() string {
 func (*ResumeAgentRequest) ProtoMessage() {}
 
 func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[27]
+	mi := &file_caxton_v1_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2683,7 @@ func (x *ResumeAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{27}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ResumeAgentRequest) GetNamespace() string {
@@ -2455,7 +2709,7 @@ type ResumeAgentResponse struct {
 
 func (x *ResumeAgentResponse) Reset() {
 	*x = ResumeAgentResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2721,7 @@ func (x *ResumeAgentResponse) String() string {
 func (*ResumeAgentResponse) ProtoMessage() {}
 
 func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[28]
+	mi := &file_caxton_v1_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2734,7 @@ func (x *ResumeAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAgentResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{28}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResumeAgentResponse) GetAgent() *Agent {
@@ -2508,7 +2762,7 @@ type StreamAgentLogRequest struct {
 
 func (x *StreamAgentLogRequest) Reset() {
 	*x = StreamAgentLogRequest{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[29]
+	mi := &file_caxton_v1_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2774,7 @@ func (x *StreamAgentLogRequest) String() string {
 func (*StreamAgentLogRequest) ProtoMessage() {}
 
 func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[29]
+	mi := &file_caxton_v1_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2787,7 @@ func (x *StreamAgentLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogRequest.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{29}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StreamAgentLogRequest) GetNamespace() string {
@@ -2596,7 +2850,7 @@ type StreamAgentLogResponse struct {
 
 func (x *StreamAgentLogResponse) Reset() {
 	*x = StreamAgentLogResponse{}
-	mi := &file_caxton_v1_agent_proto_msgTypes[30]
+	mi := &file_caxton_v1_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2862,7 @@ func (x *StreamAgentLogResponse) String() string {
 func (*StreamAgentLogResponse) ProtoMessage() {}
 
 func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_agent_proto_msgTypes[30]
+	mi := &file_caxton_v1_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2875,7 @@ func (x *StreamAgentLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamAgentLogResponse.ProtoReflect.Descriptor instead.
 func (*StreamAgentLogResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{30}
+	return file_caxton_v1_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StreamAgentLogResponse) GetTimeMs() int64 {
@@ -2862,7 +3116,34 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x11ListAgentsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\">\n" +
 	"\x12ListAgentsResponse\x12(\n" +
-	"\x06agents\x18\x01 \x03(\v2\x10.caxton.v1.AgentR\x06agents\"C\n" +
+	"\x06agents\x18\x01 \x03(\v2\x10.caxton.v1.AgentR\x06agents\"\x14\n" +
+	"\x12GetActivityRequest\"\xc0\x02\n" +
+	"\x13GetActivityResponse\x120\n" +
+	"\x06agents\x18\x01 \x03(\v2\x18.caxton.v1.AgentActivityR\x06agents\x12R\n" +
+	"\fdead_letters\x18\x02 \x03(\v2/.caxton.v1.GetActivityResponse.DeadLettersEntryR\vdeadLetters\x124\n" +
+	"\x16latency_bounds_seconds\x18\x03 \x03(\x01R\x14latencyBoundsSeconds\x12-\n" +
+	"\x12partitions_missing\x18\x04 \x01(\rR\x11partitionsMissing\x1a>\n" +
+	"\x10DeadLettersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x92\x04\n" +
+	"\rAgentActivity\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1c\n" +
+	"\tsuspended\x18\x04 \x01(\bR\tsuspended\x12\x18\n" +
+	"\arollout\x18\x05 \x01(\tR\arollout\x12\x16\n" +
+	"\x06actors\x18\x06 \x01(\x03R\x06actors\x12-\n" +
+	"\x12quarantined_actors\x18\a \x01(\x03R\x11quarantinedActors\x12'\n" +
+	"\x0ffailed_upgrades\x18\b \x01(\x03R\x0efailedUpgrades\x12!\n" +
+	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\x12)\n" +
+	"\x10messages_handled\x18\n" +
+	" \x01(\x03R\x0fmessagesHandled\x12'\n" +
+	"\x0fmessages_failed\x18\v \x01(\x03R\x0emessagesFailed\x12%\n" +
+	"\x0elatency_counts\x18\f \x03(\x01R\rlatencyCounts\x126\n" +
+	"\x04sent\x18\r \x03(\v2\".caxton.v1.AgentActivity.SentEntryR\x04sent\x1a7\n" +
+	"\tSentEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"C\n" +
 	"\x0fGetAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"s\n" +
@@ -2930,11 +3211,12 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x0fLOG_LEVEL_DEBUG\x10\x01\x12\x12\n" +
 	"\x0eLOG_LEVEL_INFO\x10\x02\x12\x12\n" +
 	"\x0eLOG_LEVEL_WARN\x10\x03\x12\x13\n" +
-	"\x0fLOG_LEVEL_ERROR\x10\x042\xd8\x06\n" +
+	"\x0fLOG_LEVEL_ERROR\x10\x042\xc0\a\n" +
 	"\fAgentService\x12g\n" +
 	"\vDeployAgent\x12\x1d.caxton.v1.DeployAgentRequest\x1a\x1e.caxton.v1.DeployAgentResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/agents\x12a\n" +
 	"\n" +
-	"ListAgents\x12\x1c.caxton.v1.ListAgentsRequest\x1a\x1d.caxton.v1.ListAgentsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/agents\x12n\n" +
+	"ListAgents\x12\x1c.caxton.v1.ListAgentsRequest\x1a\x1d.caxton.v1.ListAgentsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/agents\x12f\n" +
+	"\vGetActivity\x12\x1d.caxton.v1.GetActivityRequest\x1a\x1e.caxton.v1.GetActivityResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/activity\x12n\n" +
 	"\bGetAgent\x12\x1a.caxton.v1.GetAgentRequest\x1a\x1b.caxton.v1.GetAgentResponse\")\x82\xd3\xe4\x93\x02#\x12!/api/v1/agents/{namespace}/{name}\x12w\n" +
 	"\vDeleteAgent\x12\x1d.caxton.v1.DeleteAgentRequest\x1a\x1e.caxton.v1.DeleteAgentResponse\")\x82\xd3\xe4\x93\x02#*!/api/v1/agents/{namespace}/{name}\x12\x85\x01\n" +
 	"\fSuspendAgent\x12\x1e.caxton.v1.SuspendAgentRequest\x1a\x1f.caxton.v1.SuspendAgentResponse\"4\x82\xd3\xe4\x93\x02.:\x01*\")/api/v1/agents/{namespace}/{name}:suspend\x12\x81\x01\n" +
@@ -2957,7 +3239,7 @@ func file_caxton_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_caxton_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_caxton_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_caxton_v1_agent_proto_goTypes = []any{
 	(DeployStageName)(0),           // 0: caxton.v1.DeployStageName
 	(AgentStatus)(0),               // 1: caxton.v1.AgentStatus
@@ -2984,86 +3266,96 @@ var file_caxton_v1_agent_proto_goTypes = []any{
 	(*SupervisionGroup)(nil),       // 22: caxton.v1.SupervisionGroup
 	(*ListAgentsRequest)(nil),      // 23: caxton.v1.ListAgentsRequest
 	(*ListAgentsResponse)(nil),     // 24: caxton.v1.ListAgentsResponse
-	(*GetAgentRequest)(nil),        // 25: caxton.v1.GetAgentRequest
-	(*GetAgentResponse)(nil),       // 26: caxton.v1.GetAgentResponse
-	(*DeleteAgentRequest)(nil),     // 27: caxton.v1.DeleteAgentRequest
-	(*DeleteAgentResponse)(nil),    // 28: caxton.v1.DeleteAgentResponse
-	(*SuspendAgentRequest)(nil),    // 29: caxton.v1.SuspendAgentRequest
-	(*SuspendAgentResponse)(nil),   // 30: caxton.v1.SuspendAgentResponse
-	(*ResumeAgentRequest)(nil),     // 31: caxton.v1.ResumeAgentRequest
-	(*ResumeAgentResponse)(nil),    // 32: caxton.v1.ResumeAgentResponse
-	(*StreamAgentLogRequest)(nil),  // 33: caxton.v1.StreamAgentLogRequest
-	(*StreamAgentLogResponse)(nil), // 34: caxton.v1.StreamAgentLogResponse
-	nil,                            // 35: caxton.v1.SourceBundle.FilesEntry
-	nil,                            // 36: caxton.v1.FileContents.FilesEntry
-	nil,                            // 37: caxton.v1.DeployStage.FactsEntry
-	nil,                            // 38: caxton.v1.Manifest.LimitsEntry
-	nil,                            // 39: caxton.v1.Manifest.ConfigEntry
-	nil,                            // 40: caxton.v1.Manifest.FlagsEntry
-	nil,                            // 41: caxton.v1.EgressRule.HeadersEntry
-	(*Finding)(nil),                // 42: caxton.v1.Finding
-	(*Rollout)(nil),                // 43: caxton.v1.Rollout
-	(*RehearsalReport)(nil),        // 44: caxton.v1.RehearsalReport
-	(*QuotaUse)(nil),               // 45: caxton.v1.QuotaUse
+	(*GetActivityRequest)(nil),     // 25: caxton.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),    // 26: caxton.v1.GetActivityResponse
+	(*AgentActivity)(nil),          // 27: caxton.v1.AgentActivity
+	(*GetAgentRequest)(nil),        // 28: caxton.v1.GetAgentRequest
+	(*GetAgentResponse)(nil),       // 29: caxton.v1.GetAgentResponse
+	(*DeleteAgentRequest)(nil),     // 30: caxton.v1.DeleteAgentRequest
+	(*DeleteAgentResponse)(nil),    // 31: caxton.v1.DeleteAgentResponse
+	(*SuspendAgentRequest)(nil),    // 32: caxton.v1.SuspendAgentRequest
+	(*SuspendAgentResponse)(nil),   // 33: caxton.v1.SuspendAgentResponse
+	(*ResumeAgentRequest)(nil),     // 34: caxton.v1.ResumeAgentRequest
+	(*ResumeAgentResponse)(nil),    // 35: caxton.v1.ResumeAgentResponse
+	(*StreamAgentLogRequest)(nil),  // 36: caxton.v1.StreamAgentLogRequest
+	(*StreamAgentLogResponse)(nil), // 37: caxton.v1.StreamAgentLogResponse
+	nil,                            // 38: caxton.v1.SourceBundle.FilesEntry
+	nil,                            // 39: caxton.v1.FileContents.FilesEntry
+	nil,                            // 40: caxton.v1.DeployStage.FactsEntry
+	nil,                            // 41: caxton.v1.Manifest.LimitsEntry
+	nil,                            // 42: caxton.v1.Manifest.ConfigEntry
+	nil,                            // 43: caxton.v1.Manifest.FlagsEntry
+	nil,                            // 44: caxton.v1.EgressRule.HeadersEntry
+	nil,                            // 45: caxton.v1.GetActivityResponse.DeadLettersEntry
+	nil,                            // 46: caxton.v1.AgentActivity.SentEntry
+	(*Finding)(nil),                // 47: caxton.v1.Finding
+	(*Rollout)(nil),                // 48: caxton.v1.Rollout
+	(*RehearsalReport)(nil),        // 49: caxton.v1.RehearsalReport
+	(*QuotaUse)(nil),               // 50: caxton.v1.QuotaUse
 }
 var file_caxton_v1_agent_proto_depIdxs = []int32{
 	5,  // 0: caxton.v1.DeployAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
-	35, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
+	38, // 1: caxton.v1.SourceBundle.files:type_name -> caxton.v1.SourceBundle.FilesEntry
 	7,  // 2: caxton.v1.SourceBundle.own_files:type_name -> caxton.v1.FileList
 	6,  // 3: caxton.v1.SourceBundle.data_files:type_name -> caxton.v1.FileContents
-	36, // 4: caxton.v1.FileContents.files:type_name -> caxton.v1.FileContents.FilesEntry
+	39, // 4: caxton.v1.FileContents.files:type_name -> caxton.v1.FileContents.FilesEntry
 	13, // 5: caxton.v1.DeployAgentResponse.agent:type_name -> caxton.v1.Agent
 	12, // 6: caxton.v1.DeployAgentResponse.stages:type_name -> caxton.v1.DeployStage
-	42, // 7: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
+	47, // 7: caxton.v1.DeployAgentResponse.warnings:type_name -> caxton.v1.Finding
 	10, // 8: caxton.v1.DeployAgentResponse.upgrade:type_name -> caxton.v1.UpgradePreview
-	43, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
+	48, // 9: caxton.v1.DeployAgentResponse.rollout:type_name -> caxton.v1.Rollout
 	9,  // 10: caxton.v1.DeployAgentResponse.differences:type_name -> caxton.v1.Difference
-	44, // 11: caxton.v1.DeployAgentResponse.rehearsal:type_name -> caxton.v1.RehearsalReport
+	49, // 11: caxton.v1.DeployAgentResponse.rehearsal:type_name -> caxton.v1.RehearsalReport
 	11, // 12: caxton.v1.UpgradePreview.notes:type_name -> caxton.v1.UpgradeNote
 	0,  // 13: caxton.v1.DeployStage.stage:type_name -> caxton.v1.DeployStageName
-	42, // 14: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
-	37, // 15: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
+	47, // 14: caxton.v1.DeployStage.findings:type_name -> caxton.v1.Finding
+	40, // 15: caxton.v1.DeployStage.facts:type_name -> caxton.v1.DeployStage.FactsEntry
 	1,  // 16: caxton.v1.Agent.status:type_name -> caxton.v1.AgentStatus
 	15, // 17: caxton.v1.Agent.manifest:type_name -> caxton.v1.Manifest
 	14, // 18: caxton.v1.Agent.outdated_actors:type_name -> caxton.v1.OutdatedActors
 	2,  // 19: caxton.v1.OutdatedActors.reason:type_name -> caxton.v1.OutdatedReason
-	38, // 20: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
+	41, // 20: caxton.v1.Manifest.limits:type_name -> caxton.v1.Manifest.LimitsEntry
 	20, // 21: caxton.v1.Manifest.backoff:type_name -> caxton.v1.Backoff
 	21, // 22: caxton.v1.Manifest.supervision:type_name -> caxton.v1.Supervision
-	39, // 23: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
-	40, // 24: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
+	42, // 23: caxton.v1.Manifest.config:type_name -> caxton.v1.Manifest.ConfigEntry
+	43, // 24: caxton.v1.Manifest.flags:type_name -> caxton.v1.Manifest.FlagsEntry
 	18, // 25: caxton.v1.Manifest.egress:type_name -> caxton.v1.EgressRule
 	16, // 26: caxton.v1.Manifest.http:type_name -> caxton.v1.HttpRoute
 	19, // 27: caxton.v1.Manifest.tools:type_name -> caxton.v1.Tool
 	17, // 28: caxton.v1.HttpRoute.sockets:type_name -> caxton.v1.SocketLimits
-	41, // 29: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
+	44, // 29: caxton.v1.EgressRule.headers:type_name -> caxton.v1.EgressRule.HeadersEntry
 	22, // 30: caxton.v1.Supervision.groups:type_name -> caxton.v1.SupervisionGroup
 	13, // 31: caxton.v1.ListAgentsResponse.agents:type_name -> caxton.v1.Agent
-	13, // 32: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
-	45, // 33: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
-	13, // 34: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
-	13, // 35: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
-	3,  // 36: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
-	3,  // 37: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
-	4,  // 38: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
-	23, // 39: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
-	25, // 40: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
-	27, // 41: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
-	29, // 42: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
-	31, // 43: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
-	33, // 44: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
-	8,  // 45: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
-	24, // 46: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
-	26, // 47: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
-	28, // 48: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
-	30, // 49: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
-	32, // 50: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
-	34, // 51: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
-	45, // [45:52] is the sub-list for method output_type
-	38, // [38:45] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	27, // 32: caxton.v1.GetActivityResponse.agents:type_name -> caxton.v1.AgentActivity
+	45, // 33: caxton.v1.GetActivityResponse.dead_letters:type_name -> caxton.v1.GetActivityResponse.DeadLettersEntry
+	46, // 34: caxton.v1.AgentActivity.sent:type_name -> caxton.v1.AgentActivity.SentEntry
+	13, // 35: caxton.v1.GetAgentResponse.agent:type_name -> caxton.v1.Agent
+	50, // 36: caxton.v1.GetAgentResponse.use:type_name -> caxton.v1.QuotaUse
+	13, // 37: caxton.v1.SuspendAgentResponse.agent:type_name -> caxton.v1.Agent
+	13, // 38: caxton.v1.ResumeAgentResponse.agent:type_name -> caxton.v1.Agent
+	3,  // 39: caxton.v1.StreamAgentLogRequest.level:type_name -> caxton.v1.LogLevel
+	3,  // 40: caxton.v1.StreamAgentLogResponse.level:type_name -> caxton.v1.LogLevel
+	4,  // 41: caxton.v1.AgentService.DeployAgent:input_type -> caxton.v1.DeployAgentRequest
+	23, // 42: caxton.v1.AgentService.ListAgents:input_type -> caxton.v1.ListAgentsRequest
+	25, // 43: caxton.v1.AgentService.GetActivity:input_type -> caxton.v1.GetActivityRequest
+	28, // 44: caxton.v1.AgentService.GetAgent:input_type -> caxton.v1.GetAgentRequest
+	30, // 45: caxton.v1.AgentService.DeleteAgent:input_type -> caxton.v1.DeleteAgentRequest
+	32, // 46: caxton.v1.AgentService.SuspendAgent:input_type -> caxton.v1.SuspendAgentRequest
+	34, // 47: caxton.v1.AgentService.ResumeAgent:input_type -> caxton.v1.ResumeAgentRequest
+	36, // 48: caxton.v1.AgentService.StreamAgentLog:input_type -> caxton.v1.StreamAgentLogRequest
+	8,  // 49: caxton.v1.AgentService.DeployAgent:output_type -> caxton.v1.DeployAgentResponse
+	24, // 50: caxton.v1.AgentService.ListAgents:output_type -> caxton.v1.ListAgentsResponse
+	26, // 51: caxton.v1.AgentService.GetActivity:output_type -> caxton.v1.GetActivityResponse
+	29, // 52: caxton.v1.AgentService.GetAgent:output_type -> caxton.v1.GetAgentResponse
+	31, // 53: caxton.v1.AgentService.DeleteAgent:output_type -> caxton.v1.DeleteAgentResponse
+	33, // 54: caxton.v1.AgentService.SuspendAgent:output_type -> caxton.v1.SuspendAgentResponse
+	35, // 55: caxton.v1.AgentService.ResumeAgent:output_type -> caxton.v1.ResumeAgentResponse
+	37, // 56: caxton.v1.AgentService.StreamAgentLog:output_type -> caxton.v1.StreamAgentLogResponse
+	49, // [49:57] is the sub-list for method output_type
+	41, // [41:49] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_agent_proto_init() }
@@ -3081,15 +3373,15 @@ func file_caxton_v1_agent_proto_init() {
 	}
 	file_caxton_v1_agent_proto_msgTypes[1].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[14].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[23].OneofWrappers = []any{}
-	file_caxton_v1_agent_proto_msgTypes[29].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[26].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_agent_proto_rawDesc), len(file_caxton_v1_agent_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   38,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1328,13 +1328,15 @@ func (x *SubscribeMessagesResponse) GetResumeToken() string {
 	return ""
 }
 
-// Takes either conversation_id or message_id.
+// Takes one of conversation_id, message_id and any_id.
 type TraceMessageRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
 	MessageId      string                 `protobuf:"bytes,2,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// How long to search; 0 means 10,000. An earlier deadline of the call takes precedence.
-	TimeoutMs     uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The id of a message or of a conversation, or the trace id in the header traceparent of messages.
+	AnyId         *string `protobuf:"bytes,4,opt,name=any_id,json=anyId,proto3,oneof" json:"any_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1388,6 +1390,13 @@ func (x *TraceMessageRequest) GetTimeoutMs() uint32 {
 		return x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *TraceMessageRequest) GetAnyId() string {
+	if x != nil && x.AnyId != nil {
+		return *x.AnyId
+	}
+	return ""
 }
 
 type TraceMessageResponse struct {
@@ -1818,13 +1827,15 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\v2\x12.caxton.v1.MessageR\amessage\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05frame\x18\x03 \x01(\x03R\x05frame\x12!\n" +
-	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\"|\n" +
+	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\"\xa3\x01\n" +
 	"\x13TraceMessageRequest\x12'\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tR\x0econversationId\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x02 \x01(\tR\tmessageId\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\"\xa3\x01\n" +
+	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12\x1a\n" +
+	"\x06any_id\x18\x04 \x01(\tH\x00R\x05anyId\x88\x01\x01B\t\n" +
+	"\a_any_id\"\xa3\x01\n" +
 	"\x14TraceMessageResponse\x12-\n" +
 	"\x06events\x18\x01 \x03(\v2\x15.caxton.v1.TraceEventR\x06events\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12%\n" +
@@ -1979,6 +1990,7 @@ func file_caxton_v1_message_proto_init() {
 		(*MessageAnswer_Replied)(nil),
 		(*MessageAnswer_Failure)(nil),
 	}
+	file_caxton_v1_message_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

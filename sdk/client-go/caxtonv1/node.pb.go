@@ -59,8 +59,10 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 }
 
 type GetStatusResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Status        *NodeStatus            `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Status *NodeStatus            `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	// Address of this node's console. It may have a host such as 0.0.0.0. Missing if the node has no console.
+	ConsoleUrl    *string `protobuf:"bytes,2,opt,name=console_url,json=consoleUrl,proto3,oneof" json:"console_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,6 +102,13 @@ func (x *GetStatusResponse) GetStatus() *NodeStatus {
 		return x.Status
 	}
 	return nil
+}
+
+func (x *GetStatusResponse) GetConsoleUrl() string {
+	if x != nil && x.ConsoleUrl != nil {
+		return *x.ConsoleUrl
+	}
+	return ""
 }
 
 type ListNodesRequest struct {
@@ -1869,9 +1878,12 @@ var File_caxton_v1_node_proto protoreflect.FileDescriptor
 const file_caxton_v1_node_proto_rawDesc = "" +
 	"\n" +
 	"\x14caxton/v1/node.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\x12\n" +
-	"\x10GetStatusRequest\"B\n" +
+	"\x10GetStatusRequest\"x\n" +
 	"\x11GetStatusResponse\x12-\n" +
-	"\x06status\x18\x01 \x01(\v2\x15.caxton.v1.NodeStatusR\x06status\"\x12\n" +
+	"\x06status\x18\x01 \x01(\v2\x15.caxton.v1.NodeStatusR\x06status\x12$\n" +
+	"\vconsole_url\x18\x02 \x01(\tH\x00R\n" +
+	"consoleUrl\x88\x01\x01B\x0e\n" +
+	"\f_console_url\"\x12\n" +
 	"\x10ListNodesRequest\"@\n" +
 	"\x11ListNodesResponse\x12+\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x15.caxton.v1.NodeStatusR\x05nodes\"\xb2\x04\n" +
@@ -2122,6 +2134,7 @@ func file_caxton_v1_node_proto_init() {
 	if File_caxton_v1_node_proto != nil {
 		return
 	}
+	file_caxton_v1_node_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

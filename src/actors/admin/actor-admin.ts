@@ -1,6 +1,7 @@
 /** The API's operations on actors and their key-value state. */
 import { CaxtonError } from "../../base/errors.ts";
-import { formatAddress, parsePlainAddress } from "../message/address.ts";
+import type { ActorWait } from "../contract/activity.ts";
+import { escapeKey, formatAddress, parsePlainAddress } from "../message/address.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type {
@@ -30,14 +31,22 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>> {
-    const { status } = filter;
-    const addresses = addressFilter(filter);
-    return this.partitions.page(
-      page,
-      (partition, after, max) =>
-        this.partitions.query({ kind: "actors", partition, ...addresses, status, after, max }),
-      (actor) => actor.address,
-    );
+    const { status, hasFailedUpgrade = false, keyPrefix = "" } = filter;
+    const { prefix, agent } = addressFilter(filter);
+    const wanted = { prefix: prefix + escapeKey(keyPrefix), agent, status, hasFailedUpgrade };
+    const read = (partition: number, after: string, max: number): Promise<ActorInfo[]> =>
+      this.partitions.query({ kind: "actors", partition, ...wanted, after, max });
+    // Nodes of earlier releases return the other actors too.
+    const failed = (actor: ActorInfo): boolean =>
+      actor.upgradeFailure !== undefined && page.shows?.(actor) !== false;
+    const shown = hasFailedUpgrade ? { ...page, shows: failed } : page;
+    const method = filter.isSorted === true ? "sortedPage" : "page";
+    return this.partitions[method](shown, read, ({ address }) => address);
+  }
+
+  async waits(address: string): Promise<ActorWait[]> {
+    const query = { kind: "waits", ...this.locate(address) } as const;
+    return (await this.partitions.query<ActorWait[] | undefined>(query)) ?? [];
   }
 
   sockets(partition: number, process = "", allowsStale = false): Promise<ListedSocket[]> {

@@ -24,6 +24,8 @@ import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
 import { splitAgent } from "../message/address.ts";
+import type { Activity } from "../contract/activity.ts";
+import { readActivity } from "./activity.ts";
 import { observedAgent } from "./observed-agent.ts";
 
 export interface AgentAdminPorts {
@@ -96,6 +98,10 @@ export class AgentAdmin implements AgentOperations {
     return records.map((record) =>
       describe(record, this.registry.revision(record.revision), shares),
     );
+  }
+
+  activity(): Promise<Activity> {
+    return readActivity(this.registry, this.partitions);
   }
 
   async get(namespace: string, name: string): Promise<AgentInfo> {

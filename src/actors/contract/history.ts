@@ -5,7 +5,9 @@ import type { Message } from "../message/message.ts";
 /** Selects the messages from which a trace starts: all messages of a conversation, or one message. */
 export type TraceRoot =
   | { readonly kind: "conversation"; readonly id: string }
-  | { readonly kind: "message"; readonly id: string };
+  | { readonly kind: "message"; readonly id: string }
+  /** The id of a message, of a conversation, or of a W3C trace. */
+  | { readonly kind: "any"; readonly id: string };
 
 export type TracedEffectKind =
   | "send"

@@ -2,6 +2,7 @@
  * The operations that a node's kernel offers to the gRPC, REST and NATS APIs, as types without any transport.
  * Every operation fails with a `CaxtonError`.
  */
+import type { Activity, ActorWait } from "./activity.ts";
 import type { CgroupUsage } from "../../base/cgroup/cgroup-usage.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { SecretStore } from "../egress/secrets/secret-store.ts";
@@ -500,6 +501,7 @@ export interface BackupOperations {
 export interface AgentOperations {
   deploy(request: DeployRequest): Promise<DeployResult>;
   list(namespace: string | undefined): Promise<AgentInfo[]>;
+  activity(): Promise<Activity>;
   get(namespace: string, name: string): Promise<AgentInfo>;
   /** The times are 0 if nothing is erased. */
   delete(namespace: string, name: string, erases?: boolean): Promise<ErasureTimes>;
@@ -556,11 +558,17 @@ export interface AgentFilter {
 
 export interface ActorFilter extends AgentFilter {
   readonly status?: ActorStatus;
+  readonly hasFailedUpgrade?: boolean;
+  /** Start of the keys. Needs `namespace` and `agent`. */
+  readonly keyPrefix?: string;
+  /** Orders all actors by address. Otherwise the partitions follow each other, which is faster for large pages. */
+  readonly isSorted?: boolean;
 }
 
 export interface ActorOperations {
   list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>>;
   get(address: string): Promise<ActorInfo>;
+  waits(address: string): Promise<ActorWait[]>;
   release(address: string): Promise<ActorInfo>;
   reset(address: string): Promise<ActorInfo>;
   getState(address: string, key: string): Promise<StateEntry>;

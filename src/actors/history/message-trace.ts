@@ -34,8 +34,10 @@ import {
   envelopeFlags,
   envelopeParts,
   findExtension,
+  findHeader,
 } from "../message/envelope.ts";
 
+const TRACE_ID_LENGTH = 32;
 const EVENTS_MAX = 1000;
 const CONTENT_BYTES_MAX = 1024;
 
@@ -187,10 +189,20 @@ export class MessageTrace {
   }
 
   private isRoot(frame: Buffer, offset: number, key: string): boolean {
-    if (this.root.kind === "message") return key === this.root.id;
+    const { kind, id } = this.root;
+    if (kind === "message") return key === id;
+    if (kind === "any" && (key === id || this.isOfTrace(frame, offset))) return true;
     const { extensions, content } = envelopeParts(frame, offset);
     const conversation = findExtension(frame, extensions, content, TAG_CONVERSATION_ID);
     return conversation?.equals(this.rootBytes) ?? false;
+  }
+
+  private isOfTrace(frame: Buffer, offset: number): boolean {
+    const { id } = this.root;
+    return (
+      id.length === TRACE_ID_LENGTH &&
+      findHeader(frame, offset, "traceparent")?.split("-")[1] === id
+    );
   }
 
   private remember(frame: Buffer, offset: number, id: string): void {

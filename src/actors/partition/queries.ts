@@ -9,8 +9,6 @@ import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
 import { decodeMessage, envelopeParts, findExtension } from "../message/envelope.ts";
 import type { Peaks } from "../contract/observations.ts";
 import type {
-  ActorInfo,
-  ActorStatus,
   DeadLetter,
   OutdatedActors,
   OutdatedReason,
@@ -20,6 +18,16 @@ import type {
   SupervisorNode,
 } from "../contract/kernel.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import type { KeptCounts } from "../contract/activity.ts";
+import {
+  actorInfo,
+  type ActorsQuery,
+  type AddressFilter,
+  listActors,
+  selects,
+  statusOf,
+  waitsOf,
+} from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import type { QuotaQuery } from "./quota-reports.ts";
@@ -33,13 +41,6 @@ import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { FlagCounts } from "./state/flags/flag-test.ts";
 import { waitingWork } from "./waiting-work.ts";
-
-/** Selects addresses. Nodes of earlier versions only know the prefix. */
-export interface AddressFilter {
-  readonly prefix: string;
-  /** Name of the agent, in any namespace. */
-  readonly agent?: string | undefined;
-}
 
 export type Query = Question & {
   /**
@@ -73,14 +74,11 @@ type Question =
     }
   /** Requests a `ListedSocket` for each WebSocket whose holder begins with `process`. Needs cluster version 5. */
   | { readonly kind: "sockets"; readonly partition: number; readonly process: string }
-  /** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
-  | (AddressFilter & {
-      readonly kind: "actors";
-      readonly partition: number;
-      readonly status: ActorStatus | undefined;
-      readonly after: string;
-      readonly max: number;
-    })
+  | ActorsQuery
+  /** Requests an `ActorWait` for each thing that the actor waits for. Nodes of earlier releases answer with undefined. */
+  | { readonly kind: "waits"; readonly partition: number; readonly address: string }
+  /** Requests a `PartitionActivity`. Nodes of earlier releases answer with undefined. */
+  | { readonly kind: "activity"; readonly partition: number }
   | {
       readonly kind: "state";
       readonly partition: number;
@@ -155,6 +153,15 @@ export interface AgentShareInfo {
   readonly flags?: readonly FlagCounts[] | undefined;
 }
 
+export interface PartitionActivity {
+  /** Leaves out the agents that the partition has never run. */
+  readonly agents: readonly (KeptCounts &
+    Pick<AgentShareInfo, "name" | "turnMetrics"> & { readonly sent: readonly CountOfAgent[] })[];
+  readonly deadLetters: readonly CountOfAgent[];
+}
+
+type CountOfAgent = readonly [agent: string, count: number];
+
 /** A schedule and its progress. */
 export interface ScheduleShare extends ScheduleProgress {
   /** Name of the agent, in the form `namespace/name`. */
@@ -206,12 +213,11 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
     case "sockets":
       return state.socketKeys.list((address) => state.actorByAddress(address), query.process);
     case "actors":
-      return [...state.actors]
-        .filter((a) => a.address > query.after && selects(query, a.address))
-        .filter((a) => query.status === undefined || statusOf(a) === query.status)
-        .sort((a, b) => (a.address < b.address ? -1 : 1))
-        .slice(0, query.max)
-        .map((actor) => actorInfo(processor, actor));
+      return listActors(processor, query);
+    case "waits":
+      return waitsOf(processor, state.actorByAddress(query.address));
+    case "activity":
+      return activityOf(processor);
     case "state": {
       const value = state.actorByAddress(query.address)?.state.get(storedKeyOf(query.key));
       return value === undefined ? undefined : stateEntry(processor, query.key, value);
@@ -224,16 +230,14 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
         .slice(0, query.max)
         .map(([key, value]) => stateEntry(processor, keyOf(key), value));
     }
-    case "dead-letters": {
-      const found: DeadLetter[] = [];
-      for (const record of state.deadLetters.values()) {
-        if (found.length === query.max) break;
-        if (record.seq <= query.after) continue;
-        const letter = deadLetter(processor, record);
-        if (selects(query, letter.message.receiver)) found.push(letter);
-      }
-      return found;
-    }
+    case "dead-letters":
+      return state.deadLetters
+        .values()
+        .filter(({ seq }) => seq > query.after)
+        .map((record) => deadLetter(processor, record))
+        .filter(({ message }) => selects(query, message.receiver))
+        .take(query.max)
+        .toArray();
     case "dead-letter": {
       const record = state.deadLetters.get(query.seq);
       return (
@@ -262,34 +266,6 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
   }
 }
 
-function statusOf(actor: Actor): ActorStatus {
-  if (actor.phase.kind === "idle" && actor.handlers.size > 0) return "open";
-  return actor.phase.kind === "running" ? "ready" : actor.phase.kind;
-}
-
-function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
-  const { phase } = actor;
-  return {
-    address: actor.address,
-    partition: processor.id,
-    status: statusOf(actor),
-    ...(phase.kind === "quarantined" && { reason: `${phase.code}: ${phase.reason}` }),
-    version: actor.revision.version,
-    isPinned: actor.pin !== undefined,
-    upgradeFailure: actor.failedUpgrade,
-    restorableUntilMs: actor.restorePoint?.untilMs,
-    turns: actor.turnsTotal,
-    mailboxMessages: actor.pendingMessages,
-    stateKeys: actor.state.size,
-    stateBytes: actor.stateBytes,
-    timers: actor.timers.size,
-    attempts: actor.next()?.attempts ?? 0,
-    restarts: actor.restartsTotal,
-    memoryBytes: actor.live?.memoryBytes ?? 0,
-    frame: processor.frames.stateFrameNo,
-  };
-}
-
 function stateEntry(processor: PartitionProcessor, key: string, value: Buffer): StateEntry {
   return { key, value: Uint8Array.from(value), frame: processor.frames.stateFrameNo };
 }
@@ -306,14 +282,29 @@ function deadLetter(processor: PartitionProcessor, record: DeadLetterRecord): De
   };
 }
 
-function selects({ prefix, agent }: AddressFilter, address: string): boolean {
-  return address.startsWith(prefix) && (agent === undefined || address.split("/", 2)[1] === agent);
+function activityOf({ state }: PartitionProcessor): PartitionActivity {
+  const used = [...state.agents.values()].filter((s) => s.actors.size + s.messagesHandled > 0);
+  return {
+    agents: used.map((share) => ({
+      name: share.name,
+      actors: share.actors.size,
+      quarantinedActors: share.quarantined.size,
+      failedUpgrades: share.failedUpgrades.size,
+      memoryBytes: share.memoryBytes,
+      messagesHandled: share.messagesHandled,
+      messagesFailed: share.messagesFailed,
+      turnMetrics: share.metrics?.values,
+      sent: share.sent.receivers.map(({ agent, messages }) => [agent, messages]),
+    })),
+    deadLetters: [...state.deadLetters.countByAgent],
+  };
 }
 
 function agentShares(processor: PartitionProcessor, isBrief = false): AgentShareInfo[] {
   return [...processor.state.agents.values()].map((share) => ({
     name: share.name,
     actors: share.actors.size,
+    memoryBytes: share.memoryBytes,
     ...countActors(isBrief ? [] : share.actors),
     messagesHandled: share.messagesHandled,
     messagesFailed: share.messagesFailed,
@@ -346,7 +337,7 @@ function scheduleShares({ id, state }: PartitionProcessor): ScheduleShare[] {
 
 type ActorCounts = Pick<
   AgentShareInfo,
-  "actorsByRevision" | "pinnedByRevision" | "openHandlers" | "outdated" | "memoryBytes"
+  "actorsByRevision" | "pinnedByRevision" | "openHandlers" | "outdated"
 >;
 
 interface OutdatedGroup {
@@ -364,11 +355,10 @@ function countActors(actors: Iterable<Actor>): ActorCounts {
   const byRevision = new Map<number, number>();
   const pinned = new Map<number, number>();
   const outdated: OutdatedGroup[] = [];
-  let [openHandlers, memoryBytes] = [0, 0];
+  let openHandlers = 0;
   for (const actor of actors) {
     const { id, version } = actor.revision;
     openHandlers += actor.handlers.size;
-    memoryBytes += actor.live?.memoryBytes ?? 0;
     if (actor.hasMemory) byRevision.set(id, (byRevision.get(id) ?? 0) + 1);
     if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + 1);
     if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) continue;
@@ -386,7 +376,6 @@ function countActors(actors: Iterable<Actor>): ActorCounts {
     pinnedByRevision: [...pinned],
     openHandlers,
     outdated,
-    memoryBytes,
   };
 }
 
@@ -421,16 +410,17 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
 function supervisorNode(processor: PartitionProcessor, actorsMax: number): SupervisorNode {
   const { state } = processor;
   const agents = [...state.agents.values()].map((share): SupervisorNode => {
-    const actors = [...share.actors].sort((a, b) => b.restartsTotal - a.restartsTotal);
-    const shown = actors.slice(0, actorsMax);
+    const restarted = [...share.restarted].sort((a, b) => b.restartsTotal - a.restartsTotal);
+    const others = share.actors.values().filter(({ restartsTotal }) => restartsTotal === 0);
+    const shown = [...restarted, ...others.take(actorsMax)].slice(0, actorsMax);
     const { groups } = share.revision.manifest.supervision;
     return {
       kind: "agent",
       name: share.name,
       status: share.suspended === undefined ? "running" : "suspended",
       strategy: groups[0]?.strategy ?? "one_for_one",
-      restarts: actors.reduce((sum, actor) => sum + actor.restartsTotal, 0),
-      omitted: actors.length - shown.length,
+      restarts: restarted.reduce((sum, actor) => sum + actor.restartsTotal, 0),
+      omitted: share.actors.size - shown.length,
       children: shown.map((actor) => ({
         kind: "actor",
         name: actor.address,

@@ -55,6 +55,33 @@ export function refuseForeignPages(
   }
 }
 
+/** Like `refuseForeignPages` for the console's listener, which no other origin may call. */
+export function refusePagesBesideConsole(
+  { method, headers }: RequestHead,
+  config: Config,
+  isAnyHostAllowed: boolean,
+): void {
+  const { api } = config;
+  const own = URL.parse(api.console.url);
+  const allowedHosts = [api.allowedHosts, api.console.host, own?.hostname ?? ""].join();
+  const rest = { ...api.rest, corsOrigins: own?.origin ?? "" };
+  // A proxy may have changed Host. The browser knows whether the page has the origin that it calls.
+  const isOwn = headers["sec-fetch-site"] === "same-origin";
+  const request = { method, headers: isOwn ? { ...headers, origin: undefined } : headers };
+  refuseForeignPages(request, { ...config, api: { ...api, allowedHosts, rest } }, isAnyHostAllowed);
+}
+
+/** Throws if a page of an agent would have the console's origin, in which it could read the login. */
+export function refuseHostOfConsole({ headers }: RequestHead, { api }: Config): void {
+  if (api.console.url === "" || !isSameOrigin(api.console.url, headers.host ?? "")) return;
+  const hint = "Give the console a host name or a port of its own.";
+  throw new CaxtonError(
+    "HOST_NOT_ALLOWED",
+    "Agents serve nothing at the host of api.console.url.",
+    { hint },
+  );
+}
+
 export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   return headers.origin !== undefined || headers["sec-fetch-site"] !== undefined;
 }

@@ -1,10 +1,12 @@
 /** Starts and stops the REST listener. */
+import type { Server, ServerOptions } from "node:http";
 import type { ListenerConfig } from "../../base/config/config-schema.ts";
 import { closeHttp, createHttpServer, headerOptionsOf, listenHttp } from "../http/listen.ts";
 import type { ApiContext } from "../request.ts";
 import type { ApiService } from "../service/services.ts";
 import { serveSockets, wantsWebSocket } from "../web/sockets/serve-sockets.ts";
-import { RestHandler } from "./handler.ts";
+import { restRoutes } from "./handler.ts";
+import { answerBy, type Route } from "./routes.ts";
 
 /** Time for a client to send its request. */
 const REQUEST_TIMEOUT_MS = 60_000;
@@ -26,21 +28,8 @@ export async function startRest(
   api: ApiContext,
   services: readonly ApiService[],
 ): Promise<RestListener> {
-  // Created with the first request, because it reads the protocol files, and a start should be short.
-  let handler: RestHandler | undefined;
-  const server = createHttpServer(
-    api.certificate,
-    {
-      requestTimeout: REQUEST_TIMEOUT_MS,
-      headersTimeout: HEADERS_TIMEOUT_MS,
-      shouldUpgradeCallback: wantsWebSocket,
-      ...headerOptionsOf(api.config.current),
-    },
-    (request, response) => {
-      handler ??= new RestHandler(api, services);
-      void handler.handle(request, response);
-    },
-  );
+  const options = { shouldUpgradeCallback: wantsWebSocket };
+  const server = serverOf(api, () => restRoutes(api, services), options);
   const port = await listenHttp(server, "api.rest", listener);
   api.restPort = port;
   const stopSweep = serveSockets(server, api);
@@ -48,7 +37,26 @@ export async function startRest(
     port,
     stop: (drained) => {
       stopSweep();
-      return closeHttp(server, api.config.current.api.drainMs + SLOW_READER_MS, drained);
+      return closeWhen(drained, server, api);
     },
   };
+}
+
+/** Makes the routes with the first request, because they read the protocol files, and a start should be short. */
+export function serverOf(
+  api: ApiContext,
+  makeRoutes: () => readonly Route[],
+  options: ServerOptions = {},
+): Server {
+  let routes: readonly Route[] | undefined;
+  const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: HEADERS_TIMEOUT_MS };
+  return createHttpServer(
+    api.certificate,
+    { ...timeouts, ...options, ...headerOptionsOf(api.config.current) },
+    (request, response) => void answerBy((routes ??= makeRoutes()), api, request, response),
+  );
+}
+
+export function closeWhen(drained: Promise<void>, server: Server, api: ApiContext): Promise<void> {
+  return closeHttp(server, api.config.current.api.drainMs + SLOW_READER_MS, drained);
 }

@@ -70,6 +70,7 @@ export const AGENT_RULES: AccessRules<AgentServiceService> = {
     detail: ({ dryRun, resetMemory }) => (dryRun ? "dry run" : resetMemory ? "reset memory" : ""),
   },
   listAgents: { ...list("agents.view", selected), filter: visible.agents },
+  getActivity: list("agents.view", server),
   getAgent: { ...read("agents.view", agent), ...agentAnswer },
   deleteAgent: change("agents.deploy", agent),
   suspendAgent: { ...change("agents.operate", agent), ...agentAnswer },

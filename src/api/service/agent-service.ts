@@ -16,6 +16,7 @@ import type {
   SuspendAgentRequest,
 } from "../../gen/caxton/v1/agent.ts";
 import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
+import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { urlOfAgent } from "../web/agent-hosts.ts";
@@ -63,6 +64,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
       const { namespace } = agentFilter({ ...request, agent: "" });
       return { agents: (await kernel.agents.list(namespace)).map(encodeAgent) };
     },
+    getActivity: (_request, call) => getActivity(api, call),
     getAgent: async (request: AgentName) => {
       checkAgentName(request);
       const agent = await kernel.agents.get(request.namespace, request.name);

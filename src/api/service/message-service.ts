@@ -88,16 +88,18 @@ export function askInput(api: ApiContext, request: AskRequest, call: CallInfo): 
 
 async function trace(
   api: ApiContext,
-  { conversationId, messageId, timeoutMs }: TraceMessageRequest,
+  { conversationId, messageId, anyId, timeoutMs }: TraceMessageRequest,
   call: CallInfo,
 ): Promise<TraceMessageResponse> {
-  if ((conversationId === "") === (messageId === "")) {
+  const roots = [
+    { kind: "conversation", id: conversationId },
+    { kind: "message", id: messageId },
+    { kind: "any", id: anyId ?? "" },
+  ] as const;
+  const [root, other] = roots.filter(({ id }) => id !== "");
+  if (root === undefined || other !== undefined) {
     throw refusal({ at: "conversation_id", message: "give either this or the id of a message" });
   }
-  const root =
-    messageId === ""
-      ? ({ kind: "conversation", id: conversationId } as const)
-      : ({ kind: "message", id: messageId } as const);
   const wantedMs = timeoutMs === 0 ? TRACE_TIMEOUT_DEFAULT_MS : timeoutMs;
   const limitMs = Math.min(TRACE_TIMEOUT_MAX_MS, call.remainingMs * DEADLINE_SHARE);
   // Replays may take as long again as the search.

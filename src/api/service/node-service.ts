@@ -7,6 +7,7 @@ import {
 } from "../../gen/caxton/v1/node.ts";
 import type { GetTreeRequest, SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
 import { ensureError } from "../../base/errors.ts";
+import { hostPort } from "../../base/host-port.ts";
 import { ABI_VERSION, API_VERSION, VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { ApiContext } from "../request.ts";
@@ -23,7 +24,10 @@ const DELETIONS_WAIT_MS = 2000;
 
 export function nodeService(api: ApiContext): Methods<NodeServiceService> {
   return {
-    getStatus: async () => ({ status: encodeNodeStatus(await api.kernel.node.status()) }),
+    getStatus: async () => ({
+      status: encodeNodeStatus(await api.kernel.node.status()),
+      consoleUrl: consoleUrlOf(api),
+    }),
     listNodes: async () => ({ nodes: await nodeStatuses(api) }),
     getConfig: async () => ({ settings: api.config.settings() }),
     reloadConfig: async () => {
@@ -58,6 +62,15 @@ export function nodeService(api: ApiContext): Methods<NodeServiceService> {
       clusterVersion: clusterVersionOf(api),
     }),
   };
+}
+
+export function consoleUrlOf({ config, consolePort }: ApiContext): string | undefined {
+  const {
+    console: { host, url },
+    tls,
+  } = config.current.api;
+  if (consolePort === undefined) return undefined;
+  return url || `${tls.cert === undefined ? "http" : "https"}://${hostPort(host, consolePort)}/`;
 }
 
 /** Returns the node's newest log lines, without those of deleted actors. If deletions can't be read, without those of any actor. */

@@ -164,7 +164,7 @@ export function tree({ root }: GetTreeResponse, rights: Rights): GetTreeResponse
 export function status(answer: GetStatusResponse, rights: Rights): GetStatusResponse {
   if (rights.allows("server.view", SERVER)) return answer;
   const { nodeId, version, ready, notReady, limits } = answer.status!;
-  return { status: NodeStatus.create({ nodeId, version, ready, notReady, limits }) };
+  return { ...answer, status: NodeStatus.create({ nodeId, version, ready, notReady, limits }) };
 }
 
 function administers(rights: Rights, text: string): boolean {

@@ -28,7 +28,7 @@ function memoryShare(min: number, max: number, byDefault: number, description: s
 }
 
 /** Returns true for HTTP URLs without user and password. `fetch` refuses URLs with them. */
-function isCollectorUrl(text: string): boolean {
+function isHttpUrl(text: string): boolean {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   return url !== undefined && /^https?:$/.test(url.protocol) && url.username + url.password === "";
 }
@@ -81,6 +81,24 @@ const grpcListener = listener(50_051, "Port of the gRPC API.").extend({
 });
 
 const restListener = listener(8080, "Port of the REST API.").extend(webSettings);
+
+const consoleListener = listener(
+  8476,
+  "Port of the console. If the default is in use, the node takes a free port.",
+).extend({
+  enabled: z.boolean().default(true).meta({ description: "Whether the node serves the console." }),
+  url: z
+    .string()
+    .refine((text) => text === "" || (isHttpUrl(text) && /^[^?#]*\/$/.test(text)), {
+      error: "must be a URL that ends with a slash, such as https://ops.example.org/caxton/",
+    })
+    .default("")
+    .meta({
+      description:
+        "Address at which users reach the console, if it is behind a proxy. Agents serve nothing at its host.",
+      ...RELOADABLE,
+    }),
+});
 
 function isHostName(text: string): boolean {
   const name = text.trim();
@@ -271,6 +289,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       grpc: grpcListener.prefault({}),
       rest: restListener.prefault({}),
+      console: consoleListener.prefault({}),
       http: listener(9090, "Port of metrics and health.").prefault({}),
       tls: tlsSchema,
       operatorTokenFile: filePath(
@@ -381,7 +400,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       endpoint: z
         .string()
-        .refine((text) => text === "" || isCollectorUrl(text), {
+        .refine((text) => text === "" || isHttpUrl(text), {
           error: "must be an http:// or https:// URL without user and password",
         })
         .default("")
@@ -466,6 +485,7 @@ export interface Config {
   readonly api: {
     readonly grpc: GrpcConfig;
     readonly rest: RestConfig;
+    readonly console: Readonly<z.output<typeof consoleListener>>;
     readonly http: ListenerConfig;
     readonly tls: TlsConfig;
     readonly operatorTokenFile?: string | undefined;

@@ -278,10 +278,13 @@ function refuseInsecureBind(config: Config): void {
 
 /** Returns a finding for each listener that other machines can reach. */
 export function reachableFromOutside({ api }: Pick<Config, "api">): Finding[] {
-  return LISTENERS.filter((name) => !isLoopback(api[name].host)).map((name) => ({
-    at: `api.${name}.host`,
-    message: `${api[name].host} is reachable from other machines`,
-  }));
+  const names = api.console.enabled ? ([...LISTENERS, "console"] as const) : LISTENERS;
+  return names
+    .filter((name) => !isLoopback(api[name].host))
+    .map((name) => ({
+      at: `api.${name}.host`,
+      message: `${api[name].host} is reachable from other machines`,
+    }));
 }
 
 /** Returns true if only programs on this machine can reach a listener on the host. */

@@ -44,6 +44,13 @@ export const NODE_ERRORS = define({
     text: "The cluster has no such node.",
     hint: "List the nodes with `caxton cluster nodes`.",
   },
+  CONSOLE_UNAVAILABLE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The node serves no console.",
+    hint: "Set api.console.enabled. A node of an earlier release needs an upgrade.",
+  },
   CLUSTER_DISABLED: {
     grpc: "FAILED_PRECONDITION",
     http: 409,

@@ -27,6 +27,7 @@ export class ActorTable {
     actor.nextSameHash = this.byHash.get(hash | 0);
     this.byHash.set(hash | 0, actor);
     agent.actors.add(actor);
+    agent.index.changed(actor);
     this.count++;
     return actor;
   }
@@ -67,6 +68,8 @@ export class ActorTable {
       if (before !== undefined) before.nextSameHash = actor.nextSameHash;
     }
     actor.agent.actors.delete(actor);
+    actor.agent.index.changed(actor);
+    actor.agent.classify(actor);
     this.count--;
   }
 

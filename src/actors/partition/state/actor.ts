@@ -163,10 +163,9 @@ export class Actor {
   revision: AgentRevision;
   /** Revision that the actor runs whatever is deployed. A manifest sets it with `spec.upgrade.existingActors`. */
   pin: { readonly revision: AgentRevision; readonly isByManifest: boolean } | undefined = undefined;
-  /** Reason why the upgrade to the present target has failed. It is not tried again. */
-  failedUpgrade: string | undefined = undefined;
+  #failedUpgrade: string | undefined = undefined;
   restorePoint: RestorePoint | undefined = undefined;
-  phase: ActorPhase = IDLE;
+  #phase: ActorPhase = IDLE;
   /**
    * Open handlers by the `seq` of the message that began them. There is at most one open handler unless the agent is
    * reentrant. Use `open` and `close` to change this map.
@@ -236,7 +235,7 @@ export class Actor {
    * only times within the supervision window.
    */
   restartTimesMs: number[] = [];
-  restartsTotal = 0;
+  #restartsTotal = 0;
   /**
    * Number of further turns before which the actor's memory is copied, so that a failed turn can be undone. Set after
    * each failed turn.
@@ -258,6 +257,37 @@ export class Actor {
     this.hash = hash;
     this.agent = agent;
     this.revision = agent.assignedTo(this);
+  }
+
+  get phase(): ActorPhase {
+    return this.#phase;
+  }
+
+  set phase(phase: ActorPhase) {
+    const matters = phase.kind === "quarantined" || this.#phase.kind === "quarantined";
+    this.#phase = phase;
+    if (matters) this.agent.classify(this);
+  }
+
+  /** Reason why the upgrade to the present target has failed. It is not tried again. */
+  get failedUpgrade(): string | undefined {
+    return this.#failedUpgrade;
+  }
+
+  set failedUpgrade(reason: string | undefined) {
+    if (reason === this.#failedUpgrade) return;
+    this.#failedUpgrade = reason;
+    this.agent.classify(this);
+  }
+
+  get restartsTotal(): number {
+    return this.#restartsTotal;
+  }
+
+  set restartsTotal(restarts: number) {
+    if (restarts === this.#restartsTotal) return;
+    this.#restartsTotal = restarts;
+    this.agent.classify(this);
   }
 
   /** Newest durable image of the actor's memory. */

@@ -4,6 +4,8 @@ import { namespaceOf } from "../../message/address.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { TurnPeaks } from "./turn-peaks.ts";
 import type { Actor } from "./actor.ts";
+import { ActorIndex } from "./actor-index.ts";
+import { SentCounts } from "./sent-counts.ts";
 import type { Meter } from "./meter.ts";
 import { Usage } from "./usage.ts";
 import type { AgentFlags } from "./flags/agent-flags.ts";
@@ -43,6 +45,15 @@ export class AgentShare {
   /** Undefined unless the agent has, or had, flags with variants. */
   flags: AgentFlags | undefined = undefined;
   readonly actors = new Set<Actor>();
+  readonly index = new ActorIndex(this.actors);
+  /** Parts of `actors`, which `classify` keeps. */
+  readonly quarantined = new Set<Actor>();
+  readonly failedUpgrades = new Set<Actor>();
+  readonly restarted = new Set<Actor>();
+  /** Total size of the live instances' linear memory. */
+  memoryBytes = 0;
+  /** Counted since the checkpoint from which this node has recovered the partition. */
+  readonly sent = new SentCounts();
   /** Total size of the messages in the actors' mailboxes. */
   pendingBytes = 0;
   /** Total size of the messages whose handlers are open, and of the HTTP requests that wait for a response. */
@@ -82,6 +93,17 @@ export class AgentShare {
   /** Counts a change of an actor's image or key-value state. The actors of restore points don't count. */
   countData(actor: Actor, bytes: number): void {
     if (bytes !== 0 && this.actors.has(actor)) this.dataBytes += bytes;
+  }
+
+  /** Called when an actor is removed, or may have to enter or leave one of the parts of `actors`. */
+  classify(actor: Actor): void {
+    const keep = (part: Set<Actor>, belongs: boolean): void => {
+      if (belongs && this.actors.has(actor)) part.add(actor);
+      else part.delete(actor);
+    };
+    keep(this.quarantined, actor.phase.kind === "quarantined");
+    keep(this.failedUpgrades, actor.failedUpgrade !== undefined);
+    keep(this.restarted, actor.restartsTotal > 0);
   }
 
   resetUsage(): void {

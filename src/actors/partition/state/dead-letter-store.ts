@@ -21,6 +21,7 @@ export class DeadLetterStore {
   private bytes = 0;
   /** Bytes by the agent and by the namespace of the receiver. */
   private readonly bytesByName = new Map<string, number>();
+  readonly countByAgent = new Map<string, number>();
   /** The records of each namespace, oldest first. */
   private readonly byNamespace = new Map<string, Set<DeadLetterRecord>>();
   /** Number of dead letters that were added since the store was created. */
@@ -76,6 +77,9 @@ export class DeadLetterStore {
     const agent = agentOf(envelope.toString("latin1", receiver, extensions));
     const namespace = namespaceOf(agent);
     this.bytes += sign * envelope.length;
+    const count = (this.countByAgent.get(agent) ?? 0) + sign;
+    if (count === 0) this.countByAgent.delete(agent);
+    else this.countByAgent.set(agent, count);
     for (const name of [agent, namespace]) {
       const bytes = this.bytesOf(name) + sign * envelope.length;
       if (bytes === 0) this.bytesByName.delete(name);
@@ -95,7 +99,7 @@ export class DeadLetterStore {
   }
 
   /** Returns the dead letters, oldest first. */
-  values(): IterableIterator<DeadLetterRecord> {
+  values(): MapIterator<DeadLetterRecord> {
     return this.records.values();
   }
 }

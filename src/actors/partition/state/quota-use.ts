@@ -37,6 +37,7 @@ export function countMemory(actor: Actor, bytes: number): void {
   const grown = bytes - actor.countedBytes;
   if (grown === 0) return;
   actor.countedBytes = bytes;
+  actor.agent.memoryBytes += grown;
   for (const meter of actor.agent.meters) {
     meter.memoryBytes += grown;
     if (bytes === 0) meter.live.delete(actor);

@@ -69,6 +69,7 @@ export function applyEffects(
         sends++;
         // A part of a reply for a client is not routed. The client reads it from the log, as a subscriber.
         if ((envelopeFlags(bytes, at + EFFECT_SEND_HEADER_BYTES) & FLAG_CLIENT) === 0) {
+          actor.agent.sent.count(bytes, at + EFFECT_SEND_HEADER_BYTES, state.agents);
           routeSend(bytes, at, EFFECT_SEND_HEADER_BYTES, router);
         }
         break;
@@ -140,7 +141,9 @@ function applyAsk(
     return;
   }
   state.addAsk(number, actor, rootSeq, deadlineMs);
-  if (service === undefined) routeSend(bytes, at, EFFECT_ASK_HEADER_BYTES, router);
+  if (service !== undefined) return;
+  actor.agent.sent.count(bytes, envelope, state.agents);
+  routeSend(bytes, at, EFFECT_ASK_HEADER_BYTES, router);
 }
 
 function applyReply(

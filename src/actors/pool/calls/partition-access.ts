@@ -4,7 +4,7 @@ import { hashAddressText, partitionOf } from "../../message/address.ts";
 import type { PartitionCalls, PartitionQuery } from "../cluster-port.ts";
 import type { AgentFilter, FilteredPageRequest, Page } from "../../contract/kernel.ts";
 import type { Control } from "../../partition/control.ts";
-import type { AddressFilter } from "../../partition/queries.ts";
+import type { AddressFilter } from "../../partition/actor-views.ts";
 
 const NO_PAGE_TOKEN = "";
 /** Number of items that are read at once if only some of them may be shown. */
@@ -64,14 +64,41 @@ export class PartitionAccess {
         ...(shows === undefined ? found : found.filter(shows)).slice(0, pageSize - items.length),
       );
       if (items.length === pageSize) {
-        const token = `${String(partition)}:${keyOf(items.at(-1)!)}`;
-        return { items, nextPageToken: Buffer.from(token).toString("base64url") };
+        return { items, nextPageToken: pageTokenOf(partition, keyOf(items.at(-1)!)) };
       }
       if (found.length === max) after = keyOf(found.at(-1)!);
       else [partition, after] = [partition + 1, ""];
     }
     return { items };
   }
+
+  /** Like `page`, in the order of the keys. Reads a page from each partition. */
+  async sortedPage<T>(
+    { pageSize, pageToken, shows }: FilteredPageRequest<T>,
+    read: (partition: number, after: string, max: number) => Promise<T[]>,
+    keyOf: (item: T) => string,
+  ): Promise<Page<T>> {
+    let [, after] = parsePageToken(pageToken);
+    const items: T[] = [];
+    for (let max = pageSize + 1; ; max = Math.max(max, FILTERED_BATCH)) {
+      const parts = await Promise.all(this.ids.map((partition) => read(partition, after, max)));
+      const found = parts
+        .flat()
+        .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+        .slice(0, max);
+      items.push(...(shows === undefined ? found : found.filter(shows)));
+      if (items.length > pageSize) {
+        const nextPageToken = pageTokenOf(0, keyOf(items[pageSize - 1]!));
+        return { items: items.slice(0, pageSize), nextPageToken };
+      }
+      if (found.length < max) return { items };
+      after = keyOf(found.at(-1)!);
+    }
+  }
+}
+
+function pageTokenOf(partition: number, after: string): string {
+  return Buffer.from(`${String(partition)}:${after}`).toString("base64url");
 }
 
 /** Returns the filter as queries have it. */

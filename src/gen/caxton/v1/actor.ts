@@ -113,6 +113,86 @@ export function actorStatusToNumber(object: ActorStatus): number {
   }
 }
 
+export const WaitKind = {
+  UNSPECIFIED: "WAIT_KIND_UNSPECIFIED",
+  /** HANDLER - A handler is open. */
+  HANDLER: "WAIT_KIND_HANDLER",
+  /** REPLY - The reply of an actor, or an event. */
+  REPLY: "WAIT_KIND_REPLY",
+  HTTP: "WAIT_KIND_HTTP",
+  TIMER: "WAIT_KIND_TIMER",
+  /** RETRY - The next attempt at a message. */
+  RETRY: "WAIT_KIND_RETRY",
+  /** MAILBOX - Space in the mailbox of a receiver. */
+  MAILBOX: "WAIT_KIND_MAILBOX",
+  UNRECOGNIZED: "UNRECOGNIZED",
+} as const;
+
+export type WaitKind = typeof WaitKind[keyof typeof WaitKind];
+
+export namespace WaitKind {
+  export type UNSPECIFIED = typeof WaitKind.UNSPECIFIED;
+  export type HANDLER = typeof WaitKind.HANDLER;
+  export type REPLY = typeof WaitKind.REPLY;
+  export type HTTP = typeof WaitKind.HTTP;
+  export type TIMER = typeof WaitKind.TIMER;
+  export type RETRY = typeof WaitKind.RETRY;
+  export type MAILBOX = typeof WaitKind.MAILBOX;
+  export type UNRECOGNIZED = typeof WaitKind.UNRECOGNIZED;
+}
+
+export function waitKindFromJSON(object: any): WaitKind {
+  switch (object) {
+    case 0:
+    case "WAIT_KIND_UNSPECIFIED":
+      return WaitKind.UNSPECIFIED;
+    case 1:
+    case "WAIT_KIND_HANDLER":
+      return WaitKind.HANDLER;
+    case 2:
+    case "WAIT_KIND_REPLY":
+      return WaitKind.REPLY;
+    case 3:
+    case "WAIT_KIND_HTTP":
+      return WaitKind.HTTP;
+    case 4:
+    case "WAIT_KIND_TIMER":
+      return WaitKind.TIMER;
+    case 5:
+    case "WAIT_KIND_RETRY":
+      return WaitKind.RETRY;
+    case 6:
+    case "WAIT_KIND_MAILBOX":
+      return WaitKind.MAILBOX;
+    case -1:
+    case "UNRECOGNIZED":
+    default:
+      return WaitKind.UNRECOGNIZED;
+  }
+}
+
+export function waitKindToNumber(object: WaitKind): number {
+  switch (object) {
+    case WaitKind.UNSPECIFIED:
+      return 0;
+    case WaitKind.HANDLER:
+      return 1;
+    case WaitKind.REPLY:
+      return 2;
+    case WaitKind.HTTP:
+      return 3;
+    case WaitKind.TIMER:
+      return 4;
+    case WaitKind.RETRY:
+      return 5;
+    case WaitKind.MAILBOX:
+      return 6;
+    case WaitKind.UNRECOGNIZED:
+    default:
+      return -1;
+  }
+}
+
 export const LastingEffectKind = {
   UNSPECIFIED: "LASTING_EFFECT_KIND_UNSPECIFIED",
   SEND: "LASTING_EFFECT_KIND_SEND",
@@ -203,6 +283,16 @@ export interface ListActorsRequest {
   /** 0 means 100; at most 1,000. */
   pageSize: number;
   pageToken: string;
+  /** Only actors whose keys begin with this. Needs a namespace and an agent. */
+  keyPrefix?:
+    | string
+    | undefined;
+  /** Only actors that have an `upgrade_failure`. */
+  upgradeFailed?:
+    | boolean
+    | undefined;
+  /** In the order of the addresses. Otherwise the partitions follow each other, which is faster for large pages. */
+  sorted?: boolean | undefined;
 }
 
 export interface ListActorsResponse {
@@ -216,7 +306,21 @@ export interface GetActorRequest {
 }
 
 export interface GetActorResponse {
-  actor: Actor | undefined;
+  actor:
+    | Actor
+    | undefined;
+  /** What the actor waits for; at most 100. */
+  waits: Wait[];
+}
+
+export interface Wait {
+  kind: WaitKind;
+  /** The sender of a handler's message, the server of an HTTP call, or the id of a timer. */
+  name: string;
+  /** Id of the message whose handler waits. Empty if the wait belongs to none. */
+  messageId: string;
+  /** Time at which the wait ends or fails. 0 if it has none. */
+  untilMs: number;
 }
 
 export interface ReleaseActorRequest {
@@ -594,7 +698,16 @@ export const Actor: MessageFns<Actor> = {
 };
 
 function createBaseListActorsRequest(): ListActorsRequest {
-  return { namespace: "", agent: "", status: ActorStatus.UNSPECIFIED, pageSize: 0, pageToken: "" };
+  return {
+    namespace: "",
+    agent: "",
+    status: ActorStatus.UNSPECIFIED,
+    pageSize: 0,
+    pageToken: "",
+    keyPrefix: undefined,
+    upgradeFailed: undefined,
+    sorted: undefined,
+  };
 }
 
 export const ListActorsRequest: MessageFns<ListActorsRequest> = {
@@ -613,6 +726,15 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(42).string(message.pageToken);
+    }
+    if (message.keyPrefix !== undefined) {
+      writer.uint32(50).string(message.keyPrefix);
+    }
+    if (message.upgradeFailed !== undefined) {
+      writer.uint32(56).bool(message.upgradeFailed);
+    }
+    if (message.sorted !== undefined) {
+      writer.uint32(64).bool(message.sorted);
     }
     return writer;
   },
@@ -670,6 +792,30 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             message.pageToken = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.keyPrefix = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.upgradeFailed = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.sorted = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -692,6 +838,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     message.status = object.status ?? ActorStatus.UNSPECIFIED;
     message.pageSize = object.pageSize ?? 0;
     message.pageToken = object.pageToken ?? "";
+    message.keyPrefix = object.keyPrefix ?? undefined;
+    message.upgradeFailed = object.upgradeFailed ?? undefined;
+    message.sorted = object.sorted ?? undefined;
     return message;
   },
 };
@@ -819,13 +968,16 @@ export const GetActorRequest: MessageFns<GetActorRequest> = {
 };
 
 function createBaseGetActorResponse(): GetActorResponse {
-  return { actor: undefined };
+  return { actor: undefined, waits: [] };
 }
 
 export const GetActorResponse: MessageFns<GetActorResponse> = {
   encode(message: GetActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.actor !== undefined) {
       Actor.encode(message.actor, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.waits) {
+      Wait.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -851,6 +1003,14 @@ export const GetActorResponse: MessageFns<GetActorResponse> = {
             message.actor = Actor.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.waits.push(Wait.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -869,6 +1029,98 @@ export const GetActorResponse: MessageFns<GetActorResponse> = {
   fromPartial(object: DeepPartial<GetActorResponse>): GetActorResponse {
     const message = createBaseGetActorResponse();
     message.actor = (object.actor !== undefined && object.actor !== null) ? Actor.fromPartial(object.actor) : undefined;
+    message.waits = object.waits?.map((e) => Wait.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseWait(): Wait {
+  return { kind: WaitKind.UNSPECIFIED, name: "", messageId: "", untilMs: 0 };
+}
+
+export const Wait: MessageFns<Wait> = {
+  encode(message: Wait, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== WaitKind.UNSPECIFIED) {
+      writer.uint32(8).int32(waitKindToNumber(message.kind));
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.messageId !== "") {
+      writer.uint32(26).string(message.messageId);
+    }
+    if (message.untilMs !== 0) {
+      writer.uint32(32).int64(message.untilMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Wait {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWait();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = waitKindFromJSON(reader.int32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.messageId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.untilMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Wait>): Wait {
+    return Wait.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Wait>): Wait {
+    const message = createBaseWait();
+    message.kind = object.kind ?? WaitKind.UNSPECIFIED;
+    message.name = object.name ?? "";
+    message.messageId = object.messageId ?? "";
+    message.untilMs = object.untilMs ?? 0;
     return message;
   },
 };

@@ -602,6 +602,54 @@ export interface ListAgentsResponse {
   agents: Agent[];
 }
 
+export interface GetActivityRequest {
+}
+
+export interface GetActivityResponse {
+  /** Sorted by name. */
+  agents: AgentActivity[];
+  /** Numbers of dead letters by the receiver's namespace/agent, which may not be deployed. */
+  deadLetters: { [key: string]: number };
+  /** Upper bounds of the buckets of `latency_counts`. */
+  latencyBoundsSeconds: number[];
+  /** Partitions that have not answered in time, or whose node is of an earlier release. All counts lack them. */
+  partitionsMissing: number;
+}
+
+export interface GetActivityResponse_DeadLettersEntry {
+  key: string;
+  value: number;
+}
+
+export interface AgentActivity {
+  namespace: string;
+  name: string;
+  version: string;
+  suspended: boolean;
+  /** The state that GetRollout shows. Empty without a rollout. */
+  rollout: string;
+  actors: number;
+  quarantinedActors: number;
+  /** Number of actors that have an `upgrade_failure`. */
+  failedUpgrades: number;
+  /** Linear memory of the live actors. */
+  memoryBytes: number;
+  messagesHandled: number;
+  messagesFailed: number;
+  /**
+   * Histogram of the times from a message's acceptance to the end of its turn. The last bucket has no bound. This field and
+   * the next one fall when a partition moves or restarts.
+   */
+  latencyCounts: number[];
+  /** Numbers of sends and asks by the receiver's namespace/agent. */
+  sent: { [key: string]: number };
+}
+
+export interface AgentActivity_SentEntry {
+  key: string;
+  value: number;
+}
+
 export interface GetAgentRequest {
   namespace: string;
   name: string;
@@ -3667,6 +3715,537 @@ export const ListAgentsResponse: MessageFns<ListAgentsResponse> = {
   },
 };
 
+function createBaseGetActivityRequest(): GetActivityRequest {
+  return {};
+}
+
+export const GetActivityRequest: MessageFns<GetActivityRequest> = {
+  encode(_: GetActivityRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetActivityRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetActivityRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetActivityRequest>): GetActivityRequest {
+    return GetActivityRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<GetActivityRequest>): GetActivityRequest {
+    const message = createBaseGetActivityRequest();
+    return message;
+  },
+};
+
+function createBaseGetActivityResponse(): GetActivityResponse {
+  return { agents: [], deadLetters: {}, latencyBoundsSeconds: [], partitionsMissing: 0 };
+}
+
+export const GetActivityResponse: MessageFns<GetActivityResponse> = {
+  encode(message: GetActivityResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.agents) {
+      AgentActivity.encode(v!, writer.uint32(10).fork()).join();
+    }
+    globalThis.Object.entries(message.deadLetters).forEach(([key, value]: [string, number]) => {
+      GetActivityResponse_DeadLettersEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
+    });
+    if (message.latencyBoundsSeconds.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.latencyBoundsSeconds) {
+        writer.double(v);
+      }
+      writer.join();
+    }
+    if (message.partitionsMissing !== 0) {
+      writer.uint32(32).uint32(message.partitionsMissing);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetActivityResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetActivityResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agents.push(AgentActivity.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            const entry2 = GetActivityResponse_DeadLettersEntry.decode(reader, reader.uint32());
+            if (entry2.value !== undefined) {
+              message.deadLetters[entry2.key] = entry2.value;
+            }
+            continue;
+          }
+          case 3: {
+            if (tag === 25) {
+              message.latencyBoundsSeconds.push(reader.double());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.latencyBoundsSeconds.push(reader.double());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.partitionsMissing = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetActivityResponse>): GetActivityResponse {
+    return GetActivityResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetActivityResponse>): GetActivityResponse {
+    const message = createBaseGetActivityResponse();
+    message.agents = object.agents?.map((e) => AgentActivity.fromPartial(e)) || [];
+    message.deadLetters = (globalThis.Object.entries(object.deadLetters ?? {}) as [string, number][]).reduce(
+      (acc: { [key: string]: number }, [key, value]: [string, number]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.Number(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    message.latencyBoundsSeconds = object.latencyBoundsSeconds?.map((e) => e) || [];
+    message.partitionsMissing = object.partitionsMissing ?? 0;
+    return message;
+  },
+};
+
+function createBaseGetActivityResponse_DeadLettersEntry(): GetActivityResponse_DeadLettersEntry {
+  return { key: "", value: 0 };
+}
+
+export const GetActivityResponse_DeadLettersEntry: MessageFns<GetActivityResponse_DeadLettersEntry> = {
+  encode(message: GetActivityResponse_DeadLettersEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint32(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetActivityResponse_DeadLettersEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetActivityResponse_DeadLettersEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GetActivityResponse_DeadLettersEntry>): GetActivityResponse_DeadLettersEntry {
+    return GetActivityResponse_DeadLettersEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GetActivityResponse_DeadLettersEntry>): GetActivityResponse_DeadLettersEntry {
+    const message = createBaseGetActivityResponse_DeadLettersEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? 0;
+    return message;
+  },
+};
+
+function createBaseAgentActivity(): AgentActivity {
+  return {
+    namespace: "",
+    name: "",
+    version: "",
+    suspended: false,
+    rollout: "",
+    actors: 0,
+    quarantinedActors: 0,
+    failedUpgrades: 0,
+    memoryBytes: 0,
+    messagesHandled: 0,
+    messagesFailed: 0,
+    latencyCounts: [],
+    sent: {},
+  };
+}
+
+export const AgentActivity: MessageFns<AgentActivity> = {
+  encode(message: AgentActivity, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.version !== "") {
+      writer.uint32(26).string(message.version);
+    }
+    if (message.suspended !== false) {
+      writer.uint32(32).bool(message.suspended);
+    }
+    if (message.rollout !== "") {
+      writer.uint32(42).string(message.rollout);
+    }
+    if (message.actors !== 0) {
+      writer.uint32(48).int64(message.actors);
+    }
+    if (message.quarantinedActors !== 0) {
+      writer.uint32(56).int64(message.quarantinedActors);
+    }
+    if (message.failedUpgrades !== 0) {
+      writer.uint32(64).int64(message.failedUpgrades);
+    }
+    if (message.memoryBytes !== 0) {
+      writer.uint32(72).int64(message.memoryBytes);
+    }
+    if (message.messagesHandled !== 0) {
+      writer.uint32(80).int64(message.messagesHandled);
+    }
+    if (message.messagesFailed !== 0) {
+      writer.uint32(88).int64(message.messagesFailed);
+    }
+    if (message.latencyCounts.length !== 0) {
+      writer.uint32(98).fork();
+      for (const v of message.latencyCounts) {
+        writer.double(v);
+      }
+      writer.join();
+    }
+    globalThis.Object.entries(message.sent).forEach(([key, value]: [string, number]) => {
+      AgentActivity_SentEntry.encode({ key: key as any, value }, writer.uint32(106).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentActivity {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentActivity();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.suspended = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.rollout = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.actors = longToNumber(reader.int64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.quarantinedActors = longToNumber(reader.int64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.failedUpgrades = longToNumber(reader.int64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.memoryBytes = longToNumber(reader.int64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.messagesHandled = longToNumber(reader.int64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.messagesFailed = longToNumber(reader.int64());
+            continue;
+          }
+          case 12: {
+            if (tag === 97) {
+              message.latencyCounts.push(reader.double());
+
+              continue;
+            }
+
+            if (tag === 98) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.latencyCounts.push(reader.double());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            const entry13 = AgentActivity_SentEntry.decode(reader, reader.uint32());
+            if (entry13.value !== undefined) {
+              message.sent[entry13.key] = entry13.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AgentActivity>): AgentActivity {
+    return AgentActivity.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AgentActivity>): AgentActivity {
+    const message = createBaseAgentActivity();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    message.version = object.version ?? "";
+    message.suspended = object.suspended ?? false;
+    message.rollout = object.rollout ?? "";
+    message.actors = object.actors ?? 0;
+    message.quarantinedActors = object.quarantinedActors ?? 0;
+    message.failedUpgrades = object.failedUpgrades ?? 0;
+    message.memoryBytes = object.memoryBytes ?? 0;
+    message.messagesHandled = object.messagesHandled ?? 0;
+    message.messagesFailed = object.messagesFailed ?? 0;
+    message.latencyCounts = object.latencyCounts?.map((e) => e) || [];
+    message.sent = (globalThis.Object.entries(object.sent ?? {}) as [string, number][]).reduce(
+      (acc: { [key: string]: number }, [key, value]: [string, number]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.Number(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseAgentActivity_SentEntry(): AgentActivity_SentEntry {
+  return { key: "", value: 0 };
+}
+
+export const AgentActivity_SentEntry: MessageFns<AgentActivity_SentEntry> = {
+  encode(message: AgentActivity_SentEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(17).double(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentActivity_SentEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentActivity_SentEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.value = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AgentActivity_SentEntry>): AgentActivity_SentEntry {
+    return AgentActivity_SentEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AgentActivity_SentEntry>): AgentActivity_SentEntry {
+    const message = createBaseAgentActivity_SentEntry();
+    message.key = object.key ?? "";
+    message.value = object.value ?? 0;
+    return message;
+  },
+};
+
 function createBaseGetAgentRequest(): GetAgentRequest {
   return { namespace: "", name: "" };
 }
@@ -4469,6 +5048,16 @@ export const AgentServiceService = {
     responseSerialize: (value: ListAgentsResponse): Buffer => Buffer.from(ListAgentsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListAgentsResponse => ListAgentsResponse.decode(value),
   },
+  /** Counts of all agents that the caller may view. Unlike ListAgents, it takes the same time for any number of actors. */
+  getActivity: {
+    path: "/caxton.v1.AgentService/GetActivity" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetActivityRequest): Buffer => Buffer.from(GetActivityRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetActivityRequest => GetActivityRequest.decode(value),
+    responseSerialize: (value: GetActivityResponse): Buffer => Buffer.from(GetActivityResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetActivityResponse => GetActivityResponse.decode(value),
+  },
   getAgent: {
     path: "/caxton.v1.AgentService/GetAgent" as const,
     requestStream: false as const,
@@ -4528,6 +5117,8 @@ export interface AgentServiceServer extends UntypedServiceImplementation {
    */
   deployAgent: handleUnaryCall<DeployAgentRequest, DeployAgentResponse>;
   listAgents: handleUnaryCall<ListAgentsRequest, ListAgentsResponse>;
+  /** Counts of all agents that the caller may view. Unlike ListAgents, it takes the same time for any number of actors. */
+  getActivity: handleUnaryCall<GetActivityRequest, GetActivityResponse>;
   getAgent: handleUnaryCall<GetAgentRequest, GetAgentResponse>;
   deleteAgent: handleUnaryCall<DeleteAgentRequest, DeleteAgentResponse>;
   /** The agent handles no messages until it is resumed. Its mailboxes accept messages up to their limits. */
@@ -4571,6 +5162,22 @@ export interface AgentServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListAgentsResponse) => void,
+  ): ClientUnaryCall;
+  /** Counts of all agents that the caller may view. Unlike ListAgents, it takes the same time for any number of actors. */
+  getActivity(
+    request: GetActivityRequest,
+    callback: (error: ServiceError | null, response: GetActivityResponse) => void,
+  ): ClientUnaryCall;
+  getActivity(
+    request: GetActivityRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetActivityResponse) => void,
+  ): ClientUnaryCall;
+  getActivity(
+    request: GetActivityRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetActivityResponse) => void,
   ): ClientUnaryCall;
   getAgent(
     request: GetAgentRequest,

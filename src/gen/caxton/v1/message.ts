@@ -352,12 +352,14 @@ export interface SubscribeMessagesResponse {
   resumeToken: string;
 }
 
-/** Takes either conversation_id or message_id. */
+/** Takes one of conversation_id, message_id and any_id. */
 export interface TraceMessageRequest {
   conversationId: string;
   messageId: string;
   /** How long to search; 0 means 10,000. An earlier deadline of the call takes precedence. */
   timeoutMs: number;
+  /** The id of a message or of a conversation, or the trace id in the header traceparent of messages. */
+  anyId?: string | undefined;
 }
 
 export interface TraceMessageResponse {
@@ -2114,7 +2116,7 @@ export const SubscribeMessagesResponse: MessageFns<SubscribeMessagesResponse> = 
 };
 
 function createBaseTraceMessageRequest(): TraceMessageRequest {
-  return { conversationId: "", messageId: "", timeoutMs: 0 };
+  return { conversationId: "", messageId: "", timeoutMs: 0, anyId: undefined };
 }
 
 export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
@@ -2127,6 +2129,9 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
     }
     if (message.timeoutMs !== 0) {
       writer.uint32(24).uint32(message.timeoutMs);
+    }
+    if (message.anyId !== undefined) {
+      writer.uint32(34).string(message.anyId);
     }
     return writer;
   },
@@ -2168,6 +2173,14 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
             message.timeoutMs = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.anyId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2188,6 +2201,7 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
     message.conversationId = object.conversationId ?? "";
     message.messageId = object.messageId ?? "";
     message.timeoutMs = object.timeoutMs ?? 0;
+    message.anyId = object.anyId ?? undefined;
     return message;
   },
 };

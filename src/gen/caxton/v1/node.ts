@@ -25,7 +25,11 @@ export interface GetStatusRequest {
 }
 
 export interface GetStatusResponse {
-  status: NodeStatus | undefined;
+  status:
+    | NodeStatus
+    | undefined;
+  /** Address of this node's console. It may have a host such as 0.0.0.0. Missing if the node has no console. */
+  consoleUrl?: string | undefined;
 }
 
 export interface ListNodesRequest {
@@ -320,13 +324,16 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
 };
 
 function createBaseGetStatusResponse(): GetStatusResponse {
-  return { status: undefined };
+  return { status: undefined, consoleUrl: undefined };
 }
 
 export const GetStatusResponse: MessageFns<GetStatusResponse> = {
   encode(message: GetStatusResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.status !== undefined) {
       NodeStatus.encode(message.status, writer.uint32(10).fork()).join();
+    }
+    if (message.consoleUrl !== undefined) {
+      writer.uint32(18).string(message.consoleUrl);
     }
     return writer;
   },
@@ -352,6 +359,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.status = NodeStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.consoleUrl = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -372,6 +387,7 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.status = (object.status !== undefined && object.status !== null)
       ? NodeStatus.fromPartial(object.status)
       : undefined;
+    message.consoleUrl = object.consoleUrl ?? undefined;
     return message;
   },
 };

@@ -68,6 +68,7 @@ class AgentService:
     def __init__(self, connection: Connection) -> None:
         self.deploy_agent = Method(connection, "/caxton.v1.AgentService/DeployAgent", agent_pb2.DeployAgentRequest, agent_pb2.DeployAgentResponse)
         self.list_agents = Method(connection, "/caxton.v1.AgentService/ListAgents", agent_pb2.ListAgentsRequest, agent_pb2.ListAgentsResponse)
+        self.get_activity = Method(connection, "/caxton.v1.AgentService/GetActivity", agent_pb2.GetActivityRequest, agent_pb2.GetActivityResponse)
         self.get_agent = Method(connection, "/caxton.v1.AgentService/GetAgent", agent_pb2.GetAgentRequest, agent_pb2.GetAgentResponse)
         self.delete_agent = Method(connection, "/caxton.v1.AgentService/DeleteAgent", agent_pb2.DeleteAgentRequest, agent_pb2.DeleteAgentResponse)
         self.suspend_agent = Method(connection, "/caxton.v1.AgentService/SuspendAgent", agent_pb2.SuspendAgentRequest, agent_pb2.SuspendAgentResponse)

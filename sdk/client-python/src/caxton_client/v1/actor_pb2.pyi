@@ -18,6 +18,16 @@ class ActorStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ACTOR_STATUS_HELD: _ClassVar[ActorStatus]
     ACTOR_STATUS_RECOVERING: _ClassVar[ActorStatus]
 
+class WaitKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    WAIT_KIND_UNSPECIFIED: _ClassVar[WaitKind]
+    WAIT_KIND_HANDLER: _ClassVar[WaitKind]
+    WAIT_KIND_REPLY: _ClassVar[WaitKind]
+    WAIT_KIND_HTTP: _ClassVar[WaitKind]
+    WAIT_KIND_TIMER: _ClassVar[WaitKind]
+    WAIT_KIND_RETRY: _ClassVar[WaitKind]
+    WAIT_KIND_MAILBOX: _ClassVar[WaitKind]
+
 class LastingEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     LASTING_EFFECT_KIND_UNSPECIFIED: _ClassVar[LastingEffectKind]
@@ -32,6 +42,13 @@ ACTOR_STATUS_BACKOFF: ActorStatus
 ACTOR_STATUS_QUARANTINED: ActorStatus
 ACTOR_STATUS_HELD: ActorStatus
 ACTOR_STATUS_RECOVERING: ActorStatus
+WAIT_KIND_UNSPECIFIED: WaitKind
+WAIT_KIND_HANDLER: WaitKind
+WAIT_KIND_REPLY: WaitKind
+WAIT_KIND_HTTP: WaitKind
+WAIT_KIND_TIMER: WaitKind
+WAIT_KIND_RETRY: WaitKind
+WAIT_KIND_MAILBOX: WaitKind
 LASTING_EFFECT_KIND_UNSPECIFIED: LastingEffectKind
 LASTING_EFFECT_KIND_SEND: LastingEffectKind
 LASTING_EFFECT_KIND_EVENT: LastingEffectKind
@@ -76,18 +93,24 @@ class Actor(_message.Message):
     def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
-    __slots__ = ("namespace", "agent", "status", "page_size", "page_token")
+    __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    KEY_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    UPGRADE_FAILED_FIELD_NUMBER: _ClassVar[int]
+    SORTED_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     agent: str
     status: ActorStatus
     page_size: int
     page_token: str
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    key_prefix: str
+    upgrade_failed: bool
+    sorted: bool
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ...) -> None: ...
 
 class ListActorsResponse(_message.Message):
     __slots__ = ("actors", "next_page_token")
@@ -104,10 +127,24 @@ class GetActorRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ...) -> None: ...
 
 class GetActorResponse(_message.Message):
-    __slots__ = ("actor",)
+    __slots__ = ("actor", "waits")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
     actor: Actor
-    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ...) -> None: ...
+    waits: _containers.RepeatedCompositeFieldContainer[Wait]
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., waits: _Optional[_Iterable[_Union[Wait, _Mapping]]] = ...) -> None: ...
+
+class Wait(_message.Message):
+    __slots__ = ("kind", "name", "message_id", "until_ms")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    kind: WaitKind
+    name: str
+    message_id: str
+    until_ms: int
+    def __init__(self, kind: _Optional[_Union[WaitKind, str]] = ..., name: _Optional[str] = ..., message_id: _Optional[str] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class ReleaseActorRequest(_message.Message):
     __slots__ = ("address",)

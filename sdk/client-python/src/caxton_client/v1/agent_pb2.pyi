@@ -435,6 +435,66 @@ class ListAgentsResponse(_message.Message):
     agents: _containers.RepeatedCompositeFieldContainer[Agent]
     def __init__(self, agents: _Optional[_Iterable[_Union[Agent, _Mapping]]] = ...) -> None: ...
 
+class GetActivityRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetActivityResponse(_message.Message):
+    __slots__ = ("agents", "dead_letters", "latency_bounds_seconds", "partitions_missing")
+    class DeadLettersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    AGENTS_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    LATENCY_BOUNDS_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    PARTITIONS_MISSING_FIELD_NUMBER: _ClassVar[int]
+    agents: _containers.RepeatedCompositeFieldContainer[AgentActivity]
+    dead_letters: _containers.ScalarMap[str, int]
+    latency_bounds_seconds: _containers.RepeatedScalarFieldContainer[float]
+    partitions_missing: int
+    def __init__(self, agents: _Optional[_Iterable[_Union[AgentActivity, _Mapping]]] = ..., dead_letters: _Optional[_Mapping[str, int]] = ..., latency_bounds_seconds: _Optional[_Iterable[float]] = ..., partitions_missing: _Optional[int] = ...) -> None: ...
+
+class AgentActivity(_message.Message):
+    __slots__ = ("namespace", "name", "version", "suspended", "rollout", "actors", "quarantined_actors", "failed_upgrades", "memory_bytes", "messages_handled", "messages_failed", "latency_counts", "sent")
+    class SentEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: float
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[float] = ...) -> None: ...
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    ROLLOUT_FIELD_NUMBER: _ClassVar[int]
+    ACTORS_FIELD_NUMBER: _ClassVar[int]
+    QUARANTINED_ACTORS_FIELD_NUMBER: _ClassVar[int]
+    FAILED_UPGRADES_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_HANDLED_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FAILED_FIELD_NUMBER: _ClassVar[int]
+    LATENCY_COUNTS_FIELD_NUMBER: _ClassVar[int]
+    SENT_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    version: str
+    suspended: bool
+    rollout: str
+    actors: int
+    quarantined_actors: int
+    failed_upgrades: int
+    memory_bytes: int
+    messages_handled: int
+    messages_failed: int
+    latency_counts: _containers.RepeatedScalarFieldContainer[float]
+    sent: _containers.ScalarMap[str, float]
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., version: _Optional[str] = ..., suspended: bool = ..., rollout: _Optional[str] = ..., actors: _Optional[int] = ..., quarantined_actors: _Optional[int] = ..., failed_upgrades: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., messages_handled: _Optional[int] = ..., messages_failed: _Optional[int] = ..., latency_counts: _Optional[_Iterable[float]] = ..., sent: _Optional[_Mapping[str, float]] = ...) -> None: ...
+
 class GetAgentRequest(_message.Message):
     __slots__ = ("namespace", "name")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]

@@ -253,14 +253,16 @@ class SubscribeMessagesResponse(_message.Message):
     def __init__(self, message: _Optional[_Union[Message, _Mapping]] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., resume_token: _Optional[str] = ...) -> None: ...
 
 class TraceMessageRequest(_message.Message):
-    __slots__ = ("conversation_id", "message_id", "timeout_ms")
+    __slots__ = ("conversation_id", "message_id", "timeout_ms", "any_id")
     CONVERSATION_ID_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    ANY_ID_FIELD_NUMBER: _ClassVar[int]
     conversation_id: str
     message_id: str
     timeout_ms: int
-    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
+    any_id: str
+    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., any_id: _Optional[str] = ...) -> None: ...
 
 class TraceMessageResponse(_message.Message):
     __slots__ = ("events", "complete", "replay_failure", "reach_ms")

@@ -10,10 +10,12 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("status",)
+    __slots__ = ("status", "console_url")
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    CONSOLE_URL_FIELD_NUMBER: _ClassVar[int]
     status: NodeStatus
-    def __init__(self, status: _Optional[_Union[NodeStatus, _Mapping]] = ...) -> None: ...
+    console_url: str
+    def __init__(self, status: _Optional[_Union[NodeStatus, _Mapping]] = ..., console_url: _Optional[str] = ...) -> None: ...
 
 class ListNodesRequest(_message.Message):
     __slots__ = ()

@@ -1,0 +1,14 @@
+/** Entry point of the console. docs/architecture.md has a map of this folder. */
+import { render } from "preact";
+import "uplot/dist/uPlot.min.css";
+import "./styles/base.css";
+import "./styles/layout.css";
+import "./styles/parts.css";
+import "./styles/pages.css";
+import { restoreLogin } from "./api/login.ts";
+import { App } from "./pages/app.tsx";
+import { applyTheme } from "./ui/theme.tsx";
+
+applyTheme();
+await restoreLogin();
+render(<App />, document.getElementById("app")!);

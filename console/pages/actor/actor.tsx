@@ -1,0 +1,152 @@
+/** The page of an actor. */
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
+import { actorPath, call } from "../../api/client.ts";
+import type { Json } from "../../api/json.ts";
+import { changes, OFTEN_MS, useLoad } from "../../api/load.ts";
+import { useStore } from "../../api/store.ts";
+import { Text } from "../../ui/content.tsx";
+import { bytesText, many, shortVersion, wholeNumber } from "../../ui/format.ts";
+import { Badge, Card, Facts, PageHead, Tabs } from "../../ui/parts.tsx";
+import { agentHref, numberIn, route } from "../../ui/route.ts";
+import { Guarded, Loaded } from "../../ui/states.tsx";
+import { Log } from "../log.tsx";
+import { Delete, Fork, Release, Revert } from "./actions.tsx";
+import { SendForm } from "./send-form.tsx";
+import { TimeTravel } from "./time-travel.tsx";
+import { PAGE_TURNS, Turns, useSteps } from "./turns.tsx";
+import { Waits } from "./waits.tsx";
+
+/** New turns are not loaded by themselves if that takes longer, because it keeps the server busy. */
+const FOLLOWED_MS_MAX = 500;
+
+type ActorPageProps = Readonly<Record<"namespace" | "agent" | "actorKey" | "tab", string>>;
+
+export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPageProps): VNode {
+  const agent = `${namespace}/${name}`;
+  const address = `${agent}/${actorKey}`;
+  const found = useLoad(
+    [],
+    (signal) => call<GetActorResponse>(actorPath(address), { signal }),
+    OFTEN_MS,
+  );
+  const actor = found.data?.actor;
+  const turn = numberIn(route.value.query["turn"]);
+  const send = <SendForm address={address} />;
+  return (
+    <>
+      <PageHead
+        title={actorKey}
+        above={
+          <>
+            Actor of <a href={agentHref(agent, "actors")}>{agent}</a>
+          </>
+        }
+        status={actor && <Badge text={actor.status} />}
+      >
+        {actor?.status === "quarantined" && <Release address={address} />}
+        {actor && <Fork address={address} turn={turn} />}
+        {actor && turn !== undefined && turn < actor.turns && (
+          <Revert address={address} turn={turn} />
+        )}
+        {actor && <Delete address={address} />}
+      </PageHead>
+      <Loaded load={found}>
+        {(data) => (
+          <>
+            <Summary {...data} />
+            <Tabs
+              base={["actors", namespace, name, actorKey]}
+              titles={{ "": "Turns", log: "Log" }}
+            />
+          </>
+        )}
+      </Loaded>
+      {actor && tab === "log" && (
+        <Guarded permission="contents.read" resource={address}>
+          <Log agent={agent} actorKey={actorKey} />
+        </Guarded>
+      )}
+      <div class="columns" hidden={tab === "log"}>
+        {(actor ?? found.error?.code === "ACTOR_NOT_FOUND") && (
+          <Card title="Send a message">{send}</Card>
+        )}
+        {actor && (
+          <Card title="Waits for">
+            <Waits {...found.data!} />
+          </Card>
+        )}
+      </div>
+      {actor && tab !== "log" && (
+        <Guarded permission="contents.read" resource={address}>
+          <Past address={address} turns={actor.turns} attempts={actor.attempts} />
+        </Guarded>
+      )}
+    </>
+  );
+}
+
+function Summary({ actor: given }: Json<GetActorResponse>): VNode {
+  const actor = given!;
+  const facts = {
+    Turns: wholeNumber(actor.turns),
+    Mailbox: many(actor.mailboxMessages, "message"),
+    Version: (
+      <>
+        <code>{shortVersion(actor.version)}</code> {actor.pinned && <Badge text="pinned" />}
+      </>
+    ),
+    Memory: actor.memoryBytes === 0 ? "unloaded" : bytesText(actor.memoryBytes),
+    State: `${many(actor.stateKeys, "key")}, ${bytesText(actor.stateBytes)}`,
+    Partition: actor.partition,
+  };
+  return (
+    <>
+      <Facts facts={facts} />
+      {actor.reason && (
+        <div class="notice bad">
+          It handles no messages until it is released.
+          <Text text={actor.reason} />
+        </div>
+      )}
+      {actor.upgradeFailure && (
+        <div class="notice bad">
+          Its upgrade has failed, so it runs its old version. Deploy code that accepts its state.
+          <Text text={actor.upgradeFailure} />
+        </div>
+      )}
+    </>
+  );
+}
+
+function Past({
+  address,
+  turns,
+  attempts,
+}: {
+  readonly address: string;
+  readonly turns: number;
+  readonly attempts: number;
+}): VNode {
+  const changed = useStore(changes);
+  const [seen, setSeen] = useState({ turns, attempts, changed });
+  const steps = useSteps(address, seen.turns, seen.attempts);
+  const isCheap =
+    !steps.isStale && steps.tookMs < FOLLOWED_MS_MAX && turns - seen.turns <= PAGE_TURNS;
+  const catchUp = (): void => setSeen({ turns, attempts, changed });
+  useEffect(() => {
+    if (isCheap || changed !== seen.changed || turns < seen.turns) catchUp();
+  }, [turns, attempts]);
+  const more = turns > seen.turns && (
+    <button type="button" onClick={catchUp}>
+      Show {many(turns - seen.turns, "new turn")}
+    </button>
+  );
+  return (
+    <div class="columns past">
+      <Turns address={address} steps={steps} newest={seen.turns} tools={more} />
+      <TimeTravel address={address} newest={seen.turns} />
+    </div>
+  );
+}

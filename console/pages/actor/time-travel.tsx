@@ -1,0 +1,183 @@
+/** A slider through the turns of an actor, with its variables after the selected turn. */
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { GetPastActorResponse } from "../../../src/gen/caxton/v1/history.ts";
+import { actorPath, call } from "../../api/client.ts";
+import { type Json, parseJson } from "../../api/json.ts";
+import { useLoad } from "../../api/load.ts";
+import { Command } from "../../ui/command.tsx";
+import { textOf } from "../../ui/content.tsx";
+import { commandText, headline, wholeNumber } from "../../ui/format.ts";
+import { Card, Time } from "../../ui/parts.tsx";
+import { hrefWith, numberIn, replaceView, route } from "../../ui/route.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { Expression } from "./expression.tsx";
+import { Members } from "./value-tree.tsx";
+
+/** Each position costs the server a replay, so the slider has to rest first. */
+const REST_MS = 120;
+
+type Moment = Json<GetPastActorResponse>;
+
+export function TimeTravel({
+  address,
+  newest,
+}: {
+  readonly address: string;
+  readonly newest: number;
+}): VNode {
+  const { message: messageId, turn: given } = route.value.query;
+  const turn = numberIn(given);
+  const inspect = (at: object, signal: AbortSignal): Promise<Moment> =>
+    call<GetPastActorResponse>(`${actorPath(address)}:inspect`, { body: { at }, signal });
+  const moments = useLoad([turn ?? messageId ?? newest], async (signal) => {
+    // The newest turn may be older than the history, but the present is always known.
+    const after = await inspect(
+      turn === undefined ? { messageId } : turn === newest ? {} : { turn },
+      signal,
+    );
+    const { turn: found } = after.moment!;
+    if (messageId !== undefined) replaceView(hrefWith({ message: undefined, turn: found }));
+    return {
+      after,
+      before:
+        found > 0 ? await inspect({ turn: found - 1 }, signal).catch(() => undefined) : undefined,
+    };
+  });
+  const hasBegun = moments.tookMs > 0;
+  const oldest = useLoad([hasBegun], async (signal) =>
+    hasBegun ? (await inspect({ earliest: true }, signal)).moment!.turn : 0,
+  );
+  const select = (to: number): void =>
+    replaceView(hrefWith({ turn: to, until: undefined, limit: undefined }));
+  return (
+    <Card
+      title="Variables"
+      tools={
+        turn !== undefined && (
+          <a class="button" href={hrefWith({ turn: undefined, until: undefined })}>
+            Back to now
+          </a>
+        )
+      }
+    >
+      <Slider
+        min={Math.min(oldest.data ?? 0, newest)}
+        max={newest}
+        value={turn ?? newest}
+        select={select}
+      />
+      <Loaded load={moments} what="Rebuilding the actor">
+        {({ after, before }) => <Changes after={after} before={before} />}
+      </Loaded>
+      <Command
+        text={commandText("actor inspect", [address], { variables: turn === undefined, at: turn })}
+      />
+      <Expression address={address} turn={turn} select={select} />
+    </Card>
+  );
+}
+
+interface SliderProps {
+  readonly min: number;
+  readonly max: number;
+  readonly value: number;
+  readonly select: (turn: number) => void;
+}
+
+function Slider({ min, max, value, select }: SliderProps): VNode {
+  const [moved, setMoved] = useState<number>();
+  useEffect(() => {
+    if (moved === undefined) return undefined;
+    const timer = setTimeout(() => {
+      select(moved);
+      setMoved(undefined);
+    }, REST_MS);
+    return () => clearTimeout(timer);
+  }, [moved]);
+  const shown = moved ?? value;
+  return (
+    <div class="slider">
+      <button
+        type="button"
+        aria-label="Previous turn"
+        disabled={shown <= min}
+        onClick={() => setMoved(shown - 1)}
+      >
+        ‹
+      </button>
+      <input
+        type="range"
+        aria-label="Turn"
+        min={min}
+        max={max}
+        value={shown}
+        onInput={(event) => setMoved(event.currentTarget.valueAsNumber)}
+      />
+      <button
+        type="button"
+        aria-label="Next turn"
+        disabled={shown >= max}
+        onClick={() => setMoved(shown + 1)}
+      >
+        ›
+      </button>
+      <span class="number">
+        {wholeNumber(shown)} of {wholeNumber(max)}
+      </span>
+    </div>
+  );
+}
+
+function Changes({
+  after,
+  before,
+}: {
+  readonly after: Moment;
+  readonly before: Moment | undefined;
+}): VNode {
+  const { turn, atMs } = after.moment!;
+  const [now, then] = [valuesOf(after), valuesOf(before ?? after)];
+  const hasState = now.state.size + then.state.size > 0;
+  return (
+    <>
+      <p class="quiet">
+        After turn {wholeNumber(turn)}, at <Time ms={atMs} isExact />.{" "}
+        {before
+          ? "Its changes are marked."
+          : "The turn before is not kept, so no changes are marked."}
+      </p>
+      {now.variables.size + then.variables.size === 0 && (
+        <Empty>No variables. Only agents in TypeScript and Python show theirs.</Empty>
+      )}
+      <Members key={turn} before={then.variables} after={now.variables} />
+      {after.variables.some(({ value }) => value?.cut) && (
+        <p class="quiet">Long values are shortened. An expression can show any part.</p>
+      )}
+      {hasState && <h3>Key-value state</h3>}
+      <Members key={`state ${turn}`} before={then.state} after={now.state} />
+    </>
+  );
+}
+
+function valuesOf({
+  variables,
+  state,
+}: Moment): Record<"variables" | "state", Map<string, unknown>> {
+  return {
+    variables: new Map(
+      variables.map(({ name, value }) => [
+        name,
+        value?.json === undefined
+          ? `(${headline(value?.reason) || "undefined"})`
+          : parseJson(value.json),
+      ]),
+    ),
+    state: new Map(
+      state.map(({ key, value, valueBase64 }) => [
+        key,
+        textOf({ content: value, contentBase64: valueBase64 }),
+      ]),
+    ),
+  };
+}

@@ -1,0 +1,62 @@
+import type { ComponentChildren, VNode } from "preact";
+import type { GetActorResponse, Wait } from "../../../src/gen/caxton/v1/actor.ts";
+import type { Json } from "../../api/json.ts";
+import { many } from "../../ui/format.ts";
+import { Party, Time, TraceLink } from "../../ui/parts.tsx";
+import { Empty } from "../../ui/states.tsx";
+
+export function Waits({ actor, waits }: Json<GetActorResponse>): VNode {
+  if (waits.length > 0)
+    return (
+      <ul class="items">
+        {waits.map((wait) => (
+          <li>{describe(wait)}</li>
+        ))}
+      </ul>
+    );
+  const { mailboxMessages, status } = actor!;
+  if (status === "quarantined") return <Empty>An operator, who releases it.</Empty>;
+  if (mailboxMessages === 0) return <Empty>Nothing but its next message.</Empty>;
+  return (
+    <Empty>
+      Its turn, with {many(mailboxMessages, "message")}. If they stay, check whether its agent is
+      suspended or over its quota.
+    </Empty>
+  );
+}
+
+function describe({ kind, name, messageId, untilMs }: Json<Wait>): ComponentChildren {
+  const time = <Time ms={untilMs} />;
+  const deadline = untilMs > 0 && <span class="quiet">, fails {time}</span>;
+  switch (kind) {
+    case "handler":
+      return (
+        <>
+          The end of its handler for <TraceLink id={messageId} /> from <Party address={name} />
+        </>
+      );
+    case "reply":
+      return <>A reply or an event{deadline}</>;
+    case "http":
+      return (
+        <>
+          A response from <code>{name}</code>
+          {deadline}
+        </>
+      );
+    case "timer":
+      return (
+        <>
+          A timer<span class="quiet">, {untilMs > 0 ? <>fires {time}</> : "is being handled"}</span>
+        </>
+      );
+    case "retry":
+      return (
+        <>
+          The next attempt at its first message<span class="quiet">, {time}</span>
+        </>
+      );
+    default:
+      return "Space in the mailbox of a receiver";
+  }
+}

@@ -1,0 +1,84 @@
+/** All that waits for an operator. */
+import type { VNode } from "preact";
+import { activity } from "../../api/live.ts";
+import { fullName } from "../../api/rates.ts";
+import { useStore } from "../../api/store.ts";
+import { wholeNumber } from "../../ui/format.ts";
+import { Card, PageHead } from "../../ui/parts.tsx";
+import { agentHref } from "../../ui/route.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { TroubledActors } from "../agent/actor-list.tsx";
+import { RolloutCard } from "../agent/rollout.tsx";
+import { Suspension } from "../agent/suspension.tsx";
+import { useConcerns } from "./concerns.ts";
+import { DeadLetters } from "./dead-letters.tsx";
+
+export function AttentionPage(): VNode {
+  const { total, deadLetters, quarantined, failedUpgrades, halted, suspended, backup, nodes } =
+    useConcerns();
+  return (
+    <>
+      <PageHead title="Needs attention" />
+      <Loaded load={useStore(activity)}>
+        {({ partitionsMissing }) => (
+          <>
+            {partitionsMissing > 0 && (
+              <p class="notice">
+                {partitionsMissing} partitions do not answer, so this page may lack their actors.
+                See the <a href="#/cluster">cluster</a>.
+              </p>
+            )}
+            {total + partitionsMissing === 0 && (
+              <Empty>
+                Nothing needs attention. Dead letters, quarantined actors, failed upgrades, halted
+                rollouts and a backup that lags would show here.
+              </Empty>
+            )}
+            {nodes.map((text) => (
+              <p class="notice bad">
+                {text} <a href="#/cluster">Show the nodes</a>
+              </p>
+            ))}
+            {backup && (
+              <p class="notice bad">
+                {backup} <a href="#/cluster/backups">Show the backups</a>
+              </p>
+            )}
+            {deadLetters > 0 && <DeadLetters key="letters" count={deadLetters} />}
+            {quarantined > 0 && (
+              <Card key="quarantined" title={`Quarantined actors (${wholeNumber(quarantined)})`}>
+                <TroubledActors count={quarantined} query={{ status: "quarantined" }} />
+              </Card>
+            )}
+            {failedUpgrades > 0 && (
+              <Card key="upgrades" title={`Failed upgrades (${wholeNumber(failedUpgrades)})`}>
+                <p class="quiet">
+                  These actors run their old version. Deploy code that accepts their state, and they
+                  try again.
+                </p>
+                <TroubledActors count={failedUpgrades} query={{ upgradeFailed: true }} />
+              </Card>
+            )}
+            {halted.map((agent) => (
+              <RolloutCard
+                key={fullName(agent)}
+                agent={fullName(agent)}
+                title={`Halted rollout of ${fullName(agent)}`}
+              />
+            ))}
+            {suspended.length > 0 && (
+              <Card key="suspended" title="Suspended agents">
+                {suspended.map(fullName).map((agent) => (
+                  <div class="head" key={agent}>
+                    <a href={agentHref(agent)}>{agent}</a>
+                    <Suspension agent={agent} isSuspended />
+                  </div>
+                ))}
+              </Card>
+            )}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

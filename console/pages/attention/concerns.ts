@@ -1,0 +1,52 @@
+/** Decides what needs attention, from the readings that all pages share. */
+import { activity, type Backup, backup, nodes } from "../../api/live.ts";
+import { sum } from "../../api/rates.ts";
+import { useStore } from "../../api/store.ts";
+import { durationText } from "../../ui/format.ts";
+
+/** The same limit as that of the alert CaxtonBackupBehind. */
+const BACKUP_LAG_MS_MAX = 360_000;
+
+export function useConcerns() {
+  const { agents = [], deadLetters = {} } = useStore(activity).data ?? {};
+  const [archive, statuses = []] = [useStore(backup).data, useStore(nodes).data];
+  const found = {
+    deadLetters: sum(Object.values(deadLetters), (count) => count),
+    quarantined: sum(agents, (agent) => agent.quarantinedActors),
+    failedUpgrades: sum(agents, (agent) => agent.failedUpgrades),
+    halted: agents.filter(({ rollout }) => rollout === "paused" || rollout === "rolled-back"),
+    suspended: agents.filter(({ suspended }) => suspended),
+    backup: archive && backupConcern(archive),
+    nodes: statuses.flatMap(({ nodeId = "", notReady, warnings, paused }) =>
+      [
+        ...notReady,
+        ...warnings,
+        ...(paused ? ["It is paused after a restore, until 'caxton backup resume'."] : []),
+      ].map((text) => `Node ${nodeId}: ${text}`),
+    ),
+  };
+  const counts = [found.deadLetters, found.quarantined, found.failedUpgrades, found.backup ? 1 : 0];
+  const lists = [found.halted, found.suspended, found.nodes];
+  return { ...found, total: sum(counts, (count) => count) + sum(lists, ({ length }) => length) };
+}
+
+export function backupConcern({
+  url,
+  timeline,
+  timelines,
+  lastError,
+  readAtMs,
+}: Backup): string | undefined {
+  if (url === undefined) return undefined;
+  const own = timelines.find(({ id }) => id === timeline);
+  const failure = lastError?.resolved === false ? lastError : own?.problem;
+  const lagMs = own === undefined ? 0 : readAtMs - Math.max(own.toMs, own.createdAtMs);
+  const lag =
+    lagMs > BACKUP_LAG_MS_MAX ? `The archive lacks the last ${durationText(lagMs)}. ` : "";
+  return (
+    (
+      lag +
+      (failure ? `The archive fails with ${failure.code ?? ""}: ${failure.message ?? ""}` : "")
+    ).trim() || undefined
+  );
+}

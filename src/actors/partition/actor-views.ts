@@ -1,0 +1,132 @@
+/** Describes actors for queries: one, a page of them, or what one waits for. */
+import type { ActorWait } from "../contract/activity.ts";
+import type { ActorInfo, ActorStatus } from "../contract/kernel.ts";
+import { envelopeParts } from "../message/envelope.ts";
+import type { PartitionProcessor } from "./processor.ts";
+import type { Actor } from "./state/actor.ts";
+import { byAddress } from "./state/actor-index.ts";
+import type { AgentShare } from "./state/agent-share.ts";
+
+const WAITS_MAX = 100;
+
+/** Selects addresses. Nodes of earlier versions only know the prefix. */
+export interface AddressFilter {
+  readonly prefix: string;
+  /** Name of the agent, in any namespace. */
+  readonly agent?: string | undefined;
+}
+
+/** Requests up to `max` actors whose addresses follow the address `after` in byte order. */
+export interface ActorsQuery extends AddressFilter {
+  readonly kind: "actors";
+  readonly partition: number;
+  readonly status: ActorStatus | undefined;
+  /** Nodes of earlier versions ignore this. */
+  readonly hasFailedUpgrade?: boolean | undefined;
+  readonly after: string;
+  readonly max: number;
+}
+
+export function selects({ prefix, agent }: AddressFilter, address: string): boolean {
+  return address.startsWith(prefix) && (agent === undefined || address.split("/", 2)[1] === agent);
+}
+
+export function statusOf(actor: Actor): ActorStatus {
+  if (actor.phase.kind === "idle" && actor.handlers.size > 0) return "open";
+  return actor.phase.kind === "running" ? "ready" : actor.phase.kind;
+}
+
+export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
+  const { phase } = actor;
+  return {
+    address: actor.address,
+    partition: processor.id,
+    status: statusOf(actor),
+    ...(phase.kind === "quarantined" && { reason: `${phase.code}: ${phase.reason}` }),
+    version: actor.revision.version,
+    isPinned: actor.pin !== undefined,
+    upgradeFailure: actor.failedUpgrade,
+    restorableUntilMs: actor.restorePoint?.untilMs,
+    turns: actor.turnsTotal,
+    mailboxMessages: actor.pendingMessages,
+    stateKeys: actor.state.size,
+    stateBytes: actor.stateBytes,
+    timers: actor.timers.size,
+    attempts: actor.next()?.attempts ?? 0,
+    restarts: actor.restartsTotal,
+    memoryBytes: actor.live?.memoryBytes ?? 0,
+    frame: processor.frames.stateFrameNo,
+  };
+}
+
+export function listActors(processor: PartitionProcessor, query: ActorsQuery): ActorInfo[] {
+  const { prefix, agent, status } = query;
+  const shares = [...processor.state.agents.values()]
+    .map((share) => ({ share, address: `${share.name}/` }))
+    .filter(({ address }) => prefix.startsWith(address) || address.startsWith(prefix))
+    .filter(({ address }) => selects({ prefix: "", agent }, address))
+    .sort(byAddress);
+  return shares
+    .values()
+    .flatMap(({ share }) => candidates(share, query))
+    .filter((actor) => status === undefined || statusOf(actor) === status)
+    .take(query.max)
+    .map((actor) => actorInfo(processor, actor))
+    .toArray();
+}
+
+function* candidates(share: AgentShare, query: ActorsQuery): Generator<Actor> {
+  const { prefix, after, status, hasFailedUpgrade = false } = query;
+  const first = after > prefix ? after : prefix;
+  const few = hasFailedUpgrade ? share.failedUpgrades : share.quarantined;
+  const actors =
+    hasFailedUpgrade || status === "quarantined"
+      ? [...few].filter(({ address }) => address >= first).sort(byAddress)
+      : share.index.from(first);
+  for (const actor of actors) {
+    if (!actor.address.startsWith(prefix)) return;
+    if (actor.address !== after) yield actor;
+  }
+}
+
+export function waitsOf({ clock }: PartitionProcessor, actor: Actor | undefined): ActorWait[] {
+  return actor === undefined ? [] : waits(actor, clock).take(WAITS_MAX).toArray();
+}
+
+function* waits(actor: Actor, clock: PartitionProcessor["clock"]): Generator<ActorWait> {
+  const [nowMs, servedMs] = [clock.nowMs(), clock.servedMs()];
+  const wait = (kind: ActorWait["kind"], name: string, rootSeq: number, inMs: number) => {
+    const root = actor.handlers.get(rootSeq)?.root.envelope;
+    const untilMs = inMs === Infinity ? 0 : Math.round(nowMs + inMs);
+    return { kind, name, messageId: root === undefined ? "" : headOf(root).id, untilMs };
+  };
+  const { phase, waitsFor } = actor;
+  if (phase.kind === "backoff") {
+    const isRetry = waitsFor === undefined;
+    yield wait(
+      isRetry ? "retry" : "mailbox",
+      "",
+      0,
+      isRetry ? phase.retryAtMs - servedMs : Infinity,
+    );
+  }
+  for (const { root, rootSeq } of actor.handlers.values()) {
+    yield wait("handler", headOf(root.envelope).sender, rootSeq, Infinity);
+  }
+  for (const { request, rootSeq, deadlineMs } of actor.asks.values()) {
+    const server = request && headOf(request.envelope).receiver;
+    yield wait(request ? "http" : "reply", server ?? "", rootSeq, deadlineMs - servedMs);
+  }
+  for (const { id, rootSeq, dueMs } of actor.timers.values()) {
+    yield wait("timer", String(id), rootSeq, dueMs - clock.elapsedMs());
+  }
+}
+
+function headOf(envelope: Buffer): Record<"id" | "sender" | "receiver", string> {
+  const { id, sender, receiver, extensions } = envelopeParts(envelope, 0);
+  return {
+    id: envelope.toString("utf8", id, sender),
+    sender: envelope.toString("utf8", sender, receiver),
+    receiver: envelope.toString("utf8", receiver, extensions),
+  };
+}

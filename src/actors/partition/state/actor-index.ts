@@ -1,0 +1,62 @@
+/**
+ * Orders an agent's actors by address, for lists. It is built by the first list, so it costs nothing while nobody looks.
+ *
+ * `#sorted` and `#added` together have all actors of the set, and may have removed ones.
+ */
+import type { Actor } from "./actor.ts";
+
+export function byAddress(a: Pick<Actor, "address">, b: Pick<Actor, "address">): number {
+  return a.address < b.address ? -1 : 1;
+}
+
+export class ActorIndex {
+  readonly #all: ReadonlySet<Actor>;
+  #sorted: Actor[] | undefined;
+  #added: Actor[] = [];
+  #removed = 0;
+
+  constructor(all: ReadonlySet<Actor>) {
+    this.#all = all;
+  }
+
+  /** Called after the actor was added to the set, or removed from it. */
+  changed(actor: Actor): void {
+    if (this.#sorted === undefined) return;
+    if (this.#all.has(actor)) this.#added.push(actor);
+    else this.#removed++;
+    if (2 * (this.#added.length + this.#removed) <= this.#sorted.length) return;
+    [this.#sorted, this.#added, this.#removed] = [undefined, [], 0];
+  }
+
+  /** Yields the actors from this address on. The set must not change meanwhile. */
+  *from(address: string): Generator<Actor> {
+    const sorted = (this.#sorted = this.#merged());
+    for (let at = positionOf(sorted, address); at < sorted.length; at++) {
+      if (this.#all.has(sorted[at]!)) yield sorted[at]!;
+    }
+  }
+
+  /** Reads few of the sorted actors, because each read is likely to miss the processor's cache. */
+  #merged(): Actor[] {
+    const sorted = this.#sorted ?? [...this.#all].sort(byAddress);
+    if (this.#added.length === 0) return sorted;
+    const merged: Actor[] = [];
+    let at = 0;
+    for (const actor of this.#added.splice(0).sort(byAddress)) {
+      for (const end = positionOf(sorted, actor.address); at < end; at++) merged.push(sorted[at]!);
+      merged.push(actor);
+    }
+    return merged.concat(sorted.slice(at));
+  }
+}
+
+/** Returns the position of the first actor whose address is not below `address`. */
+function positionOf(sorted: readonly Actor[], address: string): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (sorted[middle]!.address < address) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,25 @@
+/** Counts an agent's sends and asks by the agent that receives them. Runs for each such message, and so makes no string. */
+import { agentOf } from "../../message/address.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+
+const SLASH = 0x2f;
+
+export class SentCounts {
+  readonly receivers: { readonly agent: string; messages: number }[] = [];
+
+  /** Ignores receivers that are not `deployed`, so the list stays short. */
+  count(bytes: Buffer, offset: number, deployed: ReadonlyMap<string, unknown>): void {
+    const { receiver, extensions } = envelopeParts(bytes, offset);
+    for (const counted of this.receivers) {
+      const { agent } = counted;
+      if (bytes[receiver + agent.length] !== SLASH) continue;
+      let at = agent.length - 1;
+      while (at >= 0 && agent.charCodeAt(at) === bytes[receiver + at]) at--;
+      if (at >= 0) continue;
+      counted.messages++;
+      return;
+    }
+    const agent = agentOf(bytes.toString("latin1", receiver, extensions));
+    if (deployed.has(agent)) this.receivers.push({ agent, messages: 1 });
+  }
+}
