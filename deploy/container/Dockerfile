@@ -24,7 +24,7 @@ ENV PATH=/usr/bin:/bin HOME=/tmp
 USER 65532:65532
 WORKDIR /data
 VOLUME /data
-EXPOSE 8080 9090 50051
+EXPOSE 8080 8476 9090 50051
 HEALTHCHECK --interval=10s --timeout=10s --start-period=5m CMD ["caxton", "health"]
 # tini reaps orphans, such as the children of a build that was killed. Node.js does not.
 ENTRYPOINT ["tini", "--", "caxton"]

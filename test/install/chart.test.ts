@@ -71,6 +71,12 @@ test("TLS and tokens can be turned off", () => {
   expect(template(values)).not.toContain("scheme: HTTPS");
 });
 
+test("the Ingress of the console leads to its Service, and the nodes know its address", () => {
+  const values = "ingress.console.enabled=true,ingress.console.host=a.test,ingress.console.tlsSecret=s";
+  expect(configOf(values).api.console.url).toBe("https://a.test/");
+  expect(template(values)).toContain("service: { name: shop-caxton-console, port: { name: console } }");
+});
+
 test.each([
   ["replicas=2", "Set replicas to 1 or 3"],
   ["replicas=0", "replicas"],
@@ -79,6 +85,10 @@ test.each([
   ["config.api.grpc.port=1", "config.api.grpc.port is set by the chart"],
   ["config.node.id=a", "config.node.id would give all nodes one name"],
   ["ingress.rest.enabled=true", "ingress.rest.host is empty"],
+  [
+    "ingress.rest.enabled=true,ingress.rest.host=a.test,ingress.console.enabled=true,ingress.console.host=a.test",
+    "Give it a host of its own",
+  ],
 ])("refuses %s", (values, message) => {
   expect(template(values, 1)).toContain(message);
 });

@@ -64,10 +64,11 @@ service:
 ingress:
   rest: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
   grpc: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
+  console: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
 
 networkPolicy:
   enabled: false
-  # Peers that may call gRPC and REST, and that may read metrics. An empty list allows all.
+  # Peers that may call gRPC, REST and the console, and that may read metrics. An empty list allows all.
   clients: [{ podSelector: {} }]
   monitoring: [{ podSelector: {} }]
 

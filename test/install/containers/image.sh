@@ -19,7 +19,7 @@ inside() { podman exec node "$@"; }
 
 step "declares its user, its ports and its health check"
 # shellcheck disable=SC2016
-prints '^65532:65532 50051/tcp 8080/tcp 9090/tcp \[CMD caxton health\]$' podman image inspect localhost/caxton:latest \
+prints '^65532:65532 50051/tcp 8080/tcp 8476/tcp 9090/tcp \[CMD caxton health\]$' podman image inspect localhost/caxton:latest \
   --format '{{.Config.User}} {{range $port, $_ := .Config.ExposedPorts}}{{$port}} {{end}}{{.Config.Healthcheck.Test}}'
 
 step "makes credentials at the first start, and says how to use them"

@@ -3,7 +3,7 @@
 
 {{- /* Settings that follow from other values, by path. */}}
 {{- $fixed := dict "storage.directory" "/data/store" "storage.engine" (ternary "embedded" "jetstream" (eq $storage "embedded")) }}
-{{- range $listener, $port := dict "grpc" 50051 "rest" 8080 "http" 9090 }}
+{{- range $listener, $port := dict "grpc" 50051 "rest" 8080 "console" 8476 "http" 9090 }}
 {{- $_ := set $fixed (printf "api.%s.port" $listener) $port }}
 {{- end }}
 {{- $files := dict
@@ -18,6 +18,16 @@
 {{- end }}
 {{- if not .Values.tls.enabled }}{{ $_ := set $fixed "api.tls.proxy" true }}{{ end }}
 {{- if not .Values.auth.enabled }}{{ $_ := set $fixed "insecure" true }}{{ end }}
+{{- with .Values.ingress.console }}
+{{- if .enabled }}
+{{- if and $.Values.ingress.rest.enabled (eq .host $.Values.ingress.rest.host) }}
+{{- fail "ingress.console.host is the host of REST, where pages of agents could read the console's login. Give it a host of its own. (INVALID_CONFIG)" }}
+{{- end }}
+{{- if not (dig "api" "console" "url" "" $.Values.config) }}
+{{- $_ := set $fixed "api.console.url" (printf "%s://%s/" (ternary "http" "https" (empty .tlsSecret)) .host) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if eq $storage "own-nats" }}
 {{- $peers := list }}
 {{- range until (int .Values.replicas) }}

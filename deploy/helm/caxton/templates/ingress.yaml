@@ -25,6 +25,6 @@ spec:
           - path: /
             pathType: Prefix
             backend:
-              service: { name: {{ include "caxton.name" $ }}, port: { name: {{ $port }} } }
+              service: { name: {{ include "caxton.name" $ }}{{ if eq $port "console" }}-console{{ end }}, port: { name: {{ $port }} } }
 {{- end }}
 {{- end }}

@@ -14,7 +14,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "caxton.instance" . | nindent 14 }}
-    - ports: [{ port: 50051 }, { port: 8080 }]
+    - ports: [{ port: 50051 }, { port: 8080 }, { port: 8476 }]
       {{- with .Values.networkPolicy.clients }}
       from: {{ toJson . }}
       {{- end }}

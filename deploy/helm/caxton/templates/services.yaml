@@ -22,6 +22,17 @@ spec:
     - { name: grpc, port: 50051, targetPort: grpc, appProtocol: {{ ternary "tls" "grpc" .Values.tls.enabled }} }
     - { name: rest, port: 8080, targetPort: rest, appProtocol: {{ ternary "https" "http" .Values.tls.enabled }} }
 ---
+# Apart from the Service above, which may be a load balancer for clients.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "caxton.metadata" (list . "-console") | nindent 2 }}
+spec:
+  selector:
+    {{- include "caxton.selector" . | nindent 4 }}
+  ports:
+    - { name: console, port: 8476, targetPort: console, appProtocol: {{ ternary "https" "http" .Values.tls.enabled }} }
+---
 apiVersion: v1
 kind: Service
 metadata:

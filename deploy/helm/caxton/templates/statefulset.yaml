@@ -48,6 +48,7 @@ spec:
           ports:
             - { name: grpc, containerPort: 50051 }
             - { name: rest, containerPort: 8080 }
+            - { name: console, containerPort: 8476 }
             - { name: metrics, containerPort: 9090 }
           # /livez answers while the node waits for the others or fetches data, so neither gets it killed.
           startupProbe:
