@@ -4,7 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { startChromium } from "../../test/support/chromium.ts";
-import { consolePages, settled } from "../../test/support/console.ts";
+import { consolePages, SETTLED, settled } from "../../test/support/console.ts";
 import { median } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { deployRing, ringAddress, ringMessage, startRing } from "../harness/ring.ts";
@@ -25,6 +25,11 @@ export function onMessage(message) {
   items = [...items.slice(-4), message.text];
   added++;
 }`;
+/** Runs in the page, because Playwright looks only twice a second. */
+const TIMER = `new MutationObserver(() => {
+  if (document.querySelector(${JSON.stringify(SETTLED)}) === null) globalThis.shownMs = undefined;
+  else globalThis.shownMs ??= performance.now();
+}).observe(document, { subtree: true, childList: true, attributes: true });`;
 const CALLS_AT_ONCE = 2000;
 const PAGE_LOADS = 3;
 const WARM_UP_MS = 10_000;
@@ -110,8 +115,9 @@ async function opened(page: Page, url: string): Promise<Page> {
 /** Includes the download of the console, because each window has an empty cache. */
 async function timeToShow(browser: Browser, url: string): Promise<number> {
   const page = await browser.newPage();
+  await page.addInitScript(TIMER);
   await opened(page, url);
-  const tookMs = await page.evaluate<number>("performance.now()");
+  const tookMs = await page.evaluate<number>("shownMs");
   await page.close();
   return tookMs;
 }

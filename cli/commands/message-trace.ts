@@ -23,6 +23,7 @@ const DEPTH_MAX = 20;
 interface TraceOptions {
   readonly message?: string;
   readonly any?: string;
+  readonly newestFirst?: boolean;
   readonly timeout: number;
 }
 
@@ -54,17 +55,19 @@ export function addTraceCommand(message: Command): void {
     .argument("[conversation]", "conversation id")
     .option("--message <id>", "start from this message instead of a conversation")
     .option("--any <id>", "start from the message, the conversation or the W3C trace with this id")
+    .option("--newest-first", "search back from now, and stop when that finds no more")
     .option("--timeout <duration>", "how long to search", durationMs, TIMEOUT_MS)
     .action((conversation: string | undefined, options: TraceOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        const { message: messageId = "", any: anyId, timeout: timeoutMs } = options;
+        const { message: messageId = "", any: anyId, newestFirst, timeout: timeoutMs } = options;
         if ([conversation, messageId, anyId].filter(Boolean).length !== 1) {
           throw new UsageError(
             "Give either a conversation or --message.",
             "If you don't know what the id belongs to, give only --any.",
           );
         }
-        const request = { conversationId: conversation ?? "", messageId, anyId, timeoutMs };
+        const ids = { conversationId: conversation ?? "", messageId, anyId };
+        const request = { ...ids, newestFirst, timeoutMs };
         const answer = await client.messages.traceMessage(request, { timeoutMs: timeoutMs * 2 });
         const { events, reachMs } = answer;
         if (printer.isForPrograms) printer.document(answer);
@@ -75,7 +78,9 @@ export function addTraceCommand(message: Command): void {
         if (answer.replayFailure !== "") {
           note(`versions and HTTP requests are missing: ${answer.replayFailure}`);
         }
-        if (!answer.complete) note("incomplete: stopped at the timeout or at 1,000 events");
+        if (answer.searchedFromMs !== undefined)
+          note(`searched back to ${exactTimeText(answer.searchedFromMs)}`);
+        else if (!answer.complete) note("incomplete: stopped at the timeout or at 1,000 events");
       }),
     );
 }

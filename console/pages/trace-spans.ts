@@ -1,59 +1,70 @@
-/** Turns the events of a trace into one span for each message, in the order of a tree of causes. */
+/** Turns the events of a trace into a tree of spans. A span is a message with all turns of its handler, or an HTTP call. */
 import type { TraceEvent } from "../../src/gen/caxton/v1/message.ts";
 import type { Json } from "../api/json.ts";
 
+type Event = Json<TraceEvent>;
+type Effect = Event["effects"][number];
+
 export interface Span {
-  readonly arrival: Json<TraceEvent>;
-  /** The attempts and the turn of the message. */
-  readonly events: Json<TraceEvent>[];
-  /** Set if the span is an HTTP call, from the request to the response. `arrival` is then the turn that has made it. */
-  readonly request?: NonNullable<Json<TraceEvent>["effects"][number]["request"]>;
+  readonly arrival: Event;
+  /** The attempts and the turns of the handler. */
+  readonly events: Event[];
+  /** The effect that has sent the message. Has the request of an HTTP call. */
+  readonly effect: Effect | undefined;
+  readonly parent: Span | undefined;
   readonly children: Span[];
-  response?: Json<TraceEvent>;
+  readonly depth: number;
+  /** The reply, or its parts. */
+  readonly replies: Event[];
   endMs: number;
-  depth: number;
 }
 
-export function spansOf(events: readonly Json<TraceEvent>[]): Span[] {
+/** Returns each span before those that it has caused. */
+export function spansOf(events: readonly Event[]): Span[] {
   const roots: Span[] = [];
   const byId = new Map<string | undefined, Span>();
-  const byReceiver = new Map<string, Span>();
-  const keyOf = ({ receiver, messageId }: Json<TraceEvent>): string =>
-    JSON.stringify([receiver, messageId]);
-  for (const event of events) {
-    const { kind, atMs: endMs, message, messageId } = event;
-    if (kind === "arrived") {
-      const span: Span = { arrival: event, events: [], children: [], endMs, depth: 0 };
-      const answered = message?.inReplyTo === undefined ? undefined : byId.get(message.inReplyTo);
-      if (answered !== undefined)
-        [answered.response, answered.endMs] = [event, Math.max(answered.endMs, endMs)];
-      const cause = event.causeId === undefined ? undefined : byId.get(event.causeId);
-      (cause?.children ?? roots).push(span);
-      byReceiver.set(keyOf(event), span);
-      if (messageId !== undefined) byId.set(messageId, span);
-      continue;
+  const handlers = new Map<string, Span>();
+  const sources = new Map<string | undefined, { span: Span; effect: Effect }>();
+  const keyOf = ({ receiver, messageId }: Event): string => JSON.stringify([receiver, messageId]);
+  const arrived = (event: Event): void => {
+    const { message, messageId, causeId, atMs } = event;
+    const asked = byId.get(message?.inReplyTo);
+    // A reply to a send begins a new handler.
+    if (asked !== undefined && asked.effect?.kind !== "send") {
+      asked.replies.push(event);
+      asked.endMs = Math.max(asked.endMs, atMs);
+      if (asked.parent !== undefined) handlers.set(keyOf(event), asked.parent);
+      return;
     }
-    const span = byReceiver.get(keyOf(event));
-    if (span === undefined) continue;
+    const { span: parent = byId.get(causeId), effect } = sources.get(messageId) ?? {};
+    const depth = (parent?.depth ?? -1) + 1;
+    const span: Span = {
+      arrival: event,
+      effect,
+      parent,
+      depth,
+      endMs: atMs,
+      events: [],
+      children: [],
+      replies: [],
+    };
+    (parent?.children ?? roots).push(span);
+    handlers.set(keyOf(event), span);
+    if (messageId !== undefined) byId.set(messageId, span);
+  };
+  for (const event of events) {
+    if (event.kind === "arrived") arrived(event);
+    const span = handlers.get(keyOf(event));
+    if (event.kind === "arrived" || span === undefined) continue;
     span.events.push(event);
-    span.endMs = Math.max(span.endMs, endMs);
-    for (const { request, messageId: id } of event.effects) {
-      if (request === undefined || request.part) continue;
-      const http: Span = { arrival: event, events: [], request, children: [], endMs, depth: 0 };
-      span.children.push(http);
-      byId.set(id, http);
+    span.endMs = Math.max(span.endMs, event.atMs);
+    for (const effect of event.effects) {
+      if (effect.messageId !== undefined) sources.set(effect.messageId, { span, effect });
     }
   }
-  return roots.flatMap((root) => flattened(root, 0));
+  return roots.flatMap(flattened);
 }
 
-/** Replies stay at the depth of the handler that they continue. */
-function flattened(span: Span, depth: number): Span[] {
-  span.depth = depth;
-  const below = span.children.flatMap((child) => {
-    const continues =
-      child.request === undefined && child.arrival.receiver === span.arrival.receiver;
-    return flattened(child, continues ? depth : depth + 1);
-  });
-  return [span, ...below];
+function flattened(span: Span): Span[] {
+  return [span, ...span.children.flatMap(flattened)];
 }

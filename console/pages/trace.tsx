@@ -9,16 +9,20 @@ import { Command } from "../ui/command.tsx";
 import { Text, textOf } from "../ui/content.tsx";
 import { commandText, durationText, many } from "../ui/format.ts";
 import { Badge, Card, Facts, PageHead, Party, Time } from "../ui/parts.tsx";
-import { actorHref } from "../ui/route.ts";
+import { actorHref, hrefWith, route } from "../ui/route.ts";
 import { Empty, Loaded } from "../ui/states.tsx";
 import { type Span, spansOf } from "./trace-spans.ts";
 
 const DEPTH_MAX = 10;
+const WHOLE_LOG_MS = 120_000;
 
 export function TracePage({ id }: { readonly id: string }): VNode {
-  const trace = useLoad([id], (signal) =>
-    call<TraceMessageResponse>("messages:trace", { query: { anyId: id }, signal }),
+  const isWhole = route.value.query["whole"] !== undefined;
+  const query = isWhole ? { timeoutMs: WHOLE_LOG_MS } : { newestFirst: true };
+  const trace = useLoad([id, query], (signal) =>
+    call<TraceMessageResponse>("messages:trace", { query: { anyId: id, ...query }, signal }),
   );
+  const options = isWhole ? { timeout: `${WHOLE_LOG_MS}ms` } : { "newest-first": true };
   return (
     <>
       <PageHead title={id} above="Trace">
@@ -26,11 +30,29 @@ export function TracePage({ id }: { readonly id: string }): VNode {
           Search again
         </button>
       </PageHead>
-      <Loaded load={trace} what="Searching the log, for up to 10 seconds">
+      <Loaded
+        load={trace.isStale ? { ...trace, data: undefined } : trace}
+        what={`Searching the log, for up to ${isWhole ? "two minutes" : "ten seconds"}`}
+      >
         {(found) => <Timeline trace={found} />}
       </Loaded>
-      <Command text={commandText("message trace", [], { any: id })} />
+      <Command text={commandText("message trace", [], { any: id, ...options })} />
     </>
+  );
+}
+
+function Extent({ searchedFromMs, complete }: Json<TraceMessageResponse>): VNode | null {
+  if (complete) return null;
+  return searchedFromMs ? (
+    <p class="quiet">
+      The search went back to <Time ms={searchedFromMs} isExact />.{" "}
+      <a href={hrefWith({ whole: 1 })}>Search the whole log</a>
+    </p>
+  ) : (
+    <p class="notice">
+      The search has stopped at its timeout or at 1,000 events, so messages may be missing. The
+      command below takes a longer --timeout.
+    </p>
   );
 }
 
@@ -38,12 +60,7 @@ function Timeline({ trace }: { readonly trace: Json<TraceMessageResponse> }): VN
   const spans = useMemo(() => spansOf(trace.events), [trace]);
   const fromMs = Math.min(...spans.map(({ arrival }) => arrival.atMs));
   const totalMs = Math.max(1, ...spans.map(({ endMs }) => endMs - fromMs));
-  const stopped = !trace.complete && (
-    <p class="notice">
-      The search has stopped after 10 seconds or 1,000 events, so messages may be missing. The
-      command below takes a longer --timeout.
-    </p>
-  );
+  const stopped = <Extent {...trace} />;
   if (spans.length === 0) {
     return (
       <Empty>
@@ -61,7 +78,7 @@ function Timeline({ trace }: { readonly trace: Json<TraceMessageResponse> }): VN
       </Empty>
     );
   }
-  const calls = spans.filter(({ request }) => request !== undefined).length;
+  const calls = spans.filter(({ arrival }) => arrival.receiver.startsWith("caxton/http/")).length;
   return (
     <>
       <Facts
@@ -98,9 +115,14 @@ function SpanRow({
   readonly fromMs: number;
   readonly totalMs: number;
 }): VNode {
-  const { arrival, events, request, endMs, depth, response } = span;
+  const { arrival, events, effect, endMs, depth, replies } = span;
+  const request = effect?.request;
   const failure = events.findLast(({ code }) => code !== undefined);
-  const hasFailed = failure !== undefined || response?.message?.performative === "failure";
+  const status = request && /^HTTP\S+ (\d+)/.exec(textOf(replies[0]?.message ?? {}))?.[1];
+  const hasFailed =
+    failure !== undefined ||
+    Number(status) >= 400 ||
+    replies.some(({ message }) => message?.performative === "failure");
   const percent = (ms: number): string => `${(100 * ms) / totalMs}%`;
   const bar = {
     left: `min(${percent(arrival.atMs - fromMs)}, 100% - 4px)`,
@@ -111,8 +133,11 @@ function SpanRow({
       <details>
         <summary>
           <span class="label" style={{ paddingLeft: `${Math.min(depth, DEPTH_MAX)}rem` }}>
-            <span class="quiet">{request?.method ?? arrival.message?.performative}</span>{" "}
+            <span class="quiet">
+              {request?.method ?? effect?.kind ?? arrival.message?.performative}
+            </span>{" "}
             <span class="name">{request?.url ?? arrival.receiver}</span>{" "}
+            {status && <span class="quiet">{status}</span>}
             {failure && <Badge text={failure.kind} />}
           </span>
           <span class="track">
@@ -122,24 +147,22 @@ function SpanRow({
         </summary>
         <div class="stack">
           {request ? <HttpDetails span={span} /> : <MessageDetails span={span} />}
+          {replies.length > 0 && <h3>{request ? "Response" : "Reply"}</h3>}
+          <Text text={replies.map(({ message }) => textOf(message!)).join("\n")} />
         </div>
       </details>
     </li>
   );
 }
 
-function HttpDetails({ span: { arrival, request, response } }: { readonly span: Span }): VNode {
+function HttpDetails({ span: { arrival, effect, replies } }: { readonly span: Span }): VNode {
   return (
     <>
       <p>
-        Called by <Party address={arrival.receiver} /> at <Time ms={arrival.atMs} isExact />
+        Called by <Party address={arrival.message?.sender} /> at <Time ms={arrival.atMs} isExact />
       </p>
-      <Text text={textOf(request!)} />
-      {response ? (
-        <Text text={textOf(response.message!)} />
-      ) : (
-        <p class="quiet">The log has no response yet.</p>
-      )}
+      <Text text={textOf(effect!.request!)} />
+      {replies.length === 0 && <p class="quiet">The log has no response yet.</p>}
     </>
   );
 }

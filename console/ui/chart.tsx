@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import UPlot from "uplot";
 
 const HEIGHT = 56;
-const SPAN_S_MIN = 30;
+const SPAN_S_MIN = 10;
 
 interface ChartProps {
   readonly title: string;
@@ -26,7 +26,11 @@ export function Chart({ title, timesMs, values, format, note, isBad }: ChartProp
       made.setSize({ width: element.clientWidth, height: HEIGHT }),
     );
     sizes.observe(element);
+    // The canvas has the colour of the theme in which it was drawn.
+    const leaving = new AbortController();
+    element.addEventListener("transitionend", () => made.redraw(), { signal: leaving.signal });
     return () => {
+      leaving.abort();
       sizes.disconnect();
       made.destroy();
     };

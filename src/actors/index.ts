@@ -112,6 +112,7 @@ export type {
   ShownMoment,
   StepsItem,
   StepView,
+  MomentContents,
   WatchEnd,
   WatchItem,
 } from "./contract/past.ts";

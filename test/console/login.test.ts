@@ -30,7 +30,9 @@ beforeAll(async () => {
   const sets = [issuersSetting(provider.issuer), "api.rest.corsOrigins=*"];
   server = await startServerProcess({ sets, env: WITH_OPERATOR });
   callers = new Callers(server);
-  await deploy(callers.admin, "shop/page", PAGE, { http: [{ path: "/", public: true }] });
+  await deploy(callers.admin, "shop/page", PAGE, {
+    http: [{ method: "GET", path: "/", public: true }],
+  });
   await deploy(callers.admin, "pay/ledger", PAGE);
   await callers.admin.access.createGrant({ subject: "group:shop", role: "reader", scope: "shop" });
 });

@@ -297,6 +297,8 @@ test("shows rates while messages flow", async () => {
 test("keys, messages, errors and log lines with HTML stay text, also in commands", async () => {
   const address = `shop/cart/${MARKUP}`;
   await callers.admin.ask(address, { add: MARKUP, cents: 1 }, { id: "<b>id</b>" });
+  // A change is in the audit log at once.
+  await callers.admin.releases.pinActor({ address });
   await callers.admin.ask(address, { fail: MARKUP }).catch(() => undefined);
   const page = await open("");
   const { actor, actor_log, actors, agent_log, attention, trace, audit } = consolePages(

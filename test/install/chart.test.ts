@@ -72,9 +72,12 @@ test("TLS and tokens can be turned off", () => {
 });
 
 test("the Ingress of the console leads to its Service, and the nodes know its address", () => {
-  const values = "ingress.console.enabled=true,ingress.console.host=a.test,ingress.console.tlsSecret=s";
+  const values =
+    "ingress.console.enabled=true,ingress.console.host=a.test,ingress.console.tlsSecret=s";
   expect(configOf(values).api.console.url).toBe("https://a.test/");
-  expect(template(values)).toContain("service: { name: shop-caxton-console, port: { name: console } }");
+  expect(template(values)).toContain(
+    "service: { name: shop-caxton-console, port: { name: console } }",
+  );
 });
 
 test.each([

@@ -24,7 +24,9 @@ export function consolePages(agent: string, key: string, messageId: string) {
   };
 }
 
-/** Resolves when the page has its heading, and no part of it loads. */
+/** Matches when the page has its heading, and no part of it loads. */
+export const SETTLED = 'main:has(h1):not(:has([aria-busy="true"]))';
+
 export async function settled(page: Page): Promise<void> {
-  await page.locator('main:has(h1):not(:has([aria-busy="true"]))').waitFor();
+  await page.locator(SETTLED).waitFor();
 }

@@ -1,10 +1,10 @@
 /** The page of an actor. */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
+import type { Actor, GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
 import { actorPath, call } from "../../api/client.ts";
 import type { Json } from "../../api/json.ts";
-import { changes, OFTEN_MS, useLoad } from "../../api/load.ts";
+import { changes, isAllowed, OFTEN_MS, useLoad } from "../../api/load.ts";
 import { useStore } from "../../api/store.ts";
 import { Text } from "../../ui/content.tsx";
 import { bytesText, many, shortVersion, wholeNumber } from "../../ui/format.ts";
@@ -21,6 +21,9 @@ import { Waits } from "./waits.tsx";
 /** New turns are not loaded by themselves if that takes longer, because it keeps the server busy. */
 const FOLLOWED_MS_MAX = 500;
 
+/** The newest step that the page shows, and the number of the user's changes by then. */
+type Seen = Pick<Actor, "turns" | "attempts"> & { readonly changed?: number };
+
 type ActorPageProps = Readonly<Record<"namespace" | "agent" | "actorKey" | "tab", string>>;
 
 export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPageProps): VNode {
@@ -33,7 +36,8 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
   );
   const actor = found.data?.actor;
   const turn = numberIn(route.value.query["turn"]);
-  const send = <SendForm address={address} />;
+  const [seen, setSeen] = useState<Seen>();
+  const mayRead = useLoad([], () => isAllowed("contents.read", address)).data;
   return (
     <>
       <PageHead
@@ -68,21 +72,28 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
           <Log agent={agent} actorKey={actorKey} />
         </Guarded>
       )}
-      <div class="columns" hidden={tab === "log"}>
-        {(actor ?? found.error?.code === "ACTOR_NOT_FOUND") && (
-          <Card title="Send a message">{send}</Card>
+      <div class="columns past" hidden={tab === "log"}>
+        {actor && tab !== "log" && (
+          <Guarded permission="contents.read" resource={address}>
+            <NewestTurns actor={actor} seen={seen ?? actor} setSeen={setSeen} />
+          </Guarded>
         )}
-        {actor && (
-          <Card title="Waits for">
-            <Waits {...found.data!} />
-          </Card>
-        )}
+        <div class="stack side">
+          {actor && tab !== "log" && mayRead && (
+            <TimeTravel address={address} newest={(seen ?? actor).turns} />
+          )}
+          {actor && (
+            <Card title="Waits for">
+              <Waits {...found.data!} />
+            </Card>
+          )}
+          {(actor ?? found.error?.code === "ACTOR_NOT_FOUND") && (
+            <Card title="Send a message">
+              <SendForm address={address} />
+            </Card>
+          )}
+        </div>
       </div>
-      {actor && tab !== "log" && (
-        <Guarded permission="contents.read" resource={address}>
-          <Past address={address} turns={actor.turns} attempts={actor.attempts} />
-        </Guarded>
-      )}
     </>
   );
 }
@@ -120,17 +131,15 @@ function Summary({ actor: given }: Json<GetActorResponse>): VNode {
   );
 }
 
-function Past({
-  address,
-  turns,
-  attempts,
-}: {
-  readonly address: string;
-  readonly turns: number;
-  readonly attempts: number;
-}): VNode {
+interface NewestTurnsProps {
+  readonly actor: Json<Actor>;
+  readonly seen: Seen;
+  readonly setSeen: (seen: Seen) => void;
+}
+
+function NewestTurns({ actor, seen, setSeen }: NewestTurnsProps): VNode {
+  const { address, turns, attempts } = actor;
   const changed = useStore(changes);
-  const [seen, setSeen] = useState({ turns, attempts, changed });
   const steps = useSteps(address, seen.turns, seen.attempts);
   const isCheap =
     !steps.isStale && steps.tookMs < FOLLOWED_MS_MAX && turns - seen.turns <= PAGE_TURNS;
@@ -143,10 +152,5 @@ function Past({
       Show {many(turns - seen.turns, "new turn")}
     </button>
   );
-  return (
-    <div class="columns past">
-      <Turns address={address} steps={steps} newest={seen.turns} tools={more} />
-      <TimeTravel address={address} newest={seen.turns} />
-    </div>
-  );
+  return <Turns address={address} steps={steps} newest={seen.turns} tools={more} />;
 }

@@ -28,25 +28,20 @@ export function TimeTravel({
 }): VNode {
   const { message: messageId, turn: given } = route.value.query;
   const turn = numberIn(given);
-  const inspect = (at: object, signal: AbortSignal): Promise<Moment> =>
-    call<GetPastActorResponse>(`${actorPath(address)}:inspect`, { body: { at }, signal });
+  const inspect = (body: object, signal: AbortSignal): Promise<Moment> =>
+    call<GetPastActorResponse>(`${actorPath(address)}:inspect`, { body, signal });
   const moments = useLoad([turn ?? messageId ?? newest], async (signal) => {
     // The newest turn may be older than the history, but the present is always known.
-    const after = await inspect(
-      turn === undefined ? { messageId } : turn === newest ? {} : { turn },
-      signal,
-    );
-    const { turn: found } = after.moment!;
-    if (messageId !== undefined) replaceView(hrefWith({ message: undefined, turn: found }));
-    return {
-      after,
-      before:
-        found > 0 ? await inspect({ turn: found - 1 }, signal).catch(() => undefined) : undefined,
-    };
+    const at = turn === undefined ? { messageId } : turn === newest ? {} : { turn };
+    const found = await inspect({ at, withPrevious: true }, signal);
+    if (messageId !== undefined)
+      replaceView(hrefWith({ message: undefined, turn: found.moment!.turn }));
+    return found;
   });
   const hasBegun = moments.tookMs > 0;
+  // This fails for an actor that is younger than the history, whose turns are all there.
   const oldest = useLoad([hasBegun], async (signal) =>
-    hasBegun ? (await inspect({ earliest: true }, signal)).moment!.turn : 0,
+    hasBegun ? (await inspect({ at: { earliest: true } }, signal)).moment!.turn : 0,
   );
   const select = (to: number): void =>
     replaceView(hrefWith({ turn: to, until: undefined, limit: undefined }));
@@ -62,13 +57,13 @@ export function TimeTravel({
       }
     >
       <Slider
-        min={Math.min(oldest.data ?? 0, newest)}
+        min={Math.min(oldest.data || 1, newest)}
         max={newest}
         value={turn ?? newest}
         select={select}
       />
       <Loaded load={moments} what="Rebuilding the actor">
-        {({ after, before }) => <Changes after={after} before={before} />}
+        {(after) => <Changes after={after} before={after.previous} />}
       </Loaded>
       <Command
         text={commandText("actor inspect", [address], { variables: turn === undefined, at: turn })}
@@ -138,14 +133,13 @@ function Changes({
 }): VNode {
   const { turn, atMs } = after.moment!;
   const [now, then] = [valuesOf(after), valuesOf(before ?? after)];
+  const unmarked = turn > 1 && "The turn before is not kept, so no changes are marked.";
   const hasState = now.state.size + then.state.size > 0;
   return (
     <>
       <p class="quiet">
         After turn {wholeNumber(turn)}, at <Time ms={atMs} isExact />.{" "}
-        {before
-          ? "Its changes are marked."
-          : "The turn before is not kept, so no changes are marked."}
+        {before ? "Its changes are marked." : unmarked}
       </p>
       {now.variables.size + then.variables.size === 0 && (
         <Empty>No variables. Only agents in TypeScript and Python show theirs.</Empty>

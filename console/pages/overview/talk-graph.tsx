@@ -128,7 +128,7 @@ function Arrow({
         stroke-width={1.5 + Math.log10(1 + rate) / 2}
         marker-end="url(#arrow)"
       />
-      <text x={(x1 + x2) / 2} y={(y1 + y2) / 2 + 0.75 * bendY - 5}>
+      <text x={(x1 + x2) / 2} y={(y1 + y2) / 2 + 0.75 * bendY - (bendY < 0 ? 5 : -4)}>
         {rate > 0 ? `${shortNumber(rate)}/s` : shortNumber(edge.count)}
       </text>
     </g>

@@ -3,8 +3,8 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { TraceEvent } from "../contract/history.ts";
 import type { AgentOperations } from "../contract/kernel.ts";
 import type {
+  ContentsRequest,
   MomentContents,
-  MomentRequest,
   MomentValue,
   PastOperations,
   SearchItem,
@@ -38,7 +38,7 @@ export class PastAdmin implements PastOperations {
     yield* this.#ports.inspector.run("steps", await this.#located(request), signal);
   }
 
-  async contents(request: MomentRequest, signal: AbortSignal): Promise<MomentContents> {
+  async contents(request: ContentsRequest, signal: AbortSignal): Promise<MomentContents> {
     return this.#ports.inspector.first("contents", await this.#located(request), signal);
   }
 

@@ -96,6 +96,17 @@ export interface Trace {
   readonly events: readonly TraceEvent[];
   /** Whether the trace has all events up to the end of the log. False if the search ended early. */
   readonly complete: boolean;
+  /** Set if the log before this time was left out. */
+  readonly searchedFromMs?: number | undefined;
+}
+
+export interface TraceSearch {
+  readonly timeoutMs: number;
+  /**
+   * If set, the search goes back from the end of the log, and stops when that finds no more events. Only the events that this
+   * function accepts count, so that the result says nothing about the others.
+   */
+  readonly newestFirst?: ((event: TraceEvent) => boolean) | undefined;
 }
 
 /** A change of an actor's key-value state. */
@@ -127,7 +138,7 @@ export interface LogReach {
 }
 
 export interface HistoryOperations {
-  trace(root: TraceRoot, timeoutMs: number): Promise<Trace & LogReach>;
+  trace(root: TraceRoot, search: TraceSearch): Promise<Trace & LogReach>;
   /** Lists the changes of an actor's key-value state that are still in the log, oldest first. */
   stateChanges(
     address: string,

@@ -95,7 +95,13 @@ export interface MomentRequest {
   readonly at: PastMoment;
 }
 
+export interface ContentsRequest extends MomentRequest {
+  /** Also requests the contents after the turn before. */
+  readonly withPrevious?: boolean | undefined;
+}
+
 export interface MomentContents {
+  readonly previous?: MomentContents | undefined;
   readonly moment: ShownMoment;
   readonly variables: readonly Variable[];
   readonly state: readonly { readonly key: string; readonly value: Uint8Array }[];
@@ -171,7 +177,7 @@ export type SearchItem = WorkProgress | ({ readonly kind: "actor" } & SearchHit)
 /** Addresses are plain. Each operation works on copies, and ends when its signal aborts. */
 export interface PastOperations {
   steps(request: StepsRequest, signal: AbortSignal): AsyncIterable<StepsItem>;
-  contents(request: MomentRequest, signal: AbortSignal): Promise<MomentContents>;
+  contents(request: ContentsRequest, signal: AbortSignal): Promise<MomentContents>;
   /** Rejects if the expression fails. */
   evaluate(request: ValueRequest, signal: AbortSignal): Promise<MomentValue>;
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchItem>;

@@ -13,10 +13,12 @@ import type {
   StateChange,
   Trace,
   TraceRoot,
+  TraceSearch,
 } from "../contract/history.ts";
 import type { DeletionMarks } from "./deletion-marks.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
-import type { ScannedFrame } from "./log-scan.ts";
+import type { ScannedFrame, ScanRange } from "./log-scan.ts";
+import { type Search, searchBackwards } from "./search-backwards.ts";
 import { MessageTrace } from "./message-trace.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { StateHistory } from "./state-history.ts";
@@ -48,9 +50,14 @@ export class LogHistory implements HistoryOperations {
     this.actors = actors;
   }
 
-  async trace(root: TraceRoot, timeoutMs: number): Promise<Trace & LogReach> {
-    const trace = await this.search(root, timeoutMs);
-    return { ...trace, reachMs: await this.reachMs(this.partitions.ids) };
+  async trace(root: TraceRoot, { timeoutMs, newestFirst }: TraceSearch): Promise<Trace & LogReach> {
+    const { ids } = this.partitions;
+    const endMs = this.clock.monotonicMs() + timeoutMs;
+    const search: Search = (ranges, seen) => this.search(root, ranges, endMs, seen);
+    const trace = await (newestFirst === undefined
+      ? search(ids.map(wholeLog))
+      : searchBackwards(this.log, ids, search, newestFirst));
+    return { ...trace, reachMs: await this.reachMs(ids) };
   }
 
   /** Called after a scan, because the log may be trimmed during it. */
@@ -60,11 +67,16 @@ export class LogHistory implements HistoryOperations {
     return Math.max(...times);
   }
 
-  private async search(root: TraceRoot, timeoutMs: number): Promise<Trace> {
-    const { ids, count } = this.partitions;
-    const endMs = this.clock.monotonicMs() + timeoutMs;
+  private async search(
+    root: TraceRoot,
+    ranges: readonly ScanRange[],
+    endMs: number,
+    seen?: (frame: ScannedFrame) => void,
+  ): Promise<Trace> {
+    const { count } = this.partitions;
     const fill = async (trace: MessageTrace): Promise<boolean> => {
-      const complete = await this.scan(ids, endMs, (frame) => {
+      const complete = await this.scan(ranges, endMs, (frame) => {
+        seen?.(frame);
         trace.add(frame);
         return !trace.isFull;
       });
@@ -94,7 +106,7 @@ export class LogHistory implements HistoryOperations {
       const isAfter = frame > after.frame || (frame === after.frame && ordinal > after.ordinal);
       if (isAfter) found.push({ change, ordinal });
     });
-    await this.scan([partition], Infinity, (scanned) => {
+    await this.scan([wholeLog(partition)], Infinity, (scanned) => {
       history.add(scanned);
       return found.length <= page.pageSize;
     });
@@ -111,7 +123,7 @@ export class LogHistory implements HistoryOperations {
    * ends.
    */
   private async scan(
-    partitions: readonly number[],
+    ranges: readonly ScanRange[],
     endMs: number,
     visit: (frame: ScannedFrame) => boolean,
   ): Promise<boolean> {
@@ -122,9 +134,6 @@ export class LogHistory implements HistoryOperations {
     }
     this.scans++;
     try {
-      const ranges = partitions.map((partition) => {
-        return { partition, from: FIRST_FRAME, to: Infinity };
-      });
       for await (const frame of scanInTimeOrder(this.log, ranges)) {
         if (!visit(frame)) return true;
         if (this.clock.monotonicMs() > endMs) return false;
@@ -134,6 +143,10 @@ export class LogHistory implements HistoryOperations {
       this.scans--;
     }
   }
+}
+
+function wholeLog(partition: number): ScanRange {
+  return { partition, from: FIRST_FRAME, to: Infinity };
 }
 
 /**

@@ -63,6 +63,8 @@ export class MessageTrace {
   private readonly arrived = new Set<string>();
   /** Messages of the trace by `identityOf`. Clients may give the same id to messages outside the trace. */
   private readonly identities = new Set<string>();
+  /** Ids of asks by `ownKey`. The response to an HTTP call and a missed deadline name only the number of their ask. */
+  private readonly asks = new Map<string, string | undefined>();
   private header: FrameHeader | undefined;
 
   constructor(root: TraceRoot, partitions: number, deletions: Deletions, firstPass?: MessageTrace) {
@@ -154,6 +156,7 @@ export class MessageTrace {
       if (effect.kind === "ask") {
         const number = frame.readBigUInt64LE(sentMessageAt(frame, at)! + AT_CORRELATION);
         this.causes.set(`${receiver} ${number}`, cause);
+        this.asks.set(`${receiver} ${number}`, effect.messageId);
       }
     }
     this.events.push({
@@ -183,7 +186,8 @@ export class MessageTrace {
     this.remember(frame, offset, id);
     const contentBytes = decoded.content.length;
     const content = decoded.content.slice(0, CONTENT_BYTES_MAX);
-    const message: Message = { ...decoded, content };
+    const inReplyTo = this.asks.get(key);
+    const message: Message = { ...(inReplyTo !== undefined && { inReplyTo }), ...decoded, content };
     const base = this.eventBase({ id, receiver: message.receiver });
     this.events.push({ kind: "arrived", ...base, message, contentBytes, causeId });
   }

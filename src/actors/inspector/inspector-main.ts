@@ -1,5 +1,5 @@
 /** Entry point of the thread on which past moments are rebuilt. */
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { platform } from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../../base/assert.ts";
@@ -15,8 +15,9 @@ import { ThreadCalls } from "./thread-calls.ts";
 const MODULES_MAX = 8;
 
 invariant(parentPort !== null, "this file runs in a worker thread");
-// Requests, turns and writes to the disk run first. On Linux, this sets the priority of this thread alone.
-if (platform === "linux") setPriority(19);
+// Requests, turns and writes to the disk run first, but a busy core still gives this thread a tenth of its time. On Linux, this
+// sets the priority of this thread alone.
+if (platform === "linux") setPriority(Math.min(19, getPriority() + 10));
 const start = workerData as InspectorStart;
 const main = new ThreadCalls(parentPort, { run });
 const source = remoteSource(main);

@@ -1,4 +1,5 @@
 import {
+  type MomentContents,
   plainAddress,
   type SearchHit,
   type SearchItem,
@@ -13,6 +14,7 @@ import type {
   FindActorsRequest,
   FindActorsResponse,
   FoundActor,
+  GetPastActorResponse,
   HistoryProgress,
   HistoryServiceService,
   ReplayActorRequest,
@@ -37,20 +39,10 @@ export function historyService(api: ApiContext): Methods<HistoryServiceService> 
   const { past } = api.kernel;
   return {
     streamActorHistory: workStream((request, signal) => history(api, request, signal)),
-    getPastActor: async ({ address, at }, call) => {
+    getPastActor: async ({ address, at, withPrevious }, call) => {
       checkRequired("address", address);
-      const request = { address, at: decodePoint(at, "at") };
-      const found = await inTime(call, (signal) => past.contents(request, signal));
-      return {
-        moment: encodeMoment(found.moment),
-        variables: found.variables.map((each) => ({
-          name: each.name,
-          value: encodeScriptValue(each),
-        })),
-        state: [...found.state],
-        timers: [...found.timers],
-        openHandlers: found.openHandlers,
-      };
+      const request = { address, at: decodePoint(at, "at"), withPrevious };
+      return encodeContents(await inTime(call, (signal) => past.contents(request, signal)));
     },
     evaluateActor: async ({ address, expression, at }, call) => {
       checkRequired("address", address);
@@ -134,6 +126,17 @@ function progressOf(item: StepsItem | WatchItem | SearchItem): HistoryProgress |
 function encodeReplayEnd({ found, firstFailure, ...counts }: WatchEnd): ReplayEnd {
   const failure = firstFailure && encodeScriptValue(firstFailure);
   return { ...counts, found: found && encodeStep(found), firstFailure: failure };
+}
+
+function encodeContents(found: MomentContents): GetPastActorResponse {
+  return {
+    moment: encodeMoment(found.moment),
+    variables: found.variables.map((each) => ({ name: each.name, value: encodeScriptValue(each) })),
+    state: [...found.state],
+    timers: [...found.timers],
+    openHandlers: found.openHandlers,
+    previous: found.previous && encodeContents(found.previous),
+  };
 }
 
 function encodeMoment(moment: ShownMoment): ActorMoment {

@@ -12,6 +12,7 @@ import {
   type MessageFilter,
   type SendInput,
   TEXT_FIELDS,
+  type TraceEvent,
   UNNAMED_CLIENT,
 } from "../../actors/index.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
@@ -33,6 +34,7 @@ import { encodeMessage } from "./encode.ts";
 import { encodeTraceEvent } from "./encode-trace.ts";
 import { type Methods, streamOf, type StreamSource } from "./method.ts";
 import { checkMessage, refusal, refuse } from "./validate.ts";
+import { showsTraceEvent } from "./visible.ts";
 
 const ASK_TIMEOUT_MAX_MS = 86_400_000;
 const TRACE_TIMEOUT_DEFAULT_MS = 10_000;
@@ -88,7 +90,7 @@ export function askInput(api: ApiContext, request: AskRequest, call: CallInfo): 
 
 async function trace(
   api: ApiContext,
-  { conversationId, messageId, anyId, timeoutMs }: TraceMessageRequest,
+  { conversationId, messageId, anyId, timeoutMs, newestFirst }: TraceMessageRequest,
   call: CallInfo,
 ): Promise<TraceMessageResponse> {
   const roots = [
@@ -106,7 +108,12 @@ async function trace(
   const signal = AbortSignal.timeout(
     Math.max(0, Math.floor(Math.min(2 * wantedMs * DEADLINE_SHARE, limitMs))),
   );
-  const { events, ...facts } = await api.kernel.history.trace(root, Math.min(wantedMs, limitMs));
+  const rights = api.gate.rightsOf(call.caller);
+  const isShown = (event: TraceEvent): boolean => showsTraceEvent(encodeTraceEvent(event), rights);
+  const { events, ...facts } = await api.kernel.history.trace(root, {
+    timeoutMs: Math.min(wantedMs, limitMs),
+    newestFirst: newestFirst === true ? isShown : undefined,
+  });
   try {
     const explained = await api.kernel.past.explain(events, signal);
     return { ...facts, events: explained.map(encodeTraceEvent), replayFailure: "" };

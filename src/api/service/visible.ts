@@ -11,7 +11,11 @@ import type {
   StreamAgentLogResponse,
 } from "../../gen/caxton/v1/agent.ts";
 import type { ListDeadLettersResponse } from "../../gen/caxton/v1/dead_letter.ts";
-import { Message, type TraceMessageResponse } from "../../gen/caxton/v1/message.ts";
+import {
+  Message,
+  type TraceEvent,
+  type TraceMessageResponse,
+} from "../../gen/caxton/v1/message.ts";
 import { type GetStatusResponse, NodeStatus } from "../../gen/caxton/v1/node.ts";
 import type { ListVersionsResponse, Rollout } from "../../gen/caxton/v1/release.ts";
 import {
@@ -133,12 +137,12 @@ export function showsMessage(message: Message | undefined, rights: Rights): bool
   return parties.some((party) => rights.allows("contents.read", partyOf(party)));
 }
 
+export function showsTraceEvent({ receiver, message }: TraceEvent, rights: Rights): boolean {
+  return rights.allows("contents.read", partyOf(receiver)) || showsMessage(message, rights);
+}
+
 export function trace(answer: TraceMessageResponse, rights: Rights): TraceMessageResponse {
-  const events = answer.events.filter(
-    ({ receiver, message }) =>
-      rights.allows("contents.read", partyOf(receiver)) || showsMessage(message, rights),
-  );
-  return { ...answer, events };
+  return { ...answer, events: answer.events.filter((event) => showsTraceEvent(event, rights)) };
 }
 
 export function logLine(

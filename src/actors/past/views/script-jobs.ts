@@ -2,8 +2,8 @@
 import { CaxtonError } from "../../../base/errors.ts";
 import { versionsText } from "../../../base/versions-text.ts";
 import type {
+  ContentsRequest,
   MomentContents,
-  MomentRequest,
   MomentValue,
   SearchEnd,
   SearchItem,
@@ -29,14 +29,33 @@ type FailedScript = Extract<ScriptResult, { kind: "failed" }>;
 
 export async function* contents(
   past: Past,
-  request: MomentRequest,
+  { address, at, withPrevious }: ContentsRequest,
 ): AsyncGenerator<MomentContents> {
-  const copy = await past.open(request.address, request.at);
+  const scripts = new Scripts(past);
+  const copy = await past.open(address, at);
+  const earlier = withPrevious === true ? await oneTurnEarlier(past, copy) : undefined;
+  if (earlier === undefined) return yield await contentsOf(scripts, copy);
+  // Only this copy runs guest code, and it runs each turn once.
+  const previous = await contentsOf(scripts, earlier).catch(absent);
+  await earlier.next({ position: copy.position }, () => false);
+  yield { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
+}
+
+async function oneTurnEarlier(past: Past, copy: ActorPast): Promise<ActorPast | undefined> {
+  const turn = copy.turn - 1;
+  return turn < 1 ? undefined : past.open(copy.address, { kind: "turn", turn }).catch(absent);
+}
+
+function absent(error: unknown): undefined {
+  if (!(error instanceof CaxtonError)) throw error;
+}
+
+async function contentsOf(scripts: Scripts, copy: ActorPast): Promise<MomentContents> {
   const { state, timers, handlers } = copy.existing();
   const { elapsedMs } = copy.partition.time;
-  yield {
+  return {
     moment: momentOf(copy),
-    variables: await new Scripts(past).variables(copy),
+    variables: await scripts.variables(copy),
     // The partition keeps the bytes of a key as Latin-1.
     state: [...state.keys()].sort().map((key) => ({
       key: Buffer.from(key, "latin1").toString(),

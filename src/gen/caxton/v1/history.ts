@@ -199,7 +199,11 @@ export interface HistoryEnd {
 
 export interface GetPastActorRequest {
   address: string;
-  at: PastPoint | undefined;
+  at:
+    | PastPoint
+    | undefined;
+  /** Also returns the actor of one turn earlier, which costs less than a second call. */
+  withPrevious?: boolean | undefined;
 }
 
 export interface GetPastActorResponse {
@@ -211,6 +215,8 @@ export interface GetPastActorResponse {
   state: PastStateEntry[];
   timers: PastTimer[];
   openHandlers: number;
+  /** With `with_previous`, if the actor had an earlier turn and the history has it. */
+  previous: GetPastActorResponse | undefined;
 }
 
 export interface ActorMoment {
@@ -1261,7 +1267,7 @@ export const HistoryEnd: MessageFns<HistoryEnd> = {
 };
 
 function createBaseGetPastActorRequest(): GetPastActorRequest {
-  return { address: "", at: undefined };
+  return { address: "", at: undefined, withPrevious: undefined };
 }
 
 export const GetPastActorRequest: MessageFns<GetPastActorRequest> = {
@@ -1271,6 +1277,9 @@ export const GetPastActorRequest: MessageFns<GetPastActorRequest> = {
     }
     if (message.at !== undefined) {
       PastPoint.encode(message.at, writer.uint32(18).fork()).join();
+    }
+    if (message.withPrevious !== undefined) {
+      writer.uint32(24).bool(message.withPrevious);
     }
     return writer;
   },
@@ -1304,6 +1313,14 @@ export const GetPastActorRequest: MessageFns<GetPastActorRequest> = {
             message.at = PastPoint.decode(reader, reader.uint32());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.withPrevious = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1323,12 +1340,13 @@ export const GetPastActorRequest: MessageFns<GetPastActorRequest> = {
     const message = createBaseGetPastActorRequest();
     message.address = object.address ?? "";
     message.at = (object.at !== undefined && object.at !== null) ? PastPoint.fromPartial(object.at) : undefined;
+    message.withPrevious = object.withPrevious ?? undefined;
     return message;
   },
 };
 
 function createBaseGetPastActorResponse(): GetPastActorResponse {
-  return { moment: undefined, variables: [], state: [], timers: [], openHandlers: 0 };
+  return { moment: undefined, variables: [], state: [], timers: [], openHandlers: 0, previous: undefined };
 }
 
 export const GetPastActorResponse: MessageFns<GetPastActorResponse> = {
@@ -1347,6 +1365,9 @@ export const GetPastActorResponse: MessageFns<GetPastActorResponse> = {
     }
     if (message.openHandlers !== 0) {
       writer.uint32(40).int64(message.openHandlers);
+    }
+    if (message.previous !== undefined) {
+      GetPastActorResponse.encode(message.previous, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -1404,6 +1425,14 @@ export const GetPastActorResponse: MessageFns<GetPastActorResponse> = {
             message.openHandlers = longToNumber(reader.int64());
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.previous = GetPastActorResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1428,6 +1457,9 @@ export const GetPastActorResponse: MessageFns<GetPastActorResponse> = {
     message.state = object.state?.map((e) => PastStateEntry.fromPartial(e)) || [];
     message.timers = object.timers?.map((e) => PastTimer.fromPartial(e)) || [];
     message.openHandlers = object.openHandlers ?? 0;
+    message.previous = (object.previous !== undefined && object.previous !== null)
+      ? GetPastActorResponse.fromPartial(object.previous)
+      : undefined;
     return message;
   },
 };

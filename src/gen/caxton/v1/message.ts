@@ -359,7 +359,11 @@ export interface TraceMessageRequest {
   /** How long to search; 0 means 10,000. An earlier deadline of the call takes precedence. */
   timeoutMs: number;
   /** The id of a message or of a conversation, or the trace id in the header traceparent of messages. */
-  anyId?: string | undefined;
+  anyId?:
+    | string
+    | undefined;
+  /** Searches the end of the log first, and stops when going further back finds no more events. Quick for recent messages in a long log. */
+  newestFirst?: boolean | undefined;
 }
 
 export interface TraceMessageResponse {
@@ -371,6 +375,8 @@ export interface TraceMessageResponse {
   replayFailure: string;
   /** Time from which the logs of all partitions have their messages. 0 if they have all since the server was created. */
   reachMs: number;
+  /** Set if `newest_first` has left out the log before this time. */
+  searchedFromMs?: number | undefined;
 }
 
 export interface TraceEvent {
@@ -2116,7 +2122,7 @@ export const SubscribeMessagesResponse: MessageFns<SubscribeMessagesResponse> = 
 };
 
 function createBaseTraceMessageRequest(): TraceMessageRequest {
-  return { conversationId: "", messageId: "", timeoutMs: 0, anyId: undefined };
+  return { conversationId: "", messageId: "", timeoutMs: 0, anyId: undefined, newestFirst: undefined };
 }
 
 export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
@@ -2132,6 +2138,9 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
     }
     if (message.anyId !== undefined) {
       writer.uint32(34).string(message.anyId);
+    }
+    if (message.newestFirst !== undefined) {
+      writer.uint32(40).bool(message.newestFirst);
     }
     return writer;
   },
@@ -2181,6 +2190,14 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
             message.anyId = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.newestFirst = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2202,12 +2219,13 @@ export const TraceMessageRequest: MessageFns<TraceMessageRequest> = {
     message.messageId = object.messageId ?? "";
     message.timeoutMs = object.timeoutMs ?? 0;
     message.anyId = object.anyId ?? undefined;
+    message.newestFirst = object.newestFirst ?? undefined;
     return message;
   },
 };
 
 function createBaseTraceMessageResponse(): TraceMessageResponse {
-  return { events: [], complete: false, replayFailure: "", reachMs: 0 };
+  return { events: [], complete: false, replayFailure: "", reachMs: 0, searchedFromMs: undefined };
 }
 
 export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
@@ -2223,6 +2241,9 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     }
     if (message.reachMs !== 0) {
       writer.uint32(32).int64(message.reachMs);
+    }
+    if (message.searchedFromMs !== undefined) {
+      writer.uint32(40).int64(message.searchedFromMs);
     }
     return writer;
   },
@@ -2272,6 +2293,14 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
             message.reachMs = longToNumber(reader.int64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.searchedFromMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2293,6 +2322,7 @@ export const TraceMessageResponse: MessageFns<TraceMessageResponse> = {
     message.complete = object.complete ?? false;
     message.replayFailure = object.replayFailure ?? "";
     message.reachMs = object.reachMs ?? 0;
+    message.searchedFromMs = object.searchedFromMs ?? undefined;
     return message;
   },
 };
