@@ -13,9 +13,8 @@ import { Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
 import { deploy } from "./shop.ts";
 import { card, logIn, openWindow, textOf } from "./windows.ts";
 
-/** Serves a page without the sandbox that the node would give it. */
 const PAGE = `export const onMessage = () => "hello";
-export default { fetch: () => new Response("<h1>Agent</h1>", { headers: { "content-type": "text/html", "content-security-policy": "img-src *" } }) };`;
+export default { fetch: () => new Response("<h1>Agent</h1>", { headers: { "content-type": "text/html" } }) };`;
 
 let browser: Browser;
 let provider: TestProvider;
@@ -99,11 +98,10 @@ test("a page of an agent can't reach the login of the console", async () => {
   const page = await logIn(await openWindow(browser, server.consoleUrl), OPERATOR_TOKEN);
   expect(await page.context().cookies()).toEqual([]);
   const agent = await page.context().newPage();
-  await agent.goto(`http://127.0.0.1:${server.restPort}/agents/shop/page/`);
-  expect(await agent.evaluate("[origin, document.body.innerText]")).toEqual([
-    `http://127.0.0.1:${server.restPort}`,
-    "Agent",
-  ]);
+  // At its own host name, a page has no sandbox.
+  const origin = `http://page.shop.localhost:${server.restPort}`;
+  await agent.goto(origin);
+  expect(await agent.evaluate("[origin, document.body.innerText]")).toEqual([origin, "Agent"]);
   const url = JSON.stringify(server.consoleUrl);
   const found = await agent.evaluate(`(async () => {
     const outcome = (work) => (async () => work())().catch(({ name }) => name);

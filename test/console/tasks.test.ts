@@ -117,7 +117,7 @@ test("a viewer can use every page, sees no contents, and is told what a change n
     flags: /banner[^]*plain\s+50 %/,
     schedules: /clean-up\s+0 3 1 1 \*/,
     agent_log: /needs the permission contents.read/,
-    actor: /Turns\s+6[^]*A timer, fires in[^]*needs the permission contents.read/,
+    actor: /Turns\s+6[^]*needs the permission contents.read[^]*A timer, fires in/,
     actor_log: /needs the permission contents.read/,
     trace: /contents.read[^]*PERMISSION_DENIED/,
     nodes: /4 of 4 open/,

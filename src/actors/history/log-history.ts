@@ -56,7 +56,7 @@ export class LogHistory implements HistoryOperations {
     const search: Search = (ranges, seen) => this.search(root, ranges, endMs, seen);
     const trace = await (newestFirst === undefined
       ? search(ids.map(wholeLog))
-      : searchBackwards(this.log, ids, search, newestFirst));
+      : searchBackwards(this.log, ids, search, { id: root.id, counts: newestFirst }));
     return { ...trace, reachMs: await this.reachMs(ids) };
   }
 

@@ -3,7 +3,7 @@ import type { Log } from "../../storage/index.ts";
 import type { Trace, TraceEvent } from "../contract/history.ts";
 import type { ScannedFrame, ScanRange } from "./log-scan.ts";
 
-/** Factor by which each round reads more frames of each partition. */
+/** Factor by which each round goes further back. */
 const WIDENING = 4;
 /** A round that reads less is so cheap that the next one is always worth it. */
 const CHEAP_BYTES = 1024 * 1024;
@@ -17,26 +17,56 @@ export async function searchBackwards(
   log: Pick<Log, "lastSequence">,
   partitions: readonly number[],
   search: Search,
-  counts: (event: TraceEvent) => boolean,
+  { id, counts }: { readonly id: string; readonly counts: (event: TraceEvent) => boolean },
 ): Promise<Trace> {
   const ends = await Promise.all(partitions.map((partition) => log.lastSequence(partition)));
-  let last: Trace | undefined;
-  for (let frames = WIDENING; ; frames *= WIDENING) {
-    const from = new Map(partitions.map((id, at) => [id, Math.max(1, ends[at]! + 1 - frames)]));
-    const ranges = partitions.map((id) => ({ partition: id, from: from.get(id)!, to: Infinity }));
-    let [bytes, fromMs] = [0, 0];
-    const trace = await search(ranges, ({ header, frame, previous }) => {
-      bytes += frame.length;
-      // Frames that begin a range have older ones before them, unless those are trimmed.
-      const first = from.get(header.partition)!;
-      if (first > 1 && previous === first - 1) fromMs = Math.max(fromMs, header.timeMs);
+  const tails = partitions.map((partition, at) => new Tail(partition, ends[at]!));
+  const byPartition = new Map(tails.map((tail) => [tail.partition, tail]));
+  for (let last: Trace | undefined; ;) {
+    let [bytes, newestMs] = [0, 0];
+    const trace = await search(tails, (scanned) => {
+      bytes += scanned.frame.length;
+      newestMs = Math.max(newestMs, scanned.header.timeMs);
+      byPartition.get(scanned.header.partition)!.see(scanned);
     });
     const found = trace.events.filter(counts);
-    const before = last?.events.filter(counts).length ?? 0;
-    if (!trace.complete && last !== undefined && found.length <= before) return last;
+    const isNothingNew = found.length <= (last?.events.filter(counts).length ?? 0);
+    if (!trace.complete && last !== undefined && isNothingNew) return last;
+    const fromMs = Math.max(...tails.map((tail) => tail.fromMs));
     if (fromMs === 0) return trace;
     last = { ...trace, complete: false, searchedFromMs: fromMs };
-    const isWhole = found.length === before && (found[0]?.atMs ?? 0) > fromMs;
+    // A message has nothing before it. A conversation may have.
+    const [first] = found;
+    const isWhole = first && first.atMs > fromMs && (first.messageId === id || isNothingNew);
     if (!trace.complete || (isWhole && bytes > CHEAP_BYTES)) return last;
+    // The few frames of a quiet partition reach far back already.
+    const wantedMs = Math.max(1, newestMs - WIDENING * (newestMs - fromMs));
+    for (const tail of tails) if (tail.fromMs >= wantedMs) tail.widen();
+  }
+}
+
+/** The last frames of a partition. */
+class Tail implements ScanRange {
+  readonly partition: number;
+  readonly to = Infinity;
+  from = Infinity;
+  /** Time of the first frame. 0 if the log has nothing before it. */
+  fromMs = 0;
+  readonly #end: number;
+  #frames = 1;
+
+  constructor(partition: number, end: number) {
+    [this.partition, this.#end] = [partition, end];
+    this.widen();
+  }
+
+  widen(): void {
+    this.#frames *= WIDENING;
+    [this.from, this.fromMs] = [Math.max(1, this.#end + 1 - this.#frames), 0];
+  }
+
+  see({ previous, header }: ScannedFrame): void {
+    // If the log is trimmed beyond `from`, `previous` is later.
+    if (this.from > 1 && previous === this.from - 1) this.fromMs = header.timeMs;
   }
 }
