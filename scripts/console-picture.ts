@@ -21,7 +21,7 @@ const [browser, server] = await Promise.all([
 ]);
 const client = connect({ endpoint: server.endpoint });
 const closeShop = await openShop(client);
-const page = await browser.newPage({ viewport: { width: 1200, height: 720 } });
+const page = await browser.newPage({ viewport: { width: 1200, height: 800 } });
 const pages = consolePages("shop/cart", "anna", "order-1");
 const actor = `${pages.actor}?turn=4&eval=total`;
 

@@ -38,11 +38,17 @@ export function TimeTravel({
       replaceView(hrefWith({ message: undefined, turn: found.moment!.turn }));
     return found;
   });
-  const hasBegun = moments.tookMs > 0;
-  // This fails for an actor that is younger than the history, whose turns are all there.
-  const oldest = useLoad([hasBegun], async (signal) =>
-    hasBegun ? (await inspect({ at: { earliest: true } }, signal)).moment!.turn : 0,
-  );
+  // Most actors have all their turns, so the slider learns its start only when a turn is missing.
+  const [oldest, setOldest] = useState(1);
+  useEffect(() => {
+    if (moments.error?.code !== "HISTORY_UNAVAILABLE") return undefined;
+    const leaving = new AbortController();
+    inspect({ at: { earliest: true } }, leaving.signal).then(
+      ({ moment }) => setOldest(moment!.turn),
+      () => undefined,
+    );
+    return () => leaving.abort();
+  }, [moments.error?.code]);
   const select = (to: number): void =>
     replaceView(hrefWith({ turn: to, until: undefined, limit: undefined }));
   return (
@@ -57,7 +63,7 @@ export function TimeTravel({
       }
     >
       <Slider
-        min={Math.min(oldest.data || 1, newest)}
+        min={Math.min(oldest, newest)}
         max={newest}
         value={turn ?? newest}
         select={select}

@@ -98,7 +98,7 @@ export function Turns({ address, steps, newest, tools }: TurnsProps): VNode {
               ))}
             </ol>
             <div class="row end">
-              {!hasOlder && reachMs > 0 && (
+              {!hasOlder && reachMs > 0 && (shown.at(-1)?.turn ?? newest) > 1 && (
                 <span class="quiet">
                   History begins at <Time ms={reachMs} isExact />. <code>spec.history.keepMs</code>{" "}
                   keeps more.

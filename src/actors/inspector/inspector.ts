@@ -13,6 +13,8 @@ import { servedSource } from "./remote-source.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 
 const IDLE_MS = 60_000;
+/** Enough for the copy of a partition with some ten thousand actors to die young. */
+const YOUNG_MEGABYTES = 192;
 const RETRY_AFTER_MS = 1000;
 
 export type InspectorStart = Pick<PastPorts, "partitions" | "incarnation" | "eventKey" | "limits">;
@@ -89,7 +91,7 @@ export class Inspector {
     const worker = new Worker(entryFile("inspector"), {
       workerData: start,
       name: "caxton-inspector",
-      resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },
+      resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES, maxYoungGenerationSizeMb: YOUNG_MEGABYTES },
     });
     const bounds = (address: string): Promise<unknown> => this.#ports.bounds(address);
     const calls = new ThreadCalls(worker, { ...servedSource(source), bounds });

@@ -16,6 +16,10 @@ export interface HistoryBounds {
 
 const positionOf = ({ stateFrameNo }: HistoryStart): number => logPosition(stateFrameNo + 1, 0);
 
+const KNOWN_STARTS_MAX = 1000;
+/** An actor's turns in a checkpoint, or -1 without the actor. Reading a checkpoint takes long, and the next job asks the same. */
+const turnsAtStarts = new Map<string, number>();
+
 export class Seek {
   /** Time of the oldest moment that can be shown. */
   readonly earliestMs: number;
@@ -91,13 +95,18 @@ export class Seek {
   }
 
   async #toTurn(turn: number): Promise<LoggedStep | undefined> {
-    // Looks for the newest start before the turn. Most questions are about recent turns, so the newest is tried first.
-    let [low, high] = [0, this.#starts.length - 1];
-    let begun = -1;
-    for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
-      await this.#begin((begun = middle));
-      const exists = this.#cursor.state.actorByAddress(this.#address) !== undefined;
-      if (!exists || this.#turn < turn) low = middle;
+    // Looks for the newest start before the turn. Most questions are about recent turns, so the newest two are tried first.
+    const newest = this.#starts.length - 1;
+    let [low, high, begun] = [0, newest, -1];
+    while (low < high) {
+      const middle = high >= newest - 1 ? high : Math.ceil((low + high) / 2);
+      const key = `${this.#starts[middle]!.sha256} ${this.#address}`;
+      if (!turnsAtStarts.has(key)) {
+        await this.#begin((begun = middle));
+        if (turnsAtStarts.size >= KNOWN_STARTS_MAX) turnsAtStarts.clear();
+        turnsAtStarts.set(key, this.#cursor.state.actorByAddress(this.#address)?.turnsTotal ?? -1);
+      }
+      if (turnsAtStarts.get(key)! < turn) low = middle;
       else high = middle - 1;
     }
     if (begun !== low) await this.#begin(low);
