@@ -90,16 +90,12 @@ async function fill(
     value: { language: "typescript", files: { "index.ts": CART } },
   });
   const kept = ringMessage({ actors, fromMs: 0, stopMs: 0, copies: 1, sendsLeft: 0 });
-  await eachConcurrently(
-    actors,
-    CALLS_AT_ONCE,
-    async (i) => void (await client.send(ringAddress(i), kept)),
-  );
-  await eachConcurrently(
-    turns - 1,
-    CALLS_AT_ONCE,
-    async (i) => void (await client.send("default/cart/long", `item ${i}`)),
-  );
+  await eachConcurrently(actors, CALLS_AT_ONCE, async (i) => {
+    await client.send(ringAddress(i), kept);
+  });
+  await eachConcurrently(turns - 1, CALLS_AT_ONCE, async (i) => {
+    await client.send("default/cart/long", `item ${i}`);
+  });
   await client.send("default/cart/long", "last", { id: "last" });
   await turnsAtRest(wire);
 }

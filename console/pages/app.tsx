@@ -48,8 +48,8 @@ function Frame(): VNode {
       <Header subject={caller.data?.subject} />
       {!useStore(isConnected) && (
         <p class="banner" role="alert">
-          The server does not answer, so this page may be outdated. The console keeps trying. If
-          this node stays down, open the console of another one.
+          The server does not answer, so this page may be outdated. The console keeps trying. In a
+          cluster, the console of any other node shows the same.
         </p>
       )}
       <main ref={main} tabIndex={-1}>

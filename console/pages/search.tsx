@@ -1,15 +1,18 @@
 /** One field for addresses, agents, and the ids of messages, conversations and traces. */
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import type { GetActorResponse } from "../../src/gen/caxton/v1/actor.ts";
+import type { GetActorResponse, ListActorsResponse } from "../../src/gen/caxton/v1/actor.ts";
 import type { GetActivityResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { actorPath, call } from "../api/client.ts";
 import { asApiError } from "../api/http.ts";
 import { useLoad } from "../api/load.ts";
-import { fullName } from "../api/rates.ts";
+import { type Activity, fullName } from "../api/rates.ts";
 import { PageHead } from "../ui/parts.tsx";
 import { actorHref, agentHref, href, replaceView, route } from "../ui/route.ts";
 import { Loaded } from "../ui/states.tsx";
+
+/** A search for a key alone asks each agent. */
+const KEY_AGENTS_MAX = 50;
 
 export function SearchField(): VNode {
   const field = useRef<HTMLInputElement>(null);
@@ -57,6 +60,23 @@ export function SearchPage(): VNode {
   );
 }
 
+/** Returns the address of the actor with this key, if exactly one of the first agents has it. */
+async function soleOwner(
+  key: string,
+  agents: Activity["agents"],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const addresses = await Promise.all(
+    agents.slice(0, KEY_AGENTS_MAX).map(async ({ namespace, name: agent }) => {
+      const query = { namespace, agent, keyPrefix: key, sorted: true, pageSize: 1 };
+      const found = await call<ListActorsResponse>("actors", { query, signal });
+      return found.actors.filter(({ address }) => address === `${namespace}/${agent}/${key}`);
+    }),
+  );
+  const [first, second] = addresses.flat();
+  return second === undefined ? first?.address : undefined;
+}
+
 /** A name without a namespace is that of the default namespace, or of the only one that has such an agent. */
 async function linkOf(text: string, signal: AbortSignal): Promise<string> {
   if (text === "") return href([]);
@@ -69,6 +89,12 @@ async function linkOf(text: string, signal: AbortSignal): Promise<string> {
   if (agent === undefined) {
     if (named.length > 0 || agents.some(({ namespace }) => namespace === text))
       return href(["agents"], { name: text.split("/")[0] });
+    const owner = await soleOwner(
+      text,
+      agents.filter(({ actors }) => actors > 0),
+      signal,
+    );
+    if (owner !== undefined) return actorHref(owner);
     return href(["traces", /^00-([0-9a-f]{32})-[0-9a-f]{16}-\w\w$/.exec(text)?.[1] ?? text]);
   }
   const key = text.slice((full ? fullName(agent) : agent.name).length + 1);

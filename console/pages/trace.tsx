@@ -66,8 +66,8 @@ function Timeline({ trace }: { readonly trace: Json<TraceMessageResponse> }): VN
       <Empty>
         {stopped}
         <p>
-          No actor, message, conversation or trace that you may read has this id. An address has the
-          form namespace/agent/key.
+          No message, conversation or trace that you may read has this id. A trace id is found only
+          in messages that have the header traceparent. For an actor, type agent/key.
         </p>
         {trace.reachMs > 0 && (
           <p>

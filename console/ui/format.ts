@@ -13,7 +13,7 @@ const TIME_UNITS = [
 export const NOTHING = "–";
 
 export function shortNumber(n: number | undefined): string {
-  return n === undefined ? NOTHING : SHORT.format(n);
+  return n === undefined ? NOTHING : SHORT.format(n < 10 ? Number(n.toPrecision(2)) : n);
 }
 
 export function wholeNumber(n: number): string {

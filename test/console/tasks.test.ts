@@ -218,8 +218,10 @@ test("one field finds an agent, the start of a key, a message and a trace", asyn
   await textOf(page.locator("h1")).toBe("shop/payments");
   await search(page, "shop/cart/ann");
   await textOf(page.locator("tbody a")).toBe("anna\nanna-copy");
+  await search(page, "cups");
+  await textOf(page.locator("h1")).toBe("cups");
   await search(page, "nothing-has-this-id");
-  await textOf(page.locator("main")).toMatch(/No actor, message, conversation or trace/);
+  await textOf(page.locator("main")).toMatch(/No message, conversation or trace/);
   for (const id of ["order-1", TRACE_ID]) {
     await search(page, id);
     await textOf(page.locator("h1")).toBe(id);

@@ -35,7 +35,6 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
     OFTEN_MS,
   );
   const actor = found.data?.actor;
-  const turn = numberIn(route.value.query["turn"]);
   const [seen, setSeen] = useState<Seen>();
   const mayRead = useLoad([], () => isAllowed("contents.read", address)).data;
   return (
@@ -49,12 +48,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
         }
         status={actor && <Badge text={actor.status} />}
       >
-        {actor?.status === "quarantined" && <Release address={address} />}
-        {actor && <Fork address={address} turn={turn} />}
-        {actor && turn !== undefined && turn < actor.turns && (
-          <Revert address={address} turn={turn} />
-        )}
-        {actor && <Delete address={address} />}
+        {actor && <Actions actor={actor} />}
       </PageHead>
       <Loaded load={found}>
         {(data) => (
@@ -84,7 +78,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
           )}
           {actor && (
             <Card title="Waits for">
-              <Waits {...found.data!} />
+              <Waits {...found.data} />
             </Card>
           )}
           {(actor ?? found.error?.code === "ACTOR_NOT_FOUND") && (
@@ -94,6 +88,18 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
           )}
         </div>
       </div>
+    </>
+  );
+}
+
+function Actions({ actor: { address, status, turns } }: { readonly actor: Json<Actor> }): VNode {
+  const turn = numberIn(route.value.query["turn"]);
+  return (
+    <>
+      {status === "quarantined" && <Release address={address} />}
+      <Fork address={address} turn={turn} />
+      {turn !== undefined && turn < turns && <Revert address={address} turn={turn} />}
+      <Delete address={address} />
     </>
   );
 }

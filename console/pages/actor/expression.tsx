@@ -37,6 +37,7 @@ export function Expression({ address, turn, select }: ExpressionProps): VNode {
   const find = async (signal: AbortSignal): Promise<void> => {
     const say = (says: string): void => setSearch({ until: text, says });
     say("Replaying…");
+    replaceView(hrefWith({ eval: text }));
     for await (const { progress, end } of await stream<ReplayActorResponse>(
       `${actorPath(address)}:replay`,
       { body: { until: text }, signal },

@@ -62,12 +62,7 @@ export function TimeTravel({
         )
       }
     >
-      <Slider
-        min={Math.min(oldest, newest)}
-        max={newest}
-        value={turn ?? newest}
-        select={select}
-      />
+      <Slider min={Math.min(oldest, newest)} max={newest} value={turn ?? newest} select={select} />
       <Loaded load={moments} what="Rebuilding the actor">
         {(after) => <Changes after={after} before={after.previous} />}
       </Loaded>

@@ -35,7 +35,7 @@ export function Versions({ agent, state }: Readonly<Record<"agent" | "state", st
       ),
     ],
     ["Deployed", ({ deployedAtMs }) => <Time ms={deployedAtMs} />],
-    ["Actors", ({ actors }) => wholeNumber(actors), "number"],
+    ["Actors with memory", ({ actors }) => wholeNumber(actors), "number"],
     ["Pinned", ({ pinnedActors }) => wholeNumber(pinnedActors), "number"],
     [
       "Actions",

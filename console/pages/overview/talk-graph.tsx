@@ -129,7 +129,7 @@ function Arrow({
         marker-end="url(#arrow)"
       />
       <text x={(x1 + x2) / 2} y={(y1 + y2) / 2 + 0.75 * bendY - (bendY < 0 ? 5 : -4)}>
-        {rate > 0 ? `${shortNumber(rate)}/s` : shortNumber(edge.count)}
+        {rate > 0 ? `${shortNumber(rate)}/s` : `${shortNumber(edge.count)} in all`}
       </text>
     </g>
   );

@@ -91,7 +91,10 @@ export class Inspector {
     const worker = new Worker(entryFile("inspector"), {
       workerData: start,
       name: "caxton-inspector",
-      resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES, maxYoungGenerationSizeMb: YOUNG_MEGABYTES },
+      resourceLimits: {
+        stackSizeMb: GUEST_STACK_MEGABYTES,
+        maxYoungGenerationSizeMb: YOUNG_MEGABYTES,
+      },
     });
     const bounds = (address: string): Promise<unknown> => this.#ports.bounds(address);
     const calls = new ThreadCalls(worker, { ...servedSource(source), bounds });

@@ -34,7 +34,10 @@ export async function* contents(
   const scripts = new Scripts(past);
   const copy = await past.open(address, at);
   const earlier = withPrevious === true ? await oneTurnEarlier(past, copy) : undefined;
-  if (earlier === undefined) return yield await contentsOf(scripts, copy);
+  if (earlier === undefined) {
+    yield await contentsOf(scripts, copy);
+    return;
+  }
   // Only this copy runs guest code, and it runs each turn once.
   const previous = await contentsOf(scripts, earlier).catch(absent);
   await earlier.next({ position: copy.position }, () => false);

@@ -83,6 +83,7 @@ describe("values", () => {
   test("nothing given: the documented defaults", () => {
     const config = loadConfig({});
     expect(config.api).toEqual({
+      console: { enabled: true, host: "127.0.0.1", port: 8476, url: "" },
       grpc: {
         host: "127.0.0.1",
         port: 50051,
