@@ -31,7 +31,7 @@ test("yields its default port, but fails if a port that was set is taken", async
   const { server, address } = await start({ hasDefaultConsole: true });
   const { port } = new URL(server.consoleUrl);
   expect(port).not.toBe("8476");
-  expect(server.lines.join()).toContain("its default port is in use");
+  await expect.poll(() => server.lines.join()).toContain("its default port is in use");
   expect((await address("a/b c")).stdout).toBe(`${server.consoleUrl}#/search?q=a%2Fb%20c\n`);
   await expect(start({ sets: [`api.console.port=${port}`] })).rejects.toThrow("LISTEN_FAILED");
 });

@@ -57,7 +57,8 @@ async function startProxy(target: () => string): Promise<string> {
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => void proxy.close());
-  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ops/caxton/`;
+  const { port } = proxy.address() as AddressInfo;
+  return `http://127.0.0.1:${port}/ops/caxton/`;
 }
 
 test("logs in through OIDC, keeps the view, refreshes the token, and logs all tabs out", async () => {

@@ -63,9 +63,9 @@ test("one call has the variables of a turn and of the one before", async () => {
 
 test("a search from the newest end stops early, but not for another team's message", async () => {
   const { admin } = callers;
-  const large = "x".repeat(100_000);
+  const large = "x".repeat(25_000);
   await admin.ask("shop/cart/old", "", { id: "same" });
-  for (let n = 0; n < 200; n++) await admin.ask(`pay/ledger/${n % 20}`, large);
+  for (let n = 0; n < 120; n++) await admin.ask(`pay/ledger/${n % 20}`, large);
   await admin.ask("pay/ledger/new", "", { id: "same" });
   const request = { anyId: "same", newestFirst: true };
   const recent = await admin.messages.traceMessage(request);

@@ -70,6 +70,7 @@ function besides(path: string): Record<string, string> {
 function textFor(path: string): string {
   if (path === "cluster.peers") return "a,b,localhost";
   if (path === "api.rest.agentHosts") return "chat.example.org=shop/chat";
+  if (path === "api.console.url") return "http://localhost/";
   if (path === "audit.include") return "reads";
   if (path === "auth.admins") return "group:ops";
   if (path === "rates.callerOverrides") return "users=5";
