@@ -50,7 +50,7 @@ test("one call has the variables of a turn and of the one before", async () => {
   const address = "pay/ledger/past";
   for (let n = 0; n < 3; n++) await callers.admin.ask(address, "");
   const counts = async (turn?: number) => {
-    const at = turn === undefined ? {} : { point: { $case: "turn", value: turn } as const };
+    const at = turn === undefined ? undefined : { point: { $case: "turn", value: turn } as const };
     const found = await callers.admin.history.getPastActor({ address, at, withPrevious: true });
     return [found.previous, found].map((each) => each?.variables[0]!.value!.json);
   };
