@@ -39,7 +39,7 @@ export function Log({
           ) : (
             <ol class="log">
               {found.toReversed().map((line) => (
-                <li>
+                <li key={`${line.timeMs} ${line.address} ${line.text ?? ""}`}>
                   <Time ms={line.timeMs} isExact />
                   <Badge text={line.level ?? "info"} />
                   <span class="lines">

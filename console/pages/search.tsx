@@ -89,6 +89,9 @@ async function linkOf(text: string, signal: AbortSignal): Promise<string> {
   if (agent === undefined) {
     if (named.length > 0 || agents.some(({ namespace }) => namespace === text))
       return href(["agents"], { name: text.split("/")[0] });
+    // The list lacks agents of which the user may view only some keys.
+    const exists = () => call(actorPath(text), { signal }).then(Boolean, () => false);
+    if (text.split("/").length > 2 && (await exists())) return actorHref(text);
     const owner = await soleOwner(
       text,
       agents.filter(({ actors }) => actors > 0),

@@ -320,6 +320,16 @@ test("keys, messages, errors and log lines with HTML stay text, also in commands
   await textOf(card(page, "Variables")).toContain("it's \u202E$HOME");
 });
 
+test("offers no change of an actor whose key a proxy has altered", async () => {
+  const page = await open("");
+  await page.route(/cart\/%2Fanna/, (route) =>
+    route.continue({ url: route.request().url().replace("%2F", "") }),
+  );
+  await visit(page, "actors/shop/cart/%2Fanna");
+  await textOf(page.getByRole("alert")).toMatch(/a proxy has changed the path/);
+  expect(await page.getByRole("button", { name: "Delete" }).count()).toBe(0);
+});
+
 test("the commands of all pages are those of the command line", async () => {
   const page = await open("");
   for (const path of [

@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Actor, GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
 import { actorPath, call } from "../../api/client.ts";
+import { ApiError } from "../../api/http.ts";
 import type { Json } from "../../api/json.ts";
 import { changes, isAllowed, OFTEN_MS, useLoad } from "../../api/load.ts";
 import { useStore } from "../../api/store.ts";
@@ -29,11 +30,7 @@ type ActorPageProps = Readonly<Record<"namespace" | "agent" | "actorKey" | "tab"
 export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPageProps): VNode {
   const agent = `${namespace}/${name}`;
   const address = `${agent}/${actorKey}`;
-  const found = useLoad(
-    [],
-    (signal) => call<GetActorResponse>(actorPath(address), { signal }),
-    OFTEN_MS,
-  );
+  const found = useLoad([], (signal) => readActor(address, signal), OFTEN_MS);
   const actor = found.data?.actor;
   const [seen, setSeen] = useState<Seen>();
   const mayRead = useLoad([], () => isAllowed("contents.read", address)).data;
@@ -81,7 +78,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
               <Waits {...found.data} />
             </Card>
           )}
-          {(actor ?? found.error?.code === "ACTOR_NOT_FOUND") && (
+          {(actor ?? (found.error?.code === "ACTOR_NOT_FOUND" || found.error?.isRetryable)) && (
             <Card title="Send a message">
               <SendForm address={address} />
             </Card>
@@ -90,6 +87,15 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
       </div>
     </>
   );
+}
+
+/** Behind a proxy that normalizes paths, the page of the key `/a` would show and delete the actor `a`. */
+async function readActor(address: string, signal: AbortSignal): Promise<Json<GetActorResponse>> {
+  const found = await call<GetActorResponse>(actorPath(address), { signal });
+  if (found.actor!.address === address) return found;
+  const detail = `The server has answered for ${found.actor!.address}, so a proxy has changed the path.`;
+  const hint = "Let the proxy pass paths on as they are. In nginx, give proxy_pass no path.";
+  throw new ApiError({ code: "UNKNOWN_PATH", detail, hint });
 }
 
 function Actions({ actor: { address, status, turns } }: { readonly actor: Json<Actor> }): VNode {

@@ -19,10 +19,11 @@ import { Failure, Loaded } from "../../ui/states.tsx";
 interface ExpressionProps {
   readonly address: string;
   readonly turn: number | undefined;
+  readonly newest: number;
   readonly select: (turn: number) => void;
 }
 
-export function Expression({ address, turn, select }: ExpressionProps): VNode {
+export function Expression({ address, turn, newest, select }: ExpressionProps): VNode {
   const evaluated = route.value.query["eval"];
   const [text, setText] = useState(evaluated ?? "");
   const [search, setSearch] = useState<{ until: string; says: string }>();
@@ -75,7 +76,13 @@ export function Expression({ address, turn, select }: ExpressionProps): VNode {
       <div role="log" aria-label="Result" class="stack">
         {search && !work.error && <p>{search.says}</p>}
         {!search && evaluated && (
-          <Value key={rounds} address={address} expression={evaluated} turn={turn} />
+          <Value
+            key={rounds}
+            address={address}
+            expression={evaluated}
+            turn={turn}
+            newest={newest}
+          />
         )}
       </div>
       <Failure error={work.error} />
@@ -94,9 +101,10 @@ function Value({
   address,
   expression,
   turn,
+  newest,
 }: Omit<ExpressionProps, "select"> & { readonly expression: string }): VNode {
   const body = { expression, at: { turn } };
-  const result = useLoad([body], (signal) =>
+  const result = useLoad([body, turn ?? newest], (signal) =>
     call<EvaluateActorResponse>(`${actorPath(address)}:eval`, { body, signal }),
   );
   return (

@@ -69,7 +69,7 @@ export function TimeTravel({
       <Command
         text={commandText("actor inspect", [address], { variables: turn === undefined, at: turn })}
       />
-      <Expression address={address} turn={turn} select={select} />
+      <Expression address={address} turn={turn} newest={newest} select={select} />
     </Card>
   );
 }
@@ -145,12 +145,12 @@ function Changes({
       {now.variables.size + then.variables.size === 0 && (
         <Empty>No variables. Only agents in TypeScript and Python show theirs.</Empty>
       )}
-      <Members key={turn} before={then.variables} after={now.variables} />
+      <Members before={then.variables} after={now.variables} />
       {after.variables.some(({ value }) => value?.cut) && (
         <p class="quiet">Long values are shortened. An expression can show any part.</p>
       )}
       {hasState && <h3>Key-value state</h3>}
-      <Members key={`state ${turn}`} before={then.state} after={now.state} />
+      <Members before={then.state} after={now.state} />
     </>
   );
 }
