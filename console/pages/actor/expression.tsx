@@ -49,6 +49,9 @@ export function Expression({ address, turn, newest, select }: ExpressionProps): 
       if (end?.found) select(end.found.turn);
     }
   };
+  const command = search
+    ? commandText("actor replay", [address], { until: search.until })
+    : commandText("actor eval", [address, text || "EXPRESSION"], { at: turn });
   return (
     <form class="stack divided" onSubmit={evaluate}>
       <label>
@@ -86,13 +89,7 @@ export function Expression({ address, turn, newest, select }: ExpressionProps): 
         )}
       </div>
       <Failure error={work.error} />
-      <Command
-        text={
-          search
-            ? commandText("actor replay", [address], { until: search.until })
-            : commandText("actor eval", [address, text || "EXPRESSION"], { at: turn })
-        }
-      />
+      <Command text={command} />
     </form>
   );
 }

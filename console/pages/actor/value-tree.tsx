@@ -1,6 +1,6 @@
 /** Shows JSON values as a tree, and marks what differs from their earlier values. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { many } from "../../ui/format.ts";
 
 const MEMBERS_STEP = 50;
@@ -59,6 +59,9 @@ function Member({
   const [then, now] = [textOf(before), textOf(after)];
   const isChanged = then !== now;
   const [isOpen, setOpen] = useState(isChanged);
+  useEffect(() => {
+    if (isChanged) setOpen(true);
+  }, [isChanged]);
   const [members, earlier] = [
     membersOf(after),
     before === undefined ? new Map() : membersOf(before),

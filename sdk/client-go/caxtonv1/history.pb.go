@@ -708,9 +708,11 @@ func (x *HistoryEnd) GetLimited() bool {
 }
 
 type GetPastActorRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	At            *PastPoint             `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	At      *PastPoint             `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
+	// Also returns the actor of one turn earlier, which costs less than a second call.
+	WithPrevious  *bool `protobuf:"varint,3,opt,name=with_previous,json=withPrevious,proto3,oneof" json:"with_previous,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -759,14 +761,23 @@ func (x *GetPastActorRequest) GetAt() *PastPoint {
 	return nil
 }
 
+func (x *GetPastActorRequest) GetWithPrevious() bool {
+	if x != nil && x.WithPrevious != nil {
+		return *x.WithPrevious
+	}
+	return false
+}
+
 type GetPastActorResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Moment *ActorMoment           `protobuf:"bytes,1,opt,name=moment,proto3" json:"moment,omitempty"`
 	// Empty for compiled agents.
-	Variables     []*ActorVariable  `protobuf:"bytes,2,rep,name=variables,proto3" json:"variables,omitempty"`
-	State         []*PastStateEntry `protobuf:"bytes,3,rep,name=state,proto3" json:"state,omitempty"`
-	Timers        []*PastTimer      `protobuf:"bytes,4,rep,name=timers,proto3" json:"timers,omitempty"`
-	OpenHandlers  int64             `protobuf:"varint,5,opt,name=open_handlers,json=openHandlers,proto3" json:"open_handlers,omitempty"`
+	Variables    []*ActorVariable  `protobuf:"bytes,2,rep,name=variables,proto3" json:"variables,omitempty"`
+	State        []*PastStateEntry `protobuf:"bytes,3,rep,name=state,proto3" json:"state,omitempty"`
+	Timers       []*PastTimer      `protobuf:"bytes,4,rep,name=timers,proto3" json:"timers,omitempty"`
+	OpenHandlers int64             `protobuf:"varint,5,opt,name=open_handlers,json=openHandlers,proto3" json:"open_handlers,omitempty"`
+	// With `with_previous`, if the actor had an earlier turn and the history has it.
+	Previous      *GetPastActorResponse `protobuf:"bytes,6,opt,name=previous,proto3" json:"previous,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +845,13 @@ func (x *GetPastActorResponse) GetOpenHandlers() int64 {
 		return x.OpenHandlers
 	}
 	return 0
+}
+
+func (x *GetPastActorResponse) GetPrevious() *GetPastActorResponse {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
 }
 
 type ActorMoment struct {
@@ -2258,16 +2276,19 @@ const file_caxton_v1_history_proto_rawDesc = "" +
 	"\n" +
 	"HistoryEnd\x12-\n" +
 	"\x05reach\x18\x01 \x01(\v2\x17.caxton.v1.HistoryReachR\x05reach\x12\x18\n" +
-	"\alimited\x18\x02 \x01(\bR\alimited\"U\n" +
+	"\alimited\x18\x02 \x01(\bR\alimited\"\x91\x01\n" +
 	"\x13GetPastActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12$\n" +
-	"\x02at\x18\x02 \x01(\v2\x14.caxton.v1.PastPointR\x02at\"\x82\x02\n" +
+	"\x02at\x18\x02 \x01(\v2\x14.caxton.v1.PastPointR\x02at\x12(\n" +
+	"\rwith_previous\x18\x03 \x01(\bH\x00R\fwithPrevious\x88\x01\x01B\x10\n" +
+	"\x0e_with_previous\"\xbf\x02\n" +
 	"\x14GetPastActorResponse\x12.\n" +
 	"\x06moment\x18\x01 \x01(\v2\x16.caxton.v1.ActorMomentR\x06moment\x126\n" +
 	"\tvariables\x18\x02 \x03(\v2\x18.caxton.v1.ActorVariableR\tvariables\x12/\n" +
 	"\x05state\x18\x03 \x03(\v2\x19.caxton.v1.PastStateEntryR\x05state\x12,\n" +
 	"\x06timers\x18\x04 \x03(\v2\x14.caxton.v1.PastTimerR\x06timers\x12#\n" +
-	"\ropen_handlers\x18\x05 \x01(\x03R\fopenHandlers\"\x99\x01\n" +
+	"\ropen_handlers\x18\x05 \x01(\x03R\fopenHandlers\x12;\n" +
+	"\bprevious\x18\x06 \x01(\v2\x1f.caxton.v1.GetPastActorResponseR\bprevious\"\x99\x01\n" +
 	"\vActorMoment\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x03R\x04turn\x12\x13\n" +
@@ -2463,52 +2484,53 @@ var file_caxton_v1_history_proto_depIdxs = []int32{
 	12, // 17: caxton.v1.GetPastActorResponse.variables:type_name -> caxton.v1.ActorVariable
 	13, // 18: caxton.v1.GetPastActorResponse.state:type_name -> caxton.v1.PastStateEntry
 	14, // 19: caxton.v1.GetPastActorResponse.timers:type_name -> caxton.v1.PastTimer
-	1,  // 20: caxton.v1.ActorMoment.reach:type_name -> caxton.v1.HistoryReach
-	15, // 21: caxton.v1.ActorVariable.value:type_name -> caxton.v1.ScriptValue
-	34, // 22: caxton.v1.EvaluateActorRequest.at:type_name -> caxton.v1.PastPoint
-	11, // 23: caxton.v1.EvaluateActorResponse.moment:type_name -> caxton.v1.ActorMoment
-	15, // 24: caxton.v1.EvaluateActorResponse.value:type_name -> caxton.v1.ScriptValue
-	34, // 25: caxton.v1.ReplayActorRequest.since:type_name -> caxton.v1.PastPoint
-	34, // 26: caxton.v1.ReplayActorRequest.to:type_name -> caxton.v1.PastPoint
-	20, // 27: caxton.v1.ReplayActorResponse.value:type_name -> caxton.v1.ReplayValue
-	7,  // 28: caxton.v1.ReplayActorResponse.progress:type_name -> caxton.v1.HistoryProgress
-	21, // 29: caxton.v1.ReplayActorResponse.end:type_name -> caxton.v1.ReplayEnd
-	2,  // 30: caxton.v1.ReplayValue.step:type_name -> caxton.v1.HistoryStep
-	15, // 31: caxton.v1.ReplayValue.value:type_name -> caxton.v1.ScriptValue
-	1,  // 32: caxton.v1.ReplayEnd.reach:type_name -> caxton.v1.HistoryReach
-	2,  // 33: caxton.v1.ReplayEnd.found:type_name -> caxton.v1.HistoryStep
-	15, // 34: caxton.v1.ReplayEnd.first_failure:type_name -> caxton.v1.ScriptValue
-	24, // 35: caxton.v1.FindActorsResponse.actor:type_name -> caxton.v1.FoundActor
-	7,  // 36: caxton.v1.FindActorsResponse.progress:type_name -> caxton.v1.HistoryProgress
-	25, // 37: caxton.v1.FindActorsResponse.end:type_name -> caxton.v1.FindEnd
-	15, // 38: caxton.v1.FoundActor.value:type_name -> caxton.v1.ScriptValue
-	24, // 39: caxton.v1.FindEnd.first_failure:type_name -> caxton.v1.FoundActor
-	35, // 40: caxton.v1.RehearseAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
-	34, // 41: caxton.v1.RehearseAgentRequest.since:type_name -> caxton.v1.PastPoint
-	34, // 42: caxton.v1.RehearseAgentRequest.to:type_name -> caxton.v1.PastPoint
-	36, // 43: caxton.v1.RehearseAgentResponse.report:type_name -> caxton.v1.RehearsalReport
-	34, // 44: caxton.v1.ExportActorRequest.since:type_name -> caxton.v1.PastPoint
-	34, // 45: caxton.v1.ExportActorRequest.to:type_name -> caxton.v1.PastPoint
-	34, // 46: caxton.v1.ExportActorRequest.at:type_name -> caxton.v1.PastPoint
-	5,  // 47: caxton.v1.HistoryService.StreamActorHistory:input_type -> caxton.v1.StreamActorHistoryRequest
-	9,  // 48: caxton.v1.HistoryService.GetPastActor:input_type -> caxton.v1.GetPastActorRequest
-	16, // 49: caxton.v1.HistoryService.EvaluateActor:input_type -> caxton.v1.EvaluateActorRequest
-	18, // 50: caxton.v1.HistoryService.ReplayActor:input_type -> caxton.v1.ReplayActorRequest
-	22, // 51: caxton.v1.HistoryService.FindActors:input_type -> caxton.v1.FindActorsRequest
-	26, // 52: caxton.v1.HistoryService.RehearseAgent:input_type -> caxton.v1.RehearseAgentRequest
-	28, // 53: caxton.v1.HistoryService.ExportActor:input_type -> caxton.v1.ExportActorRequest
-	6,  // 54: caxton.v1.HistoryService.StreamActorHistory:output_type -> caxton.v1.StreamActorHistoryResponse
-	10, // 55: caxton.v1.HistoryService.GetPastActor:output_type -> caxton.v1.GetPastActorResponse
-	17, // 56: caxton.v1.HistoryService.EvaluateActor:output_type -> caxton.v1.EvaluateActorResponse
-	19, // 57: caxton.v1.HistoryService.ReplayActor:output_type -> caxton.v1.ReplayActorResponse
-	23, // 58: caxton.v1.HistoryService.FindActors:output_type -> caxton.v1.FindActorsResponse
-	27, // 59: caxton.v1.HistoryService.RehearseAgent:output_type -> caxton.v1.RehearseAgentResponse
-	29, // 60: caxton.v1.HistoryService.ExportActor:output_type -> caxton.v1.ExportActorResponse
-	54, // [54:61] is the sub-list for method output_type
-	47, // [47:54] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	10, // 20: caxton.v1.GetPastActorResponse.previous:type_name -> caxton.v1.GetPastActorResponse
+	1,  // 21: caxton.v1.ActorMoment.reach:type_name -> caxton.v1.HistoryReach
+	15, // 22: caxton.v1.ActorVariable.value:type_name -> caxton.v1.ScriptValue
+	34, // 23: caxton.v1.EvaluateActorRequest.at:type_name -> caxton.v1.PastPoint
+	11, // 24: caxton.v1.EvaluateActorResponse.moment:type_name -> caxton.v1.ActorMoment
+	15, // 25: caxton.v1.EvaluateActorResponse.value:type_name -> caxton.v1.ScriptValue
+	34, // 26: caxton.v1.ReplayActorRequest.since:type_name -> caxton.v1.PastPoint
+	34, // 27: caxton.v1.ReplayActorRequest.to:type_name -> caxton.v1.PastPoint
+	20, // 28: caxton.v1.ReplayActorResponse.value:type_name -> caxton.v1.ReplayValue
+	7,  // 29: caxton.v1.ReplayActorResponse.progress:type_name -> caxton.v1.HistoryProgress
+	21, // 30: caxton.v1.ReplayActorResponse.end:type_name -> caxton.v1.ReplayEnd
+	2,  // 31: caxton.v1.ReplayValue.step:type_name -> caxton.v1.HistoryStep
+	15, // 32: caxton.v1.ReplayValue.value:type_name -> caxton.v1.ScriptValue
+	1,  // 33: caxton.v1.ReplayEnd.reach:type_name -> caxton.v1.HistoryReach
+	2,  // 34: caxton.v1.ReplayEnd.found:type_name -> caxton.v1.HistoryStep
+	15, // 35: caxton.v1.ReplayEnd.first_failure:type_name -> caxton.v1.ScriptValue
+	24, // 36: caxton.v1.FindActorsResponse.actor:type_name -> caxton.v1.FoundActor
+	7,  // 37: caxton.v1.FindActorsResponse.progress:type_name -> caxton.v1.HistoryProgress
+	25, // 38: caxton.v1.FindActorsResponse.end:type_name -> caxton.v1.FindEnd
+	15, // 39: caxton.v1.FoundActor.value:type_name -> caxton.v1.ScriptValue
+	24, // 40: caxton.v1.FindEnd.first_failure:type_name -> caxton.v1.FoundActor
+	35, // 41: caxton.v1.RehearseAgentRequest.bundle:type_name -> caxton.v1.SourceBundle
+	34, // 42: caxton.v1.RehearseAgentRequest.since:type_name -> caxton.v1.PastPoint
+	34, // 43: caxton.v1.RehearseAgentRequest.to:type_name -> caxton.v1.PastPoint
+	36, // 44: caxton.v1.RehearseAgentResponse.report:type_name -> caxton.v1.RehearsalReport
+	34, // 45: caxton.v1.ExportActorRequest.since:type_name -> caxton.v1.PastPoint
+	34, // 46: caxton.v1.ExportActorRequest.to:type_name -> caxton.v1.PastPoint
+	34, // 47: caxton.v1.ExportActorRequest.at:type_name -> caxton.v1.PastPoint
+	5,  // 48: caxton.v1.HistoryService.StreamActorHistory:input_type -> caxton.v1.StreamActorHistoryRequest
+	9,  // 49: caxton.v1.HistoryService.GetPastActor:input_type -> caxton.v1.GetPastActorRequest
+	16, // 50: caxton.v1.HistoryService.EvaluateActor:input_type -> caxton.v1.EvaluateActorRequest
+	18, // 51: caxton.v1.HistoryService.ReplayActor:input_type -> caxton.v1.ReplayActorRequest
+	22, // 52: caxton.v1.HistoryService.FindActors:input_type -> caxton.v1.FindActorsRequest
+	26, // 53: caxton.v1.HistoryService.RehearseAgent:input_type -> caxton.v1.RehearseAgentRequest
+	28, // 54: caxton.v1.HistoryService.ExportActor:input_type -> caxton.v1.ExportActorRequest
+	6,  // 55: caxton.v1.HistoryService.StreamActorHistory:output_type -> caxton.v1.StreamActorHistoryResponse
+	10, // 56: caxton.v1.HistoryService.GetPastActor:output_type -> caxton.v1.GetPastActorResponse
+	17, // 57: caxton.v1.HistoryService.EvaluateActor:output_type -> caxton.v1.EvaluateActorResponse
+	19, // 58: caxton.v1.HistoryService.ReplayActor:output_type -> caxton.v1.ReplayActorResponse
+	23, // 59: caxton.v1.HistoryService.FindActors:output_type -> caxton.v1.FindActorsResponse
+	27, // 60: caxton.v1.HistoryService.RehearseAgent:output_type -> caxton.v1.RehearseAgentResponse
+	29, // 61: caxton.v1.HistoryService.ExportActor:output_type -> caxton.v1.ExportActorResponse
+	55, // [55:62] is the sub-list for method output_type
+	48, // [48:55] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_history_proto_init() }
@@ -2521,6 +2543,7 @@ func file_caxton_v1_history_proto_init() {
 	file_caxton_v1_message_proto_init()
 	file_caxton_v1_rehearsal_proto_init()
 	file_caxton_v1_past_point_proto_init()
+	file_caxton_v1_history_proto_msgTypes[8].OneofWrappers = []any{}
 	file_caxton_v1_history_proto_msgTypes[25].OneofWrappers = []any{
 		(*RehearseAgentRequest_Module)(nil),
 		(*RehearseAgentRequest_Bundle)(nil),

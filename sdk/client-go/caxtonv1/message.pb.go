@@ -1336,7 +1336,9 @@ type TraceMessageRequest struct {
 	// How long to search; 0 means 10,000. An earlier deadline of the call takes precedence.
 	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// The id of a message or of a conversation, or the trace id in the header traceparent of messages.
-	AnyId         *string `protobuf:"bytes,4,opt,name=any_id,json=anyId,proto3,oneof" json:"any_id,omitempty"`
+	AnyId *string `protobuf:"bytes,4,opt,name=any_id,json=anyId,proto3,oneof" json:"any_id,omitempty"`
+	// Searches the end of the log first, and stops when going further back finds no more events. Quick for recent messages in a long log.
+	NewestFirst   *bool `protobuf:"varint,5,opt,name=newest_first,json=newestFirst,proto3,oneof" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1399,6 +1401,13 @@ func (x *TraceMessageRequest) GetAnyId() string {
 	return ""
 }
 
+func (x *TraceMessageRequest) GetNewestFirst() bool {
+	if x != nil && x.NewestFirst != nil {
+		return *x.NewestFirst
+	}
+	return false
+}
+
 type TraceMessageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of the log; at most 1,000.
@@ -1408,9 +1417,11 @@ type TraceMessageResponse struct {
 	// A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again.
 	ReplayFailure string `protobuf:"bytes,3,opt,name=replay_failure,json=replayFailure,proto3" json:"replay_failure,omitempty"`
 	// Time from which the logs of all partitions have their messages. 0 if they have all since the server was created.
-	ReachMs       int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReachMs int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
+	// Set if `newest_first` has left out the log before this time.
+	SearchedFromMs *int64 `protobuf:"varint,5,opt,name=searched_from_ms,json=searchedFromMs,proto3,oneof" json:"searched_from_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TraceMessageResponse) Reset() {
@@ -1467,6 +1478,13 @@ func (x *TraceMessageResponse) GetReplayFailure() string {
 func (x *TraceMessageResponse) GetReachMs() int64 {
 	if x != nil {
 		return x.ReachMs
+	}
+	return 0
+}
+
+func (x *TraceMessageResponse) GetSearchedFromMs() int64 {
+	if x != nil && x.SearchedFromMs != nil {
+		return *x.SearchedFromMs
 	}
 	return 0
 }
@@ -1827,20 +1845,24 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\v2\x12.caxton.v1.MessageR\amessage\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05frame\x18\x03 \x01(\x03R\x05frame\x12!\n" +
-	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\"\xa3\x01\n" +
+	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\"\xdc\x01\n" +
 	"\x13TraceMessageRequest\x12'\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tR\x0econversationId\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x02 \x01(\tR\tmessageId\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12\x1a\n" +
-	"\x06any_id\x18\x04 \x01(\tH\x00R\x05anyId\x88\x01\x01B\t\n" +
-	"\a_any_id\"\xa3\x01\n" +
+	"\x06any_id\x18\x04 \x01(\tH\x00R\x05anyId\x88\x01\x01\x12&\n" +
+	"\fnewest_first\x18\x05 \x01(\bH\x01R\vnewestFirst\x88\x01\x01B\t\n" +
+	"\a_any_idB\x0f\n" +
+	"\r_newest_first\"\xe7\x01\n" +
 	"\x14TraceMessageResponse\x12-\n" +
 	"\x06events\x18\x01 \x03(\v2\x15.caxton.v1.TraceEventR\x06events\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12%\n" +
 	"\x0ereplay_failure\x18\x03 \x01(\tR\rreplayFailure\x12\x19\n" +
-	"\breach_ms\x18\x04 \x01(\x03R\areachMs\"\xf5\x03\n" +
+	"\breach_ms\x18\x04 \x01(\x03R\areachMs\x12-\n" +
+	"\x10searched_from_ms\x18\x05 \x01(\x03H\x00R\x0esearchedFromMs\x88\x01\x01B\x13\n" +
+	"\x11_searched_from_ms\"\xf5\x03\n" +
 	"\n" +
 	"TraceEvent\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.caxton.v1.TraceEventKindR\x04kind\x12\x13\n" +
@@ -1991,6 +2013,7 @@ func file_caxton_v1_message_proto_init() {
 		(*MessageAnswer_Failure)(nil),
 	}
 	file_caxton_v1_message_proto_msgTypes[16].OneofWrappers = []any{}
+	file_caxton_v1_message_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

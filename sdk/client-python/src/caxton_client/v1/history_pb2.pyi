@@ -137,26 +137,30 @@ class HistoryEnd(_message.Message):
     def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., limited: bool = ...) -> None: ...
 
 class GetPastActorRequest(_message.Message):
-    __slots__ = ("address", "at")
+    __slots__ = ("address", "at", "with_previous")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
+    WITH_PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     address: str
     at: _past_point_pb2.PastPoint
-    def __init__(self, address: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ...) -> None: ...
+    with_previous: bool
+    def __init__(self, address: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., with_previous: bool = ...) -> None: ...
 
 class GetPastActorResponse(_message.Message):
-    __slots__ = ("moment", "variables", "state", "timers", "open_handlers")
+    __slots__ = ("moment", "variables", "state", "timers", "open_handlers", "previous")
     MOMENT_FIELD_NUMBER: _ClassVar[int]
     VARIABLES_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     TIMERS_FIELD_NUMBER: _ClassVar[int]
     OPEN_HANDLERS_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     moment: ActorMoment
     variables: _containers.RepeatedCompositeFieldContainer[ActorVariable]
     state: _containers.RepeatedCompositeFieldContainer[PastStateEntry]
     timers: _containers.RepeatedCompositeFieldContainer[PastTimer]
     open_handlers: int
-    def __init__(self, moment: _Optional[_Union[ActorMoment, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[ActorVariable, _Mapping]]] = ..., state: _Optional[_Iterable[_Union[PastStateEntry, _Mapping]]] = ..., timers: _Optional[_Iterable[_Union[PastTimer, _Mapping]]] = ..., open_handlers: _Optional[int] = ...) -> None: ...
+    previous: GetPastActorResponse
+    def __init__(self, moment: _Optional[_Union[ActorMoment, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[ActorVariable, _Mapping]]] = ..., state: _Optional[_Iterable[_Union[PastStateEntry, _Mapping]]] = ..., timers: _Optional[_Iterable[_Union[PastTimer, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., previous: _Optional[_Union[GetPastActorResponse, _Mapping]] = ...) -> None: ...
 
 class ActorMoment(_message.Message):
     __slots__ = ("address", "turn", "at_ms", "version", "reach")

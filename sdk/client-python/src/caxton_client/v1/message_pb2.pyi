@@ -253,28 +253,32 @@ class SubscribeMessagesResponse(_message.Message):
     def __init__(self, message: _Optional[_Union[Message, _Mapping]] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., resume_token: _Optional[str] = ...) -> None: ...
 
 class TraceMessageRequest(_message.Message):
-    __slots__ = ("conversation_id", "message_id", "timeout_ms", "any_id")
+    __slots__ = ("conversation_id", "message_id", "timeout_ms", "any_id", "newest_first")
     CONVERSATION_ID_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     ANY_ID_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_FIRST_FIELD_NUMBER: _ClassVar[int]
     conversation_id: str
     message_id: str
     timeout_ms: int
     any_id: str
-    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., any_id: _Optional[str] = ...) -> None: ...
+    newest_first: bool
+    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., any_id: _Optional[str] = ..., newest_first: bool = ...) -> None: ...
 
 class TraceMessageResponse(_message.Message):
-    __slots__ = ("events", "complete", "replay_failure", "reach_ms")
+    __slots__ = ("events", "complete", "replay_failure", "reach_ms", "searched_from_ms")
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     REPLAY_FAILURE_FIELD_NUMBER: _ClassVar[int]
     REACH_MS_FIELD_NUMBER: _ClassVar[int]
+    SEARCHED_FROM_MS_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[TraceEvent]
     complete: bool
     replay_failure: str
     reach_ms: int
-    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: bool = ..., replay_failure: _Optional[str] = ..., reach_ms: _Optional[int] = ...) -> None: ...
+    searched_from_ms: int
+    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: bool = ..., replay_failure: _Optional[str] = ..., reach_ms: _Optional[int] = ..., searched_from_ms: _Optional[int] = ...) -> None: ...
 
 class TraceEvent(_message.Message):
     __slots__ = ("kind", "at_ms", "partition", "frame", "message_id", "receiver", "message", "content_bytes", "cause_id", "effects", "open", "code", "reason", "attempts", "retry_at_ms", "version")
