@@ -57,6 +57,7 @@ const VERSION_FACTS: readonly Column<Actor>[] = [
 interface ActorListOptions {
   readonly namespace: string;
   readonly agent: string;
+  readonly keyPrefix: string;
   readonly status?: string;
   readonly limit: number;
 }
@@ -74,6 +75,7 @@ export function actorCommand(): Command {
     .description("list actors")
     .option("--namespace <namespace>", "only this namespace", "")
     .option("--agent <name>", "only this agent", "")
+    .option("--key-prefix <text>", "only keys that begin with this", "")
     .addOption(
       new Option(
         "--status <status>",
@@ -83,10 +85,10 @@ export function actorCommand(): Command {
     .option("--limit <n>", "maximum number of rows", positiveInteger, ROWS_DEFAULT)
     .action((options: ActorListOptions, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        const { namespace, agent } = options;
+        const { namespace, agent, keyPrefix } = options;
         const status = STATUSES[options.status ?? ""] ?? "ACTOR_STATUS_UNSPECIFIED";
         const rows = await collectPages(options.limit, async (pageSize, pageToken) => {
-          const request = { namespace, agent, status, pageSize, pageToken };
+          const request = { namespace, agent, keyPrefix, status, pageSize, pageToken };
           const page = await client.actors.listActors(request);
           return { items: page.actors, nextPageToken: page.nextPageToken };
         });

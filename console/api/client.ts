@@ -1,4 +1,5 @@
 /** Calls the REST API with the user's login. */
+import type { GetActorResponse } from "../../src/gen/caxton/v1/actor.ts";
 import { ApiError, jsonRequest, request, serverNowMs } from "./http.ts";
 import { type Json, parseJson } from "./json.ts";
 import { freshToken, refused } from "./login.ts";
@@ -45,6 +46,18 @@ async function send(path: string, { query = {}, body, method, signal }: Call): P
 
 export async function call<T>(path: string, options: Call = {}): Promise<Json<T>> {
   return parseJson(await (await send(path, options)).text()) as Json<T>;
+}
+
+/** Behind a proxy that normalizes paths, the page of the key `/a` would show and delete the actor `a`. */
+export async function readActor(
+  address: string,
+  signal?: AbortSignal,
+): Promise<Json<GetActorResponse>> {
+  const found = await call<GetActorResponse>(actorPath(address), { signal });
+  if (found.actor!.address === address) return found;
+  const detail = `The server has answered for ${found.actor!.address}, so a proxy has changed the path.`;
+  const hint = "Let the proxy pass paths on as they are. In nginx, give proxy_pass no path.";
+  throw new ApiError({ code: "UNKNOWN_PATH", detail, hint });
 }
 
 /** Resolves when the stream is open. */

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import type { GetCallerResponse } from "../../src/gen/caxton/v1/access.ts";
+import { caller } from "../api/caller.ts";
 import { call } from "../api/client.ts";
 import { isConnected } from "../api/http.ts";
 import { followServer } from "../api/live.ts";
@@ -35,9 +36,11 @@ export function App(): VNode {
 
 function Frame(): VNode {
   const { path } = useStore(route);
-  const caller = useLoad([], (signal) => call<GetCallerResponse>("caller", { signal }));
+  const admission = useLoad([], async (signal) => {
+    return (caller.value = await call<GetCallerResponse>("caller", { signal }));
+  });
   const main = useRef<HTMLElement>(null);
-  const [isAdmitted, place] = [caller.data !== undefined, href(path)];
+  const [isAdmitted, place] = [admission.data !== undefined, href(path)];
   useEffect(() => (isAdmitted ? followServer() : undefined), [isAdmitted]);
   useLayoutEffect(() => {
     main.current!.focus({ preventScroll: true });
@@ -45,7 +48,7 @@ function Frame(): VNode {
   }, [place]);
   return (
     <>
-      <Header subject={caller.data?.subject} />
+      <Header subject={admission.data?.subject} />
       {!useStore(isConnected) && (
         <p class="banner" role="alert">
           The server does not answer, so this page may be outdated. The console keeps trying. In a
@@ -53,7 +56,7 @@ function Frame(): VNode {
         </p>
       )}
       <main ref={main} tabIndex={-1}>
-        <Loaded load={caller}>{() => <Page key={place} path={path} />}</Loaded>
+        <Loaded load={admission}>{() => <Page key={place} path={path} />}</Loaded>
       </main>
       <Announcement />
     </>

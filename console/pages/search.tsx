@@ -1,9 +1,9 @@
 /** One field for addresses, agents, and the ids of messages, conversations and traces. */
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import type { GetActorResponse, ListActorsResponse } from "../../src/gen/caxton/v1/actor.ts";
+import type { ListActorsResponse } from "../../src/gen/caxton/v1/actor.ts";
 import type { GetActivityResponse } from "../../src/gen/caxton/v1/agent.ts";
-import { actorPath, call } from "../api/client.ts";
+import { call, readActor } from "../api/client.ts";
 import { asApiError } from "../api/http.ts";
 import { useLoad } from "../api/load.ts";
 import { type Activity, fullName } from "../api/rates.ts";
@@ -90,7 +90,7 @@ async function linkOf(text: string, signal: AbortSignal): Promise<string> {
     if (named.length > 0 || agents.some(({ namespace }) => namespace === text))
       return href(["agents"], { name: text.split("/")[0] });
     // The list lacks agents of which the user may view only some keys.
-    const exists = () => call(actorPath(text), { signal }).then(Boolean, () => false);
+    const exists = () => readActor(text, signal).then(Boolean, () => false);
     if (text.split("/").length > 2 && (await exists())) return actorHref(text);
     const owner = await soleOwner(
       text,
@@ -104,7 +104,7 @@ async function linkOf(text: string, signal: AbortSignal): Promise<string> {
   if (key === "") return agentHref(fullName(agent));
   const address = `${fullName(agent)}/${key}`;
   try {
-    await call<GetActorResponse>(actorPath(address), { signal });
+    await readActor(address, signal);
     return actorHref(address);
   } catch (error) {
     if (asApiError(error).code !== "ACTOR_NOT_FOUND") throw error;

@@ -10,7 +10,7 @@ import { startChromium } from "../support/chromium.ts";
 import { consolePages, settled } from "../support/console.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
-import { ANNA, makeTrouble, openShop, SHOP_SETS, TRACE_ID } from "./shop.ts";
+import { ANNA, deploy, makeTrouble, openShop, SHOP_SETS, TRACE_ID } from "./shop.ts";
 import { card, confirm, logIn, openWindow, textOf } from "./windows.ts";
 
 const PAGES = consolePages("shop/cart", "anna", "order-1");
@@ -141,6 +141,17 @@ test("a viewer can use every page, sees no contents, and is told what a change n
   );
 });
 
+test("a user who may view only some keys finds them, and their trouble", async () => {
+  const page = await open("", await callers.token("anna", "reader", "shop/cart/an*"));
+  await card(page, "Your keys").getByRole("link", { name: "shop/cart/an" }).click();
+  await textOf(page.locator("tbody a")).toBe("anna\nanna-copy");
+  const listed = inShell(await page.locator(".command code").innerText());
+  expect(listed.match(/shop\S+/g)!.toSorted()).toEqual([ANNA, `${ANNA}-copy`]);
+  await visit(page, "attention");
+  await textOf(card(page, "Quarantined")).toMatch(/anna-copy/);
+  await textOf(page.locator("main")).not.toMatch(/Nothing needs|price list|cups/);
+});
+
 test("finds the turn that broke a cart, forks the cart there, and reverts it", async () => {
   const page = await open("");
   await search(page, "cart/anna");
@@ -189,6 +200,42 @@ test("shows a reply as it streams, and what the actor waits for meanwhile", asyn
   await callers.admin.ask("shop/gate/door", "open");
   await textOf(reply).toBe("first part; second part");
   await textOf(card(page, "Waits for")).toMatch(/Nothing but its next message/);
+});
+
+test("many tabs can wait for replies, although a browser has six connections", async () => {
+  const first = await open("");
+  const tabs: Page[] = [];
+  for (const key of ["a", "b", "c", "d"]) {
+    const tab = await first.context().newPage();
+    await visit(tab, `actors/shop/cart/tab-${key}`);
+    await tab.getByLabel("Content").fill(JSON.stringify({ wait: `tab-${key}` }));
+    await tab.getByRole("button", { name: "Ask" }).click();
+    await textOf(tab.getByRole("log", { name: "Reply" })).toMatch(/first part/);
+    tabs.push(tab);
+  }
+  for (const [at, key] of ["a", "b", "c", "d"].entries()) {
+    await callers.admin.ask(`shop/gate/tab-${key}`, "open");
+    await textOf(tabs[at]!.getByRole("log", { name: "Reply" })).toMatch(/first part; second part/);
+    const { actor } = await callers.admin.actors.getActor({ address: `shop/cart/tab-${key}` });
+    expect(actor!.turns).toBe(2);
+  }
+});
+
+test("marks the one entry of a map or a set that has changed", async () => {
+  const source = `const seen = new Set(), sizes = new Map(), last = { at: new Date(0), none: undefined };
+    export function onMessage({ text }) {
+      if (seen.delete(text)) sizes.delete(text);
+      else seen.add(text), sizes.set(text, text.length);
+      return last.at.toISOString();
+    }`;
+  await deploy(callers.admin, "shop/shelf", source);
+  const [first, second] = ["a", "b"].map((letter) => letter.repeat(40));
+  for (const text of [first, second, first]) await callers.admin.ask("shop/shelf/one", text!);
+  const page = await open("actors/shop/shelf/one");
+  await textOf(page.locator(".changed")).toBe(`"${first}"\n"${first}" 40`);
+  await textOf(card(page, "Variables")).toContain(
+    '{"at":1970-01-01T00:00:00.000Z,"none":undefined}',
+  );
 });
 
 test("pages through a long history, and shows only failures on request", async () => {
@@ -252,6 +299,11 @@ test("retries the dead letters of one error, and releases a quarantined actor", 
   await textOf(card(page, "Dead letters")).not.toMatch(/shop\/mail/);
   expect((await callers.admin.ask("shop/mail/user-1", "count")).text).toBe("3");
   await textOf(card(page, "Dead letters")).toMatch(/The price list is missing/);
+  const [old] = (await callers.admin.deadLetters.listDeadLetters({})).deadLetters;
+  await callers.admin.deadLetters.dropDeadLetter({ id: old!.id });
+  await callers.admin.ask("shop/cart/ben", { fail: "Another error" }).catch(() => undefined);
+  await page.getByRole("button", { name: "load it again" }).click();
+  await textOf(card(page, "Dead letters")).toMatch(/Another error/);
   await textOf(card(page, "Failed upgrades")).toMatch(/shop\/stock\/cups[^]*The count is negative/);
   expect(await confirm(card(page, "Quarantined"), "Release")).toBe(
     "caxton actor release shop/cart/anna-copy",

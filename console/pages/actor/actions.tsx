@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { ForkActorResponse, RevertActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
-import { actorPath, call } from "../../api/client.ts";
+import { actorPath, call, readActor } from "../../api/client.ts";
 import { useLoad } from "../../api/load.ts";
 import { Action } from "../../ui/action.tsx";
 import { commandText, many } from "../../ui/format.ts";
@@ -17,6 +17,7 @@ const agentOf = (address: string): string => address.split("/", 2).join("/");
 
 export function Release({ address }: OfActor): VNode {
   const run = async (): Promise<string> => {
+    await readActor(address);
     await call(`${actorPath(address)}:release`, { body: {} });
     return `Released ${address}.`;
   };

@@ -2,8 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Actor, GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
-import { actorPath, call } from "../../api/client.ts";
-import { ApiError } from "../../api/http.ts";
+import { readActor } from "../../api/client.ts";
 import type { Json } from "../../api/json.ts";
 import { changes, isAllowed, OFTEN_MS, useLoad } from "../../api/load.ts";
 import { useStore } from "../../api/store.ts";
@@ -87,15 +86,6 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
       </div>
     </>
   );
-}
-
-/** Behind a proxy that normalizes paths, the page of the key `/a` would show and delete the actor `a`. */
-async function readActor(address: string, signal: AbortSignal): Promise<Json<GetActorResponse>> {
-  const found = await call<GetActorResponse>(actorPath(address), { signal });
-  if (found.actor!.address === address) return found;
-  const detail = `The server has answered for ${found.actor!.address}, so a proxy has changed the path.`;
-  const hint = "Let the proxy pass paths on as they are. In nginx, give proxy_pass no path.";
-  throw new ApiError({ code: "UNKNOWN_PATH", detail, hint });
 }
 
 function Actions({ actor: { address, status, turns } }: { readonly actor: Json<Actor> }): VNode {

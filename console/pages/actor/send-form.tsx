@@ -1,8 +1,8 @@
 /** Sends a message to an actor, or asks it and shows the reply as it streams. */
 import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
-import type { AskResponse, SubscribeMessagesResponse } from "../../../src/gen/caxton/v1/message.ts";
-import { call, stream } from "../../api/client.ts";
+import { ask } from "../../api/ask.ts";
+import { call } from "../../api/client.ts";
 import { asApiError } from "../../api/http.ts";
 import { changes, useWork } from "../../api/load.ts";
 import { Command } from "../../ui/command.tsx";
@@ -10,8 +10,6 @@ import { Text, textOf } from "../../ui/content.tsx";
 import { commandText } from "../../ui/format.ts";
 import { TraceLink } from "../../ui/parts.tsx";
 import { Failure, Guarded } from "../../ui/states.tsx";
-
-const ASK_MS = 300_000;
 
 interface Outcome {
   readonly id: string;
@@ -115,35 +113,23 @@ async function deliver(
   show: (outcome: Outcome) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const { id, receiver } = body;
+  const { id } = body;
   if (verb === "send") {
     await call("messages", { body, signal });
     show({ id, state: "Accepted" });
     return;
   }
   let parts = "";
-  let hasReplied = false;
-  const follow = async (
-    events: Awaited<ReturnType<typeof stream<SubscribeMessagesResponse>>>,
-  ): Promise<void> => {
-    for await (const { message } of events) {
-      if (hasReplied || message?.inReplyTo !== id || message.performative !== "part") continue;
-      show({ id, state: "Receiving the reply to", reply: (parts += textOf(message)) });
-    }
-  };
-  // The reply comes whole anyway, so the parts may fail.
-  await stream<SubscribeMessagesResponse>("messages:stream", {
-    query: { repliesFrom: receiver },
-    signal,
-  }).then(
-    (events) => void follow(events).catch(() => undefined),
-    () => undefined,
-  );
-  const { reply } = await call<AskResponse>("messages:ask", {
+  const reply = await ask(
     body,
-    query: { timeoutMs: ASK_MS },
+    {
+      part: (part) => show({ id, state: "Receiving the reply to", reply: (parts += textOf(part)) }),
+      replaced: () => {
+        parts &&= `${parts}… (another tab asks, so further parts are only in the trace)`;
+        show({ id, state: "Waiting for the reply to", reply: parts });
+      },
+    },
     signal,
-  });
-  hasReplied = true;
-  show({ id, state: "Reply to", reply: textOf(reply!) || parts || "(empty)" });
+  );
+  show({ id, state: "Reply to", reply: textOf(reply) || parts || "(empty)" });
 }

@@ -9,7 +9,7 @@ import type { Json } from "../../api/json.ts";
 import { type Load, useLoad } from "../../api/load.ts";
 import { Command } from "../../ui/command.tsx";
 import { textOf } from "../../ui/content.tsx";
-import { commandText, headline } from "../../ui/format.ts";
+import { commandText, headline, shortVersion } from "../../ui/format.ts";
 import { Badge, Card, Time, Toggle } from "../../ui/parts.tsx";
 import { hrefWith, numberIn, replaceView, route } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
@@ -165,22 +165,20 @@ function Step({
   );
 }
 
-function summaryOf({
-  input,
-  response,
-  timer,
-  notice,
-  control,
-  reason,
-  version,
-}: Json<HistoryStep>): string {
-  if (reason !== undefined) return headline(reason);
+const NOTICES: Readonly<Record<string, string>> = {
+  "import-timers": "the code sets its timers again",
+  "end-handlers": "the node ends the open handlers",
+};
+
+function summaryOf(step: Json<HistoryStep>): string {
+  const { input, response, timer, notice, control, reason, version } = step;
+  if (reason !== undefined)
+    return `${control && isTurn(step) ? `${control}: ` : ""}${headline(reason)}`;
   if (response !== undefined)
     return `${response.part ? "next part" : response.status} for ${response.method ?? ""} ${response.url ?? ""}`;
   if (timer !== undefined) return `timer ${timer}`;
-  return (
-    notice ??
-    control ??
-    (input ? textOf(input, 0) || (input.performative ?? "") : `version ${version}`)
-  );
+  if (notice !== undefined) return NOTICES[notice] ?? notice;
+  if (input === undefined) return control ?? `version ${shortVersion(version)}`;
+  const text = textOf(input, 0) || (input.performative ?? "");
+  return input.inReplyTo === undefined ? text : `reply from ${input.sender ?? ""}: ${text}`;
 }

@@ -2,19 +2,11 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { many } from "../../ui/format.ts";
+import { kindOf, type MemberMap, membersOf, UNNAMED, valueText } from "./values.ts";
 
 const MEMBERS_STEP = 50;
 /** Shorter lists and objects take one line. */
 const LINE_LENGTH_MAX = 60;
-
-type MemberMap = ReadonlyMap<string, unknown>;
-
-const textOf = (value: unknown): string => (value === undefined ? "" : JSON.stringify(value));
-
-function membersOf(value: unknown): MemberMap | undefined {
-  const isNested = typeof value === "object" && value !== null && !textOf(value).match(/^[-\d]/);
-  return isNested ? new Map(Object.entries(value)) : undefined;
-}
 
 /** Shows the first members and the first changed ones. */
 export function Members({
@@ -28,7 +20,9 @@ export function Members({
   const names = [...new Set([...after.keys(), ...before.keys()])];
   if (names.length === 0) return null;
   const changed = new Set(
-    names.filter((name) => textOf(before.get(name)) !== textOf(after.get(name))).slice(0, max),
+    names
+      .filter((name) => valueText(before.get(name)) !== valueText(after.get(name)))
+      .slice(0, max),
   );
   const shown = names.filter((name, at) => at < max || changed.has(name));
   return (
@@ -56,7 +50,7 @@ function Member({
   readonly before: unknown;
   readonly after: unknown;
 }): VNode {
-  const [then, now] = [textOf(before), textOf(after)];
+  const [then, now] = [valueText(before), valueText(after)];
   const isChanged = then !== now;
   const [isOpen, setOpen] = useState(isChanged);
   useEffect(() => {
@@ -66,7 +60,7 @@ function Member({
     membersOf(after),
     before === undefined ? new Map() : membersOf(before),
   ];
-  const label = <span class="key">{name}</span>;
+  const label = !name.startsWith(UNNAMED) && <span class="key">{name}</span>;
   if (
     members === undefined ||
     earlier === undefined ||
@@ -78,12 +72,16 @@ function Member({
       </li>
     );
   }
+  const kind = kindOf(after);
+  const isList = Array.isArray(after) || kind === "Map" || kind === "Set";
   return (
     <li>
       <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary>
           {label}{" "}
-          <span class="quiet">{many(members.size, Array.isArray(after) ? "item" : "field")}</span>{" "}
+          <span class="quiet">
+            {kind} {many(members.size, isList ? "item" : "field")}
+          </span>{" "}
           {isChanged && <span class="badge warn">changed</span>}
         </summary>
         {isOpen && <Members before={earlier} after={members} />}

@@ -86,7 +86,9 @@ export function ActorList({
           </>
         )}
       </Loaded>
-      <Command text={commandText("actor list", [], { namespace, agent, status })} />
+      <Command
+        text={commandText("actor list", [], { namespace, agent, "key-prefix": keyPrefix, status })}
+      />
     </Card>
   );
 }
@@ -108,7 +110,7 @@ export function TroubledActors({
             rows={actors}
             keyOf={addressOf}
             columns={TROUBLE_COLUMNS}
-            empty="None is left."
+            empty="There are none."
           />
           {nextPageToken && (
             <p class="quiet">

@@ -1,5 +1,6 @@
 /** All that waits for an operator. */
 import type { VNode } from "preact";
+import { useKeyScopes } from "../../api/caller.ts";
 import { activity } from "../../api/live.ts";
 import { fullName } from "../../api/rates.ts";
 import { useStore } from "../../api/store.ts";
@@ -16,6 +17,10 @@ import { DeadLetters } from "./dead-letters.tsx";
 export function AttentionPage(): VNode {
   const { total, deadLetters, quarantined, failedUpgrades, halted, suspended, backup, nodes } =
     useConcerns();
+  // Without counts, only the lists know.
+  const isCounted = useKeyScopes().length === 0;
+  const titled = (title: string, count: number): string =>
+    isCounted ? `${title} (${wholeNumber(count)})` : title;
   return (
     <>
       <PageHead title="Needs attention" />
@@ -28,7 +33,7 @@ export function AttentionPage(): VNode {
                 See the <a href="#/cluster">cluster</a>.
               </p>
             )}
-            {total + partitionsMissing === 0 && (
+            {isCounted && total + partitionsMissing === 0 && (
               <Empty>
                 Nothing needs attention. Dead letters, quarantined actors, failed upgrades, halted
                 rollouts and a backup that lags would show here.
@@ -44,14 +49,16 @@ export function AttentionPage(): VNode {
                 {backup} <a href="#/cluster/backups">Show the backups</a>
               </p>
             )}
-            {deadLetters > 0 && <DeadLetters key="letters" count={deadLetters} />}
-            {quarantined > 0 && (
-              <Card key="quarantined" title={`Quarantined actors (${wholeNumber(quarantined)})`}>
+            {(deadLetters > 0 || !isCounted) && (
+              <DeadLetters key="letters" count={isCounted ? deadLetters : undefined} />
+            )}
+            {(quarantined > 0 || !isCounted) && (
+              <Card key="quarantined" title={titled("Quarantined actors", quarantined)}>
                 <TroubledActors count={quarantined} query={{ status: "quarantined" }} />
               </Card>
             )}
-            {failedUpgrades > 0 && (
-              <Card key="upgrades" title={`Failed upgrades (${wholeNumber(failedUpgrades)})`}>
+            {(failedUpgrades > 0 || !isCounted) && (
+              <Card key="upgrades" title={titled("Failed upgrades", failedUpgrades)}>
                 <p class="quiet">
                   These actors run their old version. Deploy code that accepts their state, and they
                   try again.

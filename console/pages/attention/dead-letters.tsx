@@ -8,7 +8,9 @@ import type {
 import { call } from "../../api/client.ts";
 import { ApiError, asApiError } from "../../api/http.ts";
 import type { Json } from "../../api/json.ts";
+import { activity } from "../../api/live.ts";
 import { changes, useLoad } from "../../api/load.ts";
+import { fullName, sum } from "../../api/rates.ts";
 import { Action } from "../../ui/action.tsx";
 import { Text, textOf } from "../../ui/content.tsx";
 import { commandText, headline, many, wholeNumber } from "../../ui/format.ts";
@@ -31,8 +33,14 @@ function groupOf(letter: Letter): string {
   return `${agentOf(letter)} ${letter.code ?? ""} ${error}`;
 }
 
+/** A letter may be replaced without a change of the count, but then a message has failed. */
+const failuresOf = (agents: ReadonlySet<string>): number =>
+  sum(activity.value.data?.agents ?? [], (each) =>
+    agents.has(fullName(each)) ? each.messagesFailed : 0,
+  );
+
 /** The list changes only at the user's request, so that a retry takes the letters that the user has seen. */
-export function DeadLetters({ count }: { readonly count: number }): VNode {
+export function DeadLetters({ count }: { readonly count: number | undefined }): VNode {
   const [max, setMax] = useState(READ_STEP);
   const [groupsMax, setGroupsMax] = useState(SHOWN_STEP);
   const read = useLoad([max], async (signal) => {
@@ -52,25 +60,30 @@ export function DeadLetters({ count }: { readonly count: number }): VNode {
         groupOf,
       ),
     ];
+    const agents = new Set(letters.map(agentOf));
     return {
+      agents,
+      failures: failuresOf(agents),
       groups: groups.sort(([, a], [, b]) => b.length - a.length),
       size: letters.length,
       hasMore: pageToken !== undefined,
     };
   });
-  const { size = count, hasMore = false } = read.data ?? {};
-  const more = size !== count && (
+  const { size = count ?? 0, hasMore = false, agents, failures } = read.data ?? {};
+  const mayDiffer = size !== count || (agents !== undefined && failuresOf(agents) !== failures);
+  const more = mayDiffer && (
     <button type="button" onClick={() => (hasMore ? setMax(4 * max) : changes.value++)}>
       {hasMore
         ? `${wholeNumber(size)} are shown: load more`
-        : "The list has changed: load it again"}
+        : "The list may have changed: load it again"}
     </button>
   );
   return (
-    <Card title={`Dead letters (${wholeNumber(count)})`} tools={more}>
+    <Card title={`Dead letters (${wholeNumber(count ?? size)})`} tools={more}>
       <Loaded load={read}>
         {({ groups }) => (
           <ul class="items">
+            {groups.length === 0 && <li class="quiet">There are none.</li>}
             {groups.slice(0, groupsMax).map(([key, letters]) => (
               <Group key={key} letters={letters} />
             ))}

@@ -1,6 +1,7 @@
 /** The list of agents. */
 import type { VNode } from "preact";
 import type { AgentActivity } from "../../../src/gen/caxton/v1/agent.ts";
+import { useKeyScopes } from "../../api/caller.ts";
 import type { Json } from "../../api/json.ts";
 import { activity, points } from "../../api/live.ts";
 import { fullName, latencyMs } from "../../api/rates.ts";
@@ -14,7 +15,7 @@ import {
   wholeNumber,
 } from "../../ui/format.ts";
 import { Badge, Card, Filter, PageHead } from "../../ui/parts.tsx";
-import { agentHref, route } from "../../ui/route.ts";
+import { agentHref, href, route } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 
@@ -27,6 +28,7 @@ export function AgentsPage(): VNode {
   return (
     <>
       <PageHead title="Agents" />
+      <OwnKeys />
       <Card title="Deployed" tools={<Filter label="Name" name="name" />}>
         <Loaded load={useStore(activity)}>
           {({ agents }) => {
@@ -55,6 +57,26 @@ export function AgentStatus({ agent: { suspended, rollout } }: { readonly agent:
       {rollout === "running" && <Badge text="rolling out" />}
       {rollout === "paused" && <span class="badge warn">rollout paused</span>}
     </>
+  );
+}
+
+/** The way to their actors for users who may not view a whole agent. */
+export function OwnKeys(): VNode | null {
+  const scopes = useKeyScopes();
+  if (scopes.length === 0) return null;
+  return (
+    <Card title="Your keys" tools={<a href="#/attention">What needs attention</a>}>
+      <p class="quiet">You may view a part of these agents. Counts and charts leave them out.</p>
+      <ul class="items">
+        {scopes.map(({ namespace, agent, keyPrefix: key }) => (
+          <li>
+            <a class="name" href={href(["agents", namespace, agent, "actors"], { key })}>
+              {namespace}/{agent}/{key}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </Card>
   );
 }
 

@@ -6,7 +6,7 @@ import { many } from "../../ui/format.ts";
 import { Card, PageHead } from "../../ui/parts.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { useConcerns } from "../attention/concerns.ts";
-import { AgentTable } from "./agents.tsx";
+import { AgentTable, OwnKeys } from "./agents.tsx";
 import { Charts } from "./charts.tsx";
 import { TalkGraph } from "./talk-graph.tsx";
 
@@ -43,6 +43,7 @@ export function OverviewPage(): VNode {
                 <a href="#/cluster">cluster</a>.
               </p>
             )}
+            <OwnKeys />
             <Charts />
             <Card title="Busiest agents" tools={<a href="#/agents">All agents</a>}>
               <AgentTable
