@@ -14,8 +14,9 @@ const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
 
 function plainText(value: unknown): string | undefined {
   if (!isNested(value)) return value === undefined ? "" : JSON.stringify(value);
-  const [[tag = "", inner] = [], other] = Object.entries(value);
-  if (other !== undefined) return undefined;
+  const entries = Object.entries(value);
+  if (entries.length !== 1) return undefined;
+  const [tag, inner] = entries[0]!;
   if (tag === "$undefined") return "undefined";
   if (tag === "$cut") return `… ${JSON.stringify(inner)} more`;
   return PLAIN_TAGS.includes(tag) && typeof inner === "string" ? inner : undefined;

@@ -73,19 +73,23 @@ export function AttentionPage(): VNode {
                 title={`Halted rollout of ${fullName(agent)}`}
               />
             ))}
-            {suspended.length > 0 && (
-              <Card key="suspended" title="Suspended agents">
-                {suspended.map(fullName).map((agent) => (
-                  <div class="head" key={agent}>
-                    <a href={agentHref(agent)}>{agent}</a>
-                    <Suspension agent={agent} isSuspended />
-                  </div>
-                ))}
-              </Card>
-            )}
+            {suspended.length > 0 && <Suspended key="suspended" agents={suspended.map(fullName)} />}
           </>
         )}
       </Loaded>
     </>
+  );
+}
+
+function Suspended({ agents }: { readonly agents: readonly string[] }): VNode {
+  return (
+    <Card title="Suspended agents">
+      {agents.map((agent) => (
+        <div class="head" key={agent}>
+          <a href={agentHref(agent)}>{agent}</a>
+          <Suspension agent={agent} isSuspended />
+        </div>
+      ))}
+    </Card>
   );
 }
