@@ -33,6 +33,8 @@ const TIMER = `new MutationObserver(() => {
 const CALLS_AT_ONCE = 2000;
 const PAGE_LOADS = 3;
 const WARM_UP_MS = 10_000;
+/** The ring has as many as in `tell-durable`. The others rest. */
+const RING_ACTORS_MAX = 1000;
 
 export async function consoles(
   options: ConsoleOptions,
@@ -51,12 +53,12 @@ export async function consoles(
     const figures: Record<string, number> = {};
     for (const [name, path] of Object.entries(pages)) {
       const times: number[] = [];
-      for (let load = 0; load < PAGE_LOADS; load++)
-        times.push(await timeToShow(browser, `${url}#/${path}`));
+      while (times.length < PAGE_LOADS) times.push(await timeToShow(browser, `${url}#/${path}`));
       say(`${name}: ${times.map(Math.round).join(", ")} ms`);
       figures[`${name}_ms`] = median(times);
     }
-    await startRing(wire, { actors, inFlight, fromMs: 0, stopMs: Number.MAX_SAFE_INTEGER });
+    const load = { inFlight, fromMs: 0, stopMs: Number.MAX_SAFE_INTEGER };
+    await startRing(wire, { ...load, actors: Math.min(actors, RING_ACTORS_MAX) });
     await wait(WARM_UP_MS);
     const open = [ring.overview, ring.attention, ring.agent, ring.actors, cart.actor];
     const [without, watched] = await rates(

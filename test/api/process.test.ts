@@ -59,7 +59,8 @@ describe("stopping and starting again", () => {
     const { server, wire } = await start({ args: ["--ports-file", file] });
     const ports = (): unknown => JSON.parse(readFileSync(file, "utf8"));
     const { pid, grpcPort, httpPort, restPort } = server;
-    expect(ports()).toEqual({ pid, grpcPort, httpPort, restPort });
+    const consolePort = Number(new URL(server.consoleUrl).port);
+    expect(ports()).toEqual({ pid, grpcPort, httpPort, restPort, consolePort });
     await wire.deploy(manifest("adder"), fixtureModule("adder"));
     expect(await wire.askText("default/adder/x", "3")).toBe("3 1");
     expect(await server.kill("SIGTERM")).toEqual({ code: EXIT.ok, signal: null });

@@ -440,7 +440,7 @@ describe("texts of agents and clients", () => {
   test("have no way around cli/terminal.ts", () => {
     const files = globSync(join(import.meta.dirname, "../../cli/**/*.ts"));
     const writing = files.filter((file) =>
-      /std(out|err)\.write|console\./.test(readFileSync(file, "utf8")),
+      /std(out|err)\.write|console\.\w+\(/.test(readFileSync(file, "utf8")),
     );
     expect(writing.map((file) => basename(file))).toEqual(["terminal.ts"]);
   });

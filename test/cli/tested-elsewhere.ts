@@ -24,7 +24,7 @@ const elsewhere = [
   ...["history", "eval", "replay", "export", "find"].map((name) => `actor ${name}`),
   ...["agent versions", "agent rollback", "actor delete", "actor pin", "actor unpin", "advise"],
   ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
-  ...["actor revert", "actor fork"],
+  ...["actor revert", "actor fork", "console"],
 ];
 const byBash = ["completion", "__complete"];
 export const TESTED_ELSEWHERE = [...elsewhere, ...byBash];

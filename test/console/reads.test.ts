@@ -46,6 +46,17 @@ test("sorted lists and counts follow new and deleted actors", async () => {
   ]);
 });
 
+test("a wait that ends after the last date has no end", async () => {
+  const source = `export const onMessage = ({ text }, ctx) => text === "ask"
+    ? ctx.ask("shop/far/other", "wait", { timeoutMs: Number.MAX_SAFE_INTEGER })
+    : new Promise((end) => setTimeout(end, 1e9));`;
+  await deploy(callers.admin, "shop/far", source);
+  await callers.admin.send("shop/far/one", "ask");
+  const waits = async () =>
+    (await callers.admin.actors.getActor({ address: "shop/far/one" })).waits;
+  await expect.poll(waits).toMatchObject([{ untilMs: 0 }, { untilMs: 0 }]);
+});
+
 test("one call has the variables of a turn and of the one before", async () => {
   const address = "pay/ledger/past";
   for (let n = 0; n < 3; n++) await callers.admin.ask(address, "");

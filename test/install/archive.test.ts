@@ -39,7 +39,7 @@ test("runs the demo", () => {
   expect(output).toMatch(/"counts":{"two":2,"one":1}.*"exact":true/);
 });
 
-test("has the pages of the API, the completion of shells, and its version", () => {
+test("has the pages of the API, the console, the completion of shells, and its version", () => {
   const output = asUser(
     "pages",
     `caxton server --ports-file ports --set api.grpc.port=0 --set api.http.port=0 --set api.rest.port=0 --set log.format=pretty &
@@ -47,6 +47,7 @@ test("has the pages of the API, the completion of shells, and its version", () =
     until [ -f ports ]; do kill -0 $!; sleep 0.1; done
     port() { sed "s/.*$1Port.:\\([0-9]*\\).*/\\1/" ports; }
     for page in docs openapi.json; do curl -fsSo /dev/null "http://127.0.0.1:$(port rest)/api/v1/$page"; done
+    for file in "" main.js main.css icon.svg; do curl -fsSo /dev/null --compressed "http://127.0.0.1:$(port console)/$file"; done
     printf '\\0\\0\\0\\0\\2\\72\\0' | curl -sS --http2-prior-knowledge --data-binary @- -H 'content-type: application/grpc' -H 'te: trailers' \\
       "http://127.0.0.1:$(port grpc)/grpc.reflection.v1.ServerReflection/ServerReflectionInfo" | tr -cd '[:print:]'
     caxton completion bash

@@ -8,6 +8,7 @@ import { byAddress } from "./state/actor-index.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 
 const WAITS_MAX = 100;
+const DATE_MS_MAX = 8.64e15;
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
 export interface AddressFilter {
@@ -97,7 +98,8 @@ function* waits(actor: Actor, clock: PartitionProcessor["clock"]): Generator<Act
   const [nowMs, servedMs] = [clock.nowMs(), clock.servedMs()];
   const wait = (kind: ActorWait["kind"], name: string, rootSeq: number, inMs: number) => {
     const root = actor.handlers.get(rootSeq)?.root.envelope;
-    const untilMs = inMs === Infinity ? 0 : Math.round(nowMs + inMs);
+    // Agents choose the time, and some take the largest number for "never".
+    const untilMs = nowMs + inMs <= DATE_MS_MAX ? Math.round(nowMs + inMs) : 0;
     return { kind, name, messageId: root === undefined ? "" : headOf(root).id, untilMs };
   };
   const { phase, waitsFor } = actor;
