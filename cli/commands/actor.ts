@@ -47,6 +47,7 @@ const COLUMNS: readonly Column<Actor>[] = [
 /** Facts that most actors don't have. */
 const VERSION_FACTS: readonly Column<Actor>[] = [
   { title: "PINNED", value: (actor) => (actor.pinned ? "yes" : "") },
+  { title: "UPGRADE-WAITS-FOR", value: (actor) => actor.upgradeWaitsFor },
   { title: "UPGRADE-FAILED", value: (actor) => actor.upgradeFailure },
   {
     title: "RESTORABLE-UNTIL",

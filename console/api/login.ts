@@ -2,7 +2,7 @@
  * Owns the login. It is in the storage of the tab, which no other origin can read and which ends with the tab. Tabs pass it on to each
  * other.
  */
-import { type ApiError, asApiError, BASE, jsonRequest, request } from "./http.ts";
+import { ApiError, asApiError, BASE, jsonRequest, request } from "./http.ts";
 import { Store } from "./store.ts";
 
 interface Login {
@@ -121,6 +121,10 @@ async function refresh(due: Login, nowMs: number): Promise<void> {
 }
 
 /** Called when the server has refused this token. */
-export function refused(token: string | undefined, error: ApiError): void {
-  if (token === login.value?.token) loginNeeded.value ??= token === undefined ? {} : { error };
+export function refused(token: string | undefined, { code, message }: ApiError): void {
+  if (token !== login.value?.token) return;
+  // The server's hint is for programs.
+  const hint = "Log in again, or ask an administrator for a new token.";
+  const error = new ApiError({ code, detail: message, hint });
+  loginNeeded.value ??= token === undefined ? {} : { error };
 }

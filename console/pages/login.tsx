@@ -1,5 +1,5 @@
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { ListIssuersResponse } from "../../src/gen/caxton/v1/login.ts";
 import { call } from "../api/client.ts";
 import type { ApiError } from "../api/http.ts";
@@ -14,6 +14,8 @@ export function LoginPage({ error }: { readonly error: ApiError | undefined }): 
   const issuers = found.data?.issuers.filter(({ clientId }) => clientId !== undefined) ?? [];
   const [token, setToken] = useState("");
   const work = useWork();
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => field.current!.focus(), []);
   const submit = (event: Event): void => {
     event.preventDefault();
     logIn({ token: token.trim() });
@@ -39,6 +41,7 @@ export function LoginPage({ error }: { readonly error: ApiError | undefined }): 
           <input
             type="password"
             required
+            ref={field}
             pattern="\s*[!-~]+\s*"
             title="A token has only ASCII characters, and no spaces."
             autocomplete="off"

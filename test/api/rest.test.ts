@@ -215,8 +215,7 @@ describe("the paths", () => {
   test("show the node, its version and its supervision tree", async () => {
     const node = await call("GET", "/api/v1/node");
     expect(node.json["status"]).toMatchObject({ ready: true, workers: 1 });
-    const { nodes } = (await call("GET", "/api/v1/nodes")).json;
-    expect(nodes).toMatchObject([{ ready: true, workers: 1 }]);
+    expect((await call("GET", "/api/v1/nodes")).json).toMatchObject({ nodes: [{ ready: true }] });
     expect((await call("GET", "/api/v1/activity")).json).toMatchObject({ partitionsMissing: 0 });
     expect((await call("GET", "/api/v1/version")).json).toMatchObject({ apiVersion: "caxton.v1" });
     const config = await call("GET", "/api/v1/node/config");

@@ -324,6 +324,59 @@ test("resumes and promotes a rollout", async () => {
   await textOf(card(page, "Versions")).toMatch(new RegExp(`${version.slice(0, 12)}\\s+current`));
 });
 
+test("says why an actor keeps its old code, and forgets a deleted actor's turns", async () => {
+  const address = "shop/clock/one";
+  const source = `export function onMessage() { setTimeout(() => {}, 3_600_000); return "set"; }`;
+  await deploy(callers.admin, "shop/clock", source, { flags: { loud: true } });
+  await callers.admin.ask(address, "private");
+  const page = await open(`actors/${address}`);
+  await textOf(page.locator(".steps")).toMatch(/private/);
+  const { promise: replaced, resolve } = Promise.withResolvers<undefined>();
+  await page.route(/clock\/one$/, (route) => replaced.then(() => route.continue()));
+  await callers.admin.actors.deleteActor({ address });
+  await callers.admin.ask(address, "successor");
+  resolve(undefined);
+  await textOf(page.locator(".steps")).toMatch(/successor/);
+  await deploy(callers.admin, "shop/clock", source.replace('set"', 'new"'), {
+    flags: { loud: true },
+  });
+  await textOf(page.locator(".notice")).toMatch(/still runs an old version[^]*it has timers/);
+  await visit(page, "agents/shop/clock/flags");
+  await textOf(card(page, "loud")).toMatch(/true 100 %[^]*nothing to compare/);
+});
+
+test("a rollout that was rolled back can be hidden, but the next one shows", async () => {
+  const { admin } = callers;
+  const upgrade = {
+    steps: [{ percent: 50, holdMs: 3_600_000 }],
+    rollbackIf: { failedPercentAbove: 1, messagesMin: 1 },
+  };
+  await deploy(admin, "shop/risky", `export const onMessage = () => "good";`);
+  const page = await open("attention");
+  const halted = card(page, "Halted rollout of shop/risky");
+  for (const edition of [1, 2]) {
+    await deploy(admin, "shop/risky", `export function onMessage() { throw ${edition}; }`, {
+      upgrade,
+    });
+    await expect
+      .poll(async () => {
+        for (let n = 0; n < 20; n++) await admin.send(`shop/risky/${n}`, "");
+        return halted.allInnerTexts();
+      })
+      .toEqual([expect.stringContaining("rolled")]);
+    await halted.getByRole("button", { name: "Hide" }).click();
+    await page.reload();
+    await settled(page);
+    expect(await halted.count()).toBe(0);
+  }
+  await visit(page, "agents/shop/risky");
+  await confirm(
+    card(page, "Versions").getByRole("row").filter({ hasText: "rolled" }).first(),
+    "Run again",
+  );
+  await expect(admin.ask("shop/risky/again", "")).rejects.toMatchObject({ code: "AGENT_FAILED" });
+});
+
 test("changes the weights of a flag, and runs a schedule", async () => {
   const page = await open(PAGES.flags);
   await page.getByRole("button", { name: "Change weights" }).click();

@@ -1,6 +1,6 @@
 /** The page of an actor. */
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { Actor, GetActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
 import { readActor } from "../../api/client.ts";
 import type { Json } from "../../api/json.ts";
@@ -32,6 +32,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
   const found = useLoad([], (signal) => readActor(address, signal), OFTEN_MS);
   const actor = found.data?.actor;
   const [seen, setSeen] = useState<Seen>();
+  const life = useLife(actor);
   const mayRead = useLoad([], () => isAllowed("contents.read", address)).data;
   return (
     <>
@@ -65,12 +66,12 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
       <div class="columns past" hidden={tab === "log"}>
         {actor && tab !== "log" && (
           <Guarded permission="contents.read" resource={address}>
-            <NewestTurns actor={actor} seen={seen ?? actor} setSeen={setSeen} />
+            <NewestTurns key={life} actor={actor} seen={seen ?? actor} setSeen={setSeen} />
           </Guarded>
         )}
         <div class="stack side">
           {actor && tab !== "log" && mayRead && (
-            <TimeTravel address={address} newest={(seen ?? actor).turns} />
+            <TimeTravel key={life} address={address} newest={(seen ?? actor).turns} />
           )}
           {actor && (
             <Card title="Waits for">
@@ -86,6 +87,15 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
       </div>
     </>
   );
+}
+
+/** Returns a number that changes when the actor is replaced by one with as many turns. */
+function useLife(actor: Json<Actor> | undefined): number {
+  const known = useRef({ life: 0, turns: -1, turnFrame: 0 }).current;
+  const { turns = -1, turnFrame = 0 } = actor ?? {};
+  if (turns === known.turns && turnFrame > known.turnFrame) known.life++;
+  if (turns !== known.turns || turnFrame > 0) Object.assign(known, { turns, turnFrame });
+  return known.life;
 }
 
 function Actions({ actor: { address, status, turns } }: { readonly actor: Json<Actor> }): VNode {
@@ -122,6 +132,19 @@ function Summary({ actor: given }: Json<GetActorResponse>): VNode {
           It handles no messages until it is released.
           <Text text={actor.reason} />
         </div>
+      )}
+      {actor.upgradeWaitsFor && (
+        <p class="notice">
+          It still runs an old version, also for messages that you retry, because{" "}
+          {actor.upgradeWaitsFor === "timers" ? (
+            <>
+              it has timers. Export <code>importTimers</code> in the new code
+            </>
+          ) : (
+            "a handler is open. Wait for its end"
+          )}
+          , or deploy with <code>spec.upgrade.drainMs</code> to end such work.
+        </p>
       )}
       {actor.upgradeFailure && (
         <div class="notice bad">

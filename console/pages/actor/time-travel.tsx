@@ -36,7 +36,7 @@ export function TimeTravel({
     const found = await inspect({ at, withPrevious: true }, signal);
     if (messageId !== undefined)
       replaceView(hrefWith({ message: undefined, turn: found.moment!.turn }));
-    return found;
+    return { ...found, isNow: messageId === undefined && !("turn" in at) };
   });
   // Most actors have all their turns, so the slider learns its start only when a turn is missing.
   const [oldest, setOldest] = useState(1);
@@ -64,7 +64,7 @@ export function TimeTravel({
     >
       <Slider min={Math.min(oldest, newest)} max={newest} value={turn ?? newest} select={select} />
       <Loaded load={moments} what="Rebuilding the actor">
-        {(after) => <Changes after={after} before={after.previous} />}
+        {(after) => <Changes after={after} />}
       </Loaded>
       <Command
         text={commandText("actor inspect", [address], { variables: turn === undefined, at: turn })}
@@ -125,13 +125,8 @@ function Slider({ min, max, value, select }: SliderProps): VNode {
   );
 }
 
-function Changes({
-  after,
-  before,
-}: {
-  readonly after: Moment;
-  readonly before: Moment | undefined;
-}): VNode {
+function Changes({ after }: { readonly after: Moment & { readonly isNow: boolean } }): VNode {
+  const { previous: before, isNow } = after;
   const { turn, atMs } = after.moment!;
   const [now, then] = [valuesOf(after), valuesOf(before ?? after)];
   const unmarked = turn > 1 && "The turn before is not kept, so no changes are marked.";
@@ -139,8 +134,14 @@ function Changes({
   return (
     <>
       <p class="quiet">
-        After turn {wholeNumber(turn)}, at <Time ms={atMs} isExact />.{" "}
-        {before ? "Its changes are marked." : unmarked}
+        {isNow ? (
+          `Now, after turn ${wholeNumber(turn)}`
+        ) : (
+          <>
+            After turn {wholeNumber(turn)}, at <Time ms={atMs} isExact />
+          </>
+        )}
+        . {before ? "Its changes are marked." : unmarked}
       </p>
       {now.variables.size + then.variables.size === 0 && (
         <Empty>No variables. Only agents in TypeScript and Python show theirs.</Empty>

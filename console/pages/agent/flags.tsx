@@ -9,6 +9,7 @@ import type {
   VariantReport,
 } from "../../../src/gen/caxton/v1/flag.ts";
 import { call } from "../../api/client.ts";
+import { asApiError } from "../../api/http.ts";
 import type { Json } from "../../api/json.ts";
 import { SELDOM_MS, useLoad } from "../../api/load.ts";
 import { Action } from "../../ui/action.tsx";
@@ -69,7 +70,12 @@ function FlagCard({ flag }: { readonly flag: Json<Flag> }): VNode {
   const path = `flags/${agent}/${encodeURIComponent(flag.name)}`;
   const report = useLoad(
     [],
-    (signal) => call<GetFlagReportResponse>(`${path}/report`, { signal }),
+    // A flag that has never been split has no report.
+    (signal) =>
+      call<GetFlagReportResponse>(`${path}/report`, { signal }).catch((error: unknown) => {
+        if (asApiError(error).code !== "FLAG_NOT_FOUND") throw error;
+        return { variants: [], comparisons: [] };
+      }),
     SELDOM_MS,
   );
   const split = flag.split.map(({ name, weight }) => `${name} ${weight} %`).join(", ");
@@ -86,7 +92,7 @@ function FlagCard({ flag }: { readonly flag: Json<Flag> }): VNode {
               rows={variants}
               keyOf={({ name }) => name}
               columns={VARIANT_COLUMNS}
-              empty="No actor has had a variant yet."
+              empty="There is nothing to compare until actors get different variants."
             />
             {comparisons.length > 0 && (
               <Table

@@ -47,7 +47,14 @@ const COLUMNS: readonly Column<Usage>[] = [
   ],
 ];
 
-export function RolloutCard({ agent, title }: Readonly<Record<"agent" | "title", string>>): VNode {
+interface RolloutProps {
+  readonly agent: string;
+  readonly title: string;
+  /** Offered if the rollout was rolled back. */
+  readonly dismiss?: () => void;
+}
+
+export function RolloutCard({ agent, title, dismiss }: RolloutProps): VNode {
   const found = useLoad(
     [],
     (signal) => call<GetRolloutResponse>(`rollouts/${agent}`, { signal }),
@@ -79,6 +86,12 @@ export function RolloutCard({ agent, title }: Readonly<Record<"agent" | "title",
       </Action>
     );
   });
+  if (state === "rolled-back" && dismiss !== undefined)
+    buttons.push(
+      <button type="button" onClick={dismiss}>
+        Hide in this browser
+      </button>,
+    );
   return (
     <Card title={title} tools={buttons}>
       <Loaded load={found}>{({ rollout }) => <Progress rollout={rollout!} />}</Loaded>

@@ -40,7 +40,9 @@ export function Versions({ agent, state }: Readonly<Record<"agent" | "state", st
     [
       "Actions",
       ({ role, version }) =>
-        role === "earlier" && <RollBack agent={agent} to={shortVersion(version)} />,
+        (role === "earlier" || role === "rolled-back") && (
+          <RollBack agent={agent} to={shortVersion(version)} isAgain={role === "rolled-back"} />
+        ),
       "buttons",
     ],
   ];
@@ -60,7 +62,14 @@ export function Versions({ agent, state }: Readonly<Record<"agent" | "state", st
   );
 }
 
-function RollBack({ agent, to }: Readonly<Record<"agent" | "to", string>>): VNode {
+interface RollBackProps {
+  readonly agent: string;
+  readonly to: string;
+  /** True if this version was rolled back itself. */
+  readonly isAgain: boolean;
+}
+
+function RollBack({ agent, to, isAgain }: RollBackProps): VNode {
   const run = async (): Promise<string> => {
     const { staying } = await call<RollBackAgentResponse>(`agents/${agent}:rollback`, {
       body: { to },
@@ -70,7 +79,7 @@ function RollBack({ agent, to }: Readonly<Record<"agent" | "to", string>>): VNod
   };
   return (
     <Action
-      label="Roll back"
+      label={isAgain ? "Run again" : "Roll back"}
       title={`Roll ${agent} back to ${to}`}
       permission="agents.deploy"
       resource={agent}

@@ -11,7 +11,7 @@ import { Empty, Loaded } from "../../ui/states.tsx";
 import { TroubledActors } from "../agent/actor-list.tsx";
 import { RolloutCard } from "../agent/rollout.tsx";
 import { Suspension } from "../agent/suspension.tsx";
-import { useConcerns } from "./concerns.ts";
+import { dismissRollout, useConcerns } from "./concerns.ts";
 import { DeadLetters } from "./dead-letters.tsx";
 
 export function AttentionPage(): VNode {
@@ -71,6 +71,7 @@ export function AttentionPage(): VNode {
                 key={fullName(agent)}
                 agent={fullName(agent)}
                 title={`Halted rollout of ${fullName(agent)}`}
+                dismiss={() => dismissRollout(agent)}
               />
             ))}
             {suspended.length > 0 && <Suspended key="suspended" agents={suspended.map(fullName)} />}

@@ -75,7 +75,9 @@ export function DeadLetters({ count }: { readonly count: number | undefined }): 
     <button type="button" onClick={() => (hasMore ? setMax(4 * max) : changes.value++)}>
       {hasMore
         ? `${wholeNumber(size)} are shown: load more`
-        : "The list may have changed: load it again"}
+        : count === undefined
+          ? "Load again"
+          : "The list may have changed: load it again"}
     </button>
   );
   return (
@@ -177,7 +179,7 @@ function Dispose({
     >
       <p>
         {verb === "retry"
-          ? "Each message goes to the end of its actor's mailbox, the oldest first. One that fails again comes back here."
+          ? "Each message goes to the end of its actor's mailbox, the oldest first. One that fails again comes back here. An actor with timers or an open handler may still run the code from before your fix: its page says so."
           : "The messages are deleted. This can't be undone."}
       </p>
     </Action>

@@ -65,7 +65,7 @@ export function Backups(): VNode {
                 rows={status.timelines}
                 keyOf={({ id }) => id}
                 columns={columns}
-                empty="The first upload is not complete."
+                empty="The archive has no complete upload. The first one may still run."
               />
             </>
           )

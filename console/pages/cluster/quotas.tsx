@@ -56,7 +56,8 @@ export function QuotaUses({ use }: { readonly use: readonly Json<QuotaUse>[] }):
     const [title, text] = [TITLES[key] ?? key, key.includes("Bytes") ? bytesText : shortNumber];
     const value = (
       <>
-        {text(used)} <span class="quiet">{quota === 0 ? "(no quota)" : `of ${text(quota)}`}</span>
+        {text(used)}{" "}
+        <span class="quiet">{quota === 0 ? "(no quota of its own)" : `of ${text(quota)}`}</span>
         {quota > 0 && (
           <progress
             class={used >= 0.9 * quota ? "bad" : ""}

@@ -94,11 +94,14 @@ export function AgentTable({ agents }: { readonly agents: readonly Agent[] }): V
     ["p99", (agent) => durationText(latencyMs([of(agent) ?? []].flat(), bounds, 0.99)), "number"],
     ["Memory", ({ memoryBytes }) => bytesText(memoryBytes), "number"],
   ];
-  const empty = (
-    <>
-      <p>There is no such agent that you may view. This deploys a first one:</p>
-      <Command text="caxton agent init hello && caxton agent deploy hello" />
-    </>
-  );
+  const empty =
+    useKeyScopes().length > 0 ? (
+      "There is no such agent that you may view as a whole."
+    ) : (
+      <>
+        <p>There is no such agent that you may view. This deploys a first one:</p>
+        <Command text="caxton agent init hello && caxton agent deploy hello" />
+      </>
+    );
   return <Table label="Agents" rows={agents} keyOf={fullName} columns={columns} empty={empty} />;
 }

@@ -237,8 +237,12 @@ type Actor struct {
 	UpgradeFailure string `protobuf:"bytes,16,opt,name=upgrade_failure,json=upgradeFailure,proto3" json:"upgrade_failure,omitempty"`
 	// Until when a rollback can restore the state that it had before its last upgrade. 0 if that state is not kept.
 	RestorableUntilMs int64 `protobuf:"varint,17,opt,name=restorable_until_ms,json=restorableUntilMs,proto3" json:"restorable_until_ms,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// "open-handler" or "timers" if these keep it on its old version. Otherwise empty.
+	UpgradeWaitsFor string `protobuf:"bytes,18,opt,name=upgrade_waits_for,json=upgradeWaitsFor,proto3" json:"upgrade_waits_for,omitempty"`
+	// The frame of its newest turn, which tells it from a deleted actor with as many turns. 0 once its image includes this turn.
+	TurnFrame     int64 `protobuf:"varint,19,opt,name=turn_frame,json=turnFrame,proto3" json:"turn_frame,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Actor) Reset() {
@@ -386,6 +390,20 @@ func (x *Actor) GetUpgradeFailure() string {
 func (x *Actor) GetRestorableUntilMs() int64 {
 	if x != nil {
 		return x.RestorableUntilMs
+	}
+	return 0
+}
+
+func (x *Actor) GetUpgradeWaitsFor() string {
+	if x != nil {
+		return x.UpgradeWaitsFor
+	}
+	return ""
+}
+
+func (x *Actor) GetTurnFrame() int64 {
+	if x != nil {
+		return x.TurnFrame
 	}
 	return 0
 }
@@ -1511,7 +1529,7 @@ var File_caxton_v1_actor_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\x9c\x04\n" +
+	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\xe7\x04\n" +
 	"\x05Actor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
@@ -1532,7 +1550,10 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\aversion\x18\x0e \x01(\tR\aversion\x12\x16\n" +
 	"\x06pinned\x18\x0f \x01(\bR\x06pinned\x12'\n" +
 	"\x0fupgrade_failure\x18\x10 \x01(\tR\x0eupgradeFailure\x12.\n" +
-	"\x13restorable_until_ms\x18\x11 \x01(\x03R\x11restorableUntilMs\"\xcd\x02\n" +
+	"\x13restorable_until_ms\x18\x11 \x01(\x03R\x11restorableUntilMs\x12*\n" +
+	"\x11upgrade_waits_for\x18\x12 \x01(\tR\x0fupgradeWaitsFor\x12\x1d\n" +
+	"\n" +
+	"turn_frame\x18\x13 \x01(\x03R\tturnFrame\"\xcd\x02\n" +
 	"\x11ListActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12.\n" +

@@ -49,6 +49,7 @@ function activityOf(
     version: registry.revision(revision).version,
     isSuspended: status === "suspended",
     rollout: rollout?.state ?? "",
+    rolloutStartedAtMs: rollout?.to.deployedAtMs ?? 0,
     actors: sum("actors"),
     quarantinedActors: sum("quarantinedActors"),
     failedUpgrades: sum("failedUpgrades"),

@@ -18,6 +18,7 @@ export interface AgentActivity extends KeptCounts {
   readonly isSuspended: boolean;
   /** State of the newest rollout. Empty without one. */
   readonly rollout: string;
+  readonly rolloutStartedAtMs: number;
   readonly latencySeconds: Distribution;
   /** Numbers of sends and asks by the receiving agent. */
   readonly sent: ReadonlyMap<string, number>;

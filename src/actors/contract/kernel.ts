@@ -230,6 +230,10 @@ export interface ActorInfo {
   readonly isPinned?: boolean;
   /** Reason why the actor could not be upgraded, if its upgrade has failed. */
   readonly upgradeFailure?: string | undefined;
+  /** Set if the actor has to be upgraded, but has work in progress. */
+  readonly upgradeWaitsFor?: "open-handler" | "timers" | undefined;
+  /** Frame of the newest turn, or 0 if the actor's image includes it. Nodes of earlier releases lack this field. */
+  readonly turnFrame?: number;
   /** Time until which a rollback can restore the state that the actor had before its last upgrade. */
   readonly restorableUntilMs?: number | undefined;
   /** Number of turns that were committed since the actor was created. */

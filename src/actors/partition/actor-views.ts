@@ -37,6 +37,11 @@ export function statusOf(actor: Actor): ActorStatus {
   return actor.phase.kind === "running" ? "ready" : actor.phase.kind;
 }
 
+export function upgradeWaitsFor(actor: Actor): ActorInfo["upgradeWaitsFor"] {
+  if (!actor.isOutdated || !actor.isBusy) return undefined;
+  return actor.handlers.size > 0 ? "open-handler" : "timers";
+}
+
 export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
   const { phase } = actor;
   return {
@@ -47,6 +52,8 @@ export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInf
     version: actor.revision.version,
     isPinned: actor.pin !== undefined,
     upgradeFailure: actor.failedUpgrade,
+    upgradeWaitsFor: upgradeWaitsFor(actor),
+    turnFrame: actor.turns.lastSequence,
     restorableUntilMs: actor.restorePoint?.untilMs,
     turns: actor.turnsTotal,
     mailboxMessages: actor.pendingMessages,

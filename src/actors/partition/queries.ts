@@ -26,6 +26,7 @@ import {
   listActors,
   selects,
   statusOf,
+  upgradeWaitsFor,
   waitsOf,
 } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
@@ -386,8 +387,7 @@ function outdatedReason(actor: Actor): OutdatedReason {
   }
   if (actor.failedUpgrade !== undefined) return "upgrade-failed";
   if (!actor.isOutdated) return "pinned";
-  if (actor.isBusy) return actor.handlers.size > 0 ? "open-handler" : "timers";
-  return agent.suspended === undefined ? "idle" : "suspended";
+  return upgradeWaitsFor(actor) ?? (agent.suspended === undefined ? "idle" : "suspended");
 }
 
 function partitionCounts(processor: PartitionProcessor): PartitionCounts {

@@ -171,6 +171,8 @@ export function encodeActor(actor: ActorInfo): Actor {
   return {
     ...actor,
     ...versions,
+    upgradeWaitsFor: actor.upgradeWaitsFor ?? "",
+    turnFrame: actor.turnFrame ?? 0,
     address: plainAddress(address),
     status: ACTOR_STATUS[status],
     reason,

@@ -273,6 +273,10 @@ export interface Actor {
   upgradeFailure: string;
   /** Until when a rollback can restore the state that it had before its last upgrade. 0 if that state is not kept. */
   restorableUntilMs: number;
+  /** "open-handler" or "timers" if these keep it on its old version. Otherwise empty. */
+  upgradeWaitsFor: string;
+  /** The frame of its newest turn, which tells it from a deleted actor with as many turns. 0 once its image includes this turn. */
+  turnFrame: number;
 }
 
 export interface ListActorsRequest {
@@ -451,6 +455,8 @@ function createBaseActor(): Actor {
     pinned: false,
     upgradeFailure: "",
     restorableUntilMs: 0,
+    upgradeWaitsFor: "",
+    turnFrame: 0,
   };
 }
 
@@ -506,6 +512,12 @@ export const Actor: MessageFns<Actor> = {
     }
     if (message.restorableUntilMs !== 0) {
       writer.uint32(136).int64(message.restorableUntilMs);
+    }
+    if (message.upgradeWaitsFor !== "") {
+      writer.uint32(146).string(message.upgradeWaitsFor);
+    }
+    if (message.turnFrame !== 0) {
+      writer.uint32(152).int64(message.turnFrame);
     }
     return writer;
   },
@@ -659,6 +671,22 @@ export const Actor: MessageFns<Actor> = {
             message.restorableUntilMs = longToNumber(reader.int64());
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.upgradeWaitsFor = reader.string();
+            continue;
+          }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.turnFrame = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -693,6 +721,8 @@ export const Actor: MessageFns<Actor> = {
     message.pinned = object.pinned ?? false;
     message.upgradeFailure = object.upgradeFailure ?? "";
     message.restorableUntilMs = object.restorableUntilMs ?? 0;
+    message.upgradeWaitsFor = object.upgradeWaitsFor ?? "";
+    message.turnFrame = object.turnFrame ?? 0;
     return message;
   },
 };

@@ -643,6 +643,8 @@ export interface AgentActivity {
   latencyCounts: number[];
   /** Numbers of sends and asks by the receiver's namespace/agent. */
   sent: { [key: string]: number };
+  /** Tells one rollout from the next. */
+  rolloutStartedAtMs: number;
 }
 
 export interface AgentActivity_SentEntry {
@@ -3956,6 +3958,7 @@ function createBaseAgentActivity(): AgentActivity {
     messagesFailed: 0,
     latencyCounts: [],
     sent: {},
+    rolloutStartedAtMs: 0,
   };
 }
 
@@ -4004,6 +4007,9 @@ export const AgentActivity: MessageFns<AgentActivity> = {
     globalThis.Object.entries(message.sent).forEach(([key, value]: [string, number]) => {
       AgentActivity_SentEntry.encode({ key: key as any, value }, writer.uint32(106).fork()).join();
     });
+    if (message.rolloutStartedAtMs !== 0) {
+      writer.uint32(112).int64(message.rolloutStartedAtMs);
+    }
     return writer;
   },
 
@@ -4137,6 +4143,14 @@ export const AgentActivity: MessageFns<AgentActivity> = {
             }
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.rolloutStartedAtMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4175,6 +4189,7 @@ export const AgentActivity: MessageFns<AgentActivity> = {
       },
       {},
     );
+    message.rolloutStartedAtMs = object.rolloutStartedAtMs ?? 0;
     return message;
   },
 };

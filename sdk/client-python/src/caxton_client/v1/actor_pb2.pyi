@@ -55,7 +55,7 @@ LASTING_EFFECT_KIND_EVENT: LastingEffectKind
 LASTING_EFFECT_KIND_HTTP: LastingEffectKind
 
 class Actor(_message.Message):
-    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms")
+    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -73,6 +73,8 @@ class Actor(_message.Message):
     PINNED_FIELD_NUMBER: _ClassVar[int]
     UPGRADE_FAILURE_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    UPGRADE_WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
+    TURN_FRAME_FIELD_NUMBER: _ClassVar[int]
     address: str
     partition: int
     status: ActorStatus
@@ -90,7 +92,9 @@ class Actor(_message.Message):
     pinned: bool
     upgrade_failure: str
     restorable_until_ms: int
-    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ...) -> None: ...
+    upgrade_waits_for: str
+    turn_frame: int
+    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted")
