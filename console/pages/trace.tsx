@@ -67,7 +67,8 @@ function Timeline({ trace }: { readonly trace: Json<TraceMessageResponse> }): VN
         {stopped}
         <p>
           No message, conversation or trace that you may read has this id. A trace id is found only
-          in messages that have the header traceparent. For an actor, type agent/key.
+          in messages that have the header traceparent; one that the server has made for an error is
+          in its own log. For an actor, type agent/key.
         </p>
         {trace.reachMs > 0 && (
           <p>

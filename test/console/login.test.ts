@@ -83,6 +83,16 @@ test("logs in through OIDC, keeps the view, refreshes the token, and logs all ta
   expect(provider.requests).toContain("/token/revocation");
 });
 
+test("logs in through OIDC below the path of a proxy", async () => {
+  const base = await startProxy(() => server.consoleUrl);
+  const page = await openWindow(browser, `${base}#/agents`, {
+    extraHTTPHeaders: { "test-user": "ada" },
+  });
+  await page.getByRole("button", { name: "Log in with 127.0.0.1" }).click();
+  await textOf(page.locator("tbody a")).toBe("shop/page");
+  expect(page.url()).toBe(`${base}#/agents`);
+});
+
 test("says why a login has failed or ended", async () => {
   const page = await openWindow(browser, server.consoleUrl, {
     extraHTTPHeaders: { "test-user": "" },

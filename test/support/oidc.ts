@@ -138,7 +138,7 @@ function settingsOf(keys: readonly SigningKey[], options: ProviderOptions): obje
     application_type: "native",
     token_endpoint_auth_method: "none",
     grant_types: ["authorization_code", "refresh_token", DEVICE_GRANT],
-    redirect_uris: ["http://127.0.0.1/callback"],
+    redirect_uris: ["http://127.0.0.1/callback", "http://127.0.0.1/ops/caxton/callback"],
   };
   const program = {
     client_id: "program",

@@ -10,7 +10,7 @@ import { Text } from "../../ui/content.tsx";
 import { bytesText, many, shortVersion, wholeNumber } from "../../ui/format.ts";
 import { Badge, Card, Facts, PageHead, Tabs } from "../../ui/parts.tsx";
 import { agentHref, numberIn, route } from "../../ui/route.ts";
-import { Guarded, Loaded } from "../../ui/states.tsx";
+import { Guarded, Loaded, Refused } from "../../ui/states.tsx";
 import { Log } from "../log.tsx";
 import { Delete, Fork, Release, Revert } from "./actions.tsx";
 import { SendForm } from "./send-form.tsx";
@@ -33,7 +33,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
   const actor = found.data?.actor;
   const [seen, setSeen] = useState<Seen>();
   const life = useLife(actor);
-  const mayRead = useLoad([], () => isAllowed("contents.read", address)).data;
+  const reading = useLoad([], () => isAllowed("contents.read", address));
   return (
     <>
       <PageHead
@@ -65,12 +65,18 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
       )}
       <div class="columns past" hidden={tab === "log"}>
         {actor && tab !== "log" && (
-          <Guarded permission="contents.read" resource={address}>
-            <NewestTurns key={life} actor={actor} seen={seen ?? actor} setSeen={setSeen} />
-          </Guarded>
+          <Loaded load={reading}>
+            {(may) =>
+              may ? (
+                <NewestTurns key={life} actor={actor} seen={seen ?? actor} setSeen={setSeen} />
+              ) : (
+                <Refused permission="contents.read" resource={address} />
+              )
+            }
+          </Loaded>
         )}
         <div class="stack side">
-          {actor && tab !== "log" && mayRead && (
+          {actor && tab !== "log" && reading.data && (
             <TimeTravel key={life} address={address} newest={(seen ?? actor).turns} />
           )}
           {actor && (
