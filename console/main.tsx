@@ -5,10 +5,8 @@ import "./styles/base.css";
 import "./styles/layout.css";
 import "./styles/parts.css";
 import "./styles/pages.css";
-import { restoreLogin } from "./api/login.ts";
 import { App } from "./pages/app.tsx";
 import { applyTheme } from "./ui/theme.tsx";
 
 applyTheme();
-await restoreLogin();
 render(<App />, document.getElementById("app")!);

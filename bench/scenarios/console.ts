@@ -31,7 +31,7 @@ const TIMER = `new MutationObserver(() => {
   else globalThis.shownMs ??= performance.now();
 }).observe(document, { subtree: true, childList: true, attributes: true });`;
 const CALLS_AT_ONCE = 2000;
-const PAGE_LOADS = 3;
+const PAGE_LOADS = 5;
 const WARM_UP_MS = 10_000;
 /** The ring has as many as in `tell-durable`. The others rest. */
 const RING_ACTORS_MAX = 1000;
@@ -56,6 +56,8 @@ export async function consoles(
       while (times.length < PAGE_LOADS) times.push(await timeToShow(browser, `${url}#/${path}`));
       say(`${name}: ${times.map(Math.round).join(", ")} ms`);
       figures[`${name}_ms`] = median(times);
+      // This load has to start the inspector's thread.
+      if (name === "actor") figures["actor_first_ms"] = times[0]!;
     }
     const load = { inFlight, fromMs: 0, stopMs: Number.MAX_SAFE_INTEGER };
     await startRing(wire, { ...load, actors: Math.min(actors, RING_ACTORS_MAX) });

@@ -1,5 +1,5 @@
 /** Loads the data of a view, and keeps it current. */
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { CheckPermissionResponse } from "../../src/gen/caxton/v1/access.ts";
 import type { Permission } from "../../src/base/access/permissions.ts";
 import { call } from "./client.ts";
@@ -68,7 +68,8 @@ export function useLoad<T>(
 ): Load<T> {
   const id = JSON.stringify(key);
   const [state, setState] = useState<Omit<Load<T>, "isStale"> & { id?: string }>({ tookMs: 0 });
-  useEffect(() => {
+  // Does not wait for the paint, because a page makes several requests one after the other.
+  useLayoutEffect(() => {
     const leaving = new AbortController();
     const ended: Loading<T>["ended"] = (result, tookMs) => {
       const keeps = "error" in result && result.error.isRetryable;

@@ -75,8 +75,11 @@ export async function beginLogin(issuer: string): Promise<void> {
   location.assign(url);
 }
 
-/** Called before the first view. Finishes a login from which the browser has come back, or asks other tabs for theirs. */
-export async function restoreLogin(): Promise<void> {
+/** Requests wait for this. The URL is that of the view at once. */
+const restored = restoreLogin();
+
+/** Finishes a login from which the browser has come back, or asks other tabs for theirs. */
+async function restoreLogin(): Promise<void> {
   const { href: url, pathname } = location;
   if (!pathname.endsWith("/callback")) {
     if (login.value !== undefined) return;
@@ -100,6 +103,7 @@ let refreshing: Promise<void> | undefined;
 
 /** Returns the token, after a refresh if that is due. */
 export async function freshToken(nowMs: number): Promise<string | undefined> {
+  await restored;
   if ((login.value?.refreshAtMs ?? Infinity) <= nowMs) {
     await (refreshing ??= refresh(login.value!, nowMs).finally(() => (refreshing = undefined)));
   }

@@ -46,17 +46,20 @@ export class LogReader {
    * its own memory.
    */
   async *scan(partition: number, from: number, to: number): AsyncIterable<LogRecord> {
+    // Some callers want only the first frame.
+    let framesMax = 1;
     for (let next = Math.max(from, this.#index.first(partition)); next <= to;) {
       const locations: FrameLocation[] = [];
       let bytes = 0;
       while (next + locations.length <= to && bytes < READ_BYTES_MAX) {
         const location = this.#index.location(partition, next + locations.length);
-        if (location === undefined || locations.length === SCAN_FRAMES_MAX) break;
+        if (location === undefined || locations.length === framesMax) break;
         locations.push(location);
         bytes += location.length;
       }
       const frames = await this.#readFrames(locations);
       for (const [i, frame] of frames.entries()) yield { sequence: next + i, frame };
+      framesMax = SCAN_FRAMES_MAX;
       // Skips frames that were trimmed during the scan.
       next = Math.max(next + frames.length, this.#index.first(partition));
     }

@@ -32,21 +32,21 @@ export async function* contents(
   { address, at, withPrevious }: ContentsRequest,
 ): AsyncGenerator<MomentContents> {
   const scripts = new Scripts(past);
-  const copy = await past.open(address, at);
-  const earlier = withPrevious === true ? await oneTurnEarlier(past, copy) : undefined;
-  if (earlier === undefined) {
-    yield await contentsOf(scripts, copy);
-    return;
-  }
+  // Each copy takes long to open, so none is opened only to learn a number that the caller has given.
+  const copy = at.kind === "turn" ? undefined : await past.open(address, at);
+  const turn = at.kind === "turn" ? at.turn : copy!.turn;
+  const earlier =
+    withPrevious === true && turn > 1
+      ? await past.open(address, { kind: "turn", turn: turn - 1 }).catch(absent)
+      : undefined;
   // Only this copy runs guest code, and it runs each turn once.
-  const previous = await contentsOf(scripts, earlier).catch(absent);
-  await earlier.next({ position: copy.position }, () => false);
-  yield { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
-}
-
-async function oneTurnEarlier(past: Past, copy: ActorPast): Promise<ActorPast | undefined> {
-  const turn = copy.turn - 1;
-  return turn < 1 ? undefined : past.open(copy.address, { kind: "turn", turn }).catch(absent);
+  const previous = earlier && (await contentsOf(scripts, earlier).catch(absent));
+  if (earlier !== undefined && copy !== undefined) {
+    await earlier.next({ position: copy.position }, () => false);
+    yield { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
+  } else if ((await earlier?.nextTurn().catch(absent)) === true && earlier?.turn === turn) {
+    yield { ...(await contentsOf(scripts, earlier)), previous };
+  } else yield await contentsOf(scripts, copy ?? (await past.open(address, at)));
 }
 
 function absent(error: unknown): undefined {

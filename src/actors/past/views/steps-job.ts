@@ -1,4 +1,5 @@
 /** The job of `caxton actor history`. */
+import { hasCode } from "../../../base/errors.ts";
 import type { StepsItem, StepsRequest, StepView } from "../../contract/past.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
@@ -19,7 +20,11 @@ export async function* steps(past: Past, request: StepsRequest): AsyncGenerator<
       const views = new StepViews(past, searched);
       return () => isShown(searched) && counts(views.logged());
     });
-    copy = await past.open(address, { kind: "position", position });
+    copy = await past.open(address, { kind: "position", position }).catch((error: unknown) => {
+      // A busy node may have trimmed its log meanwhile.
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      return past.open(address, { kind: "earliest" });
+    });
     limited = hasOlder;
   } else copy = yield* rangeStart(past, end, since);
   const [views, pace] = [new StepViews(past, copy), new Pace(past)];
