@@ -28,6 +28,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   web: ["test/web/rooms-faults.test.ts"],
   history: [
     "test/backup/archive-kills.test.ts",
+    "test/backup/history-from-archive.test.ts",
     "test/backup/restore-drill.test.ts",
     "test/history/revert-kills.test.ts",
   ],

@@ -93,6 +93,11 @@ export const ROWS: readonly Row[] = [
     ["the variables at one of 100,000 turns", "p50 {variables_p50_ms} ms, at most {variables_max_ms} ms", "1,000 ms"],
     ["a search of 10,000 sleeping actors", "{find_seconds} s; other asks take {ask_p99_during_find_of_alone} times as long at p99", "30 s; 2 times"],
   ] },
+  { command: "console --seconds 5 --rounds 10", lines: [
+    ["a page of the console with 100,000 actors, from an empty cache", "the overview {overview_ms} ms, an agent {agent_ms} ms, its actors {actors_ms} ms, a trace {trace_ms} ms", "1,000 ms"],
+    ["the page of an actor with 100,000 turns", "{actor_ms} ms, the first time {actor_first_ms} ms; a turn in the middle {middle_turn_ms} ms", "1,000 ms"],
+    ["durable messages beside five open consoles", "{watched_of_unwatched} of the rate without", "0.95"],
+  ] },
   { command: "recover", lines: [
     ["a restart with 100,000 actors", "ready after {ready_seconds} s; {replayed_turns_per_second} turns/s replayed", "5 s; 300,000/s"],
   ] },

@@ -55,9 +55,9 @@ export async function consoles(
       const times: number[] = [];
       while (times.length < PAGE_LOADS) times.push(await timeToShow(browser, `${url}#/${path}`));
       say(`${name}: ${times.map(Math.round).join(", ")} ms`);
-      figures[`${name}_ms`] = median(times);
       // This load has to start the inspector's thread.
       if (name === "actor") figures["actor_first_ms"] = times[0]!;
+      figures[`${name}_ms`] = median(times);
     }
     const load = { inFlight, fromMs: 0, stopMs: Number.MAX_SAFE_INTEGER };
     await startRing(wire, { ...load, actors: Math.min(actors, RING_ACTORS_MAX) });
