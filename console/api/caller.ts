@@ -1,4 +1,4 @@
-/** Who the user is, and what the counts of the server leave out for them. */
+/** Holds the logged-in user, and finds their grants that cover only some keys of an agent. */
 import type { GetCallerResponse } from "../../src/gen/caxton/v1/access.ts";
 import type { Json } from "./json.ts";
 import { activity } from "./live.ts";

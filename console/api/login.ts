@@ -75,7 +75,7 @@ export async function beginLogin(issuer: string): Promise<void> {
   location.assign(url);
 }
 
-/** Requests wait for this. The URL is that of the view at once. */
+/** Requests wait for this. It replaces a callback URL before its first `await`, so route.ts reads the URL of the view. */
 const restored = restoreLogin();
 
 /** Finishes a login from which the browser has come back, or asks other tabs for theirs. */

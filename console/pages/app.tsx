@@ -12,7 +12,7 @@ import { useStore } from "../api/store.ts";
 import { announcement } from "../ui/action.tsx";
 import { shortNumber } from "../ui/format.ts";
 import { PageHead } from "../ui/parts.tsx";
-import { followUrl, href, route } from "../ui/route.ts";
+import { href, route } from "../ui/route.ts";
 import { Empty, Loaded } from "../ui/states.tsx";
 import { ThemeButton } from "../ui/theme.tsx";
 import { ActorPage } from "./actor/actor.tsx";
@@ -30,7 +30,6 @@ const ANNOUNCED_MS = 8000;
 
 export function App(): VNode {
   const needed = useStore(loginNeeded);
-  useLayoutEffect(followUrl, []);
   return needed === undefined ? <Frame /> : <LoginPage error={needed.error} />;
 }
 

@@ -12,7 +12,7 @@ export const route = new Store(currentRoute());
 addEventListener("hashchange", () => (route.value = currentRoute()));
 
 /** Reads the route again after a change of the URL that has no event. */
-export function followUrl(): void {
+function followUrl(): void {
   route.value = currentRoute();
 }
 

@@ -64,12 +64,21 @@ export function Refused({ permission, resource }: Need): VNode {
   );
 }
 
+type GuardedProps = Need & { readonly children: ComponentChildren };
+
 /** Shows its children only to users with the permission. So others make no requests that would be refused and audited. */
-export function Guarded({
+export function Guarded(props: GuardedProps): VNode {
+  const { permission, resource } = props;
+  const allowed = useLoad([permission, resource], () => isAllowed(permission, resource));
+  return <GuardedBy allowed={allowed} {...props} />;
+}
+
+/** Like `Guarded`, for a page that has asked for the permission already. */
+export function GuardedBy({
+  allowed,
   children,
   ...need
-}: Need & { readonly children: ComponentChildren }): VNode {
-  const allowed = useLoad([need], () => isAllowed(need.permission, need.resource));
+}: GuardedProps & { readonly allowed: Load<boolean> }): VNode {
   return (
     <Loaded load={{ ...allowed, isStale: false }}>
       {(may) => (may ? children : <Refused {...need} />)}

@@ -10,7 +10,7 @@ import { Text } from "../../ui/content.tsx";
 import { bytesText, many, shortVersion, wholeNumber } from "../../ui/format.ts";
 import { Badge, Card, Facts, PageHead, Tabs } from "../../ui/parts.tsx";
 import { agentHref, numberIn, route } from "../../ui/route.ts";
-import { Guarded, Loaded, Refused } from "../../ui/states.tsx";
+import { GuardedBy, Loaded } from "../../ui/states.tsx";
 import { Log } from "../log.tsx";
 import { Delete, Fork, Release, Revert } from "./actions.tsx";
 import { SendForm } from "./send-form.tsx";
@@ -59,21 +59,15 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
         )}
       </Loaded>
       {actor && tab === "log" && (
-        <Guarded permission="contents.read" resource={address}>
+        <GuardedBy allowed={reading} permission="contents.read" resource={address}>
           <Log agent={agent} actorKey={actorKey} />
-        </Guarded>
+        </GuardedBy>
       )}
       <div class="columns past" hidden={tab === "log"}>
         {actor && tab !== "log" && (
-          <Loaded load={reading}>
-            {(may) =>
-              may ? (
-                <NewestTurns key={life} actor={actor} seen={seen ?? actor} setSeen={setSeen} />
-              ) : (
-                <Refused permission="contents.read" resource={address} />
-              )
-            }
-          </Loaded>
+          <GuardedBy allowed={reading} permission="contents.read" resource={address}>
+            <NewestTurns key={life} actor={actor} seen={seen ?? actor} setSeen={setSeen} />
+          </GuardedBy>
         )}
         <div class="stack side">
           {actor && tab !== "log" && reading.data && (
@@ -95,7 +89,7 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
   );
 }
 
-/** Returns a number that changes when the actor is replaced by one with as many turns. */
+/** Returns a number that changes when the actor was deleted and created again, even if both have the same number of turns. */
 function useLife(actor: Json<Actor> | undefined): number {
   const known = useRef({ life: 0, turns: -1, turnFrame: 0 }).current;
   const { turns = -1, turnFrame = 0 } = actor ?? {};

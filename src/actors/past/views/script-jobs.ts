@@ -32,21 +32,46 @@ export async function* contents(
   { address, at, withPrevious }: ContentsRequest,
 ): AsyncGenerator<MomentContents> {
   const scripts = new Scripts(past);
-  // Each copy takes long to open, so none is opened only to learn a number that the caller has given.
-  const copy = at.kind === "turn" ? undefined : await past.open(address, at);
-  const turn = at.kind === "turn" ? at.turn : copy!.turn;
-  const earlier =
-    withPrevious === true && turn > 1
-      ? await past.open(address, { kind: "turn", turn: turn - 1 }).catch(absent)
-      : undefined;
-  // Only this copy runs guest code, and it runs each turn once.
+  if (withPrevious !== true) yield await contentsOf(scripts, await past.open(address, at));
+  else if (at.kind === "turn") yield await turnWithPrevious(past, scripts, address, at.turn);
+  else yield await momentWithPrevious(past, scripts, await past.open(address, at));
+}
+
+/** Opening a copy is slow, so the copy of the previous turn moves on to this one. */
+async function turnWithPrevious(
+  past: Past,
+  scripts: Scripts,
+  address: string,
+  turn: number,
+): Promise<MomentContents> {
+  const earlier = await openPrevious(past, address, turn);
   const previous = earlier && (await contentsOf(scripts, earlier).catch(absent));
-  if (earlier !== undefined && copy !== undefined) {
-    await earlier.next({ position: copy.position }, () => false);
-    yield { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
-  } else if ((await earlier?.nextTurn().catch(absent)) === true && earlier?.turn === turn) {
-    yield { ...(await contentsOf(scripts, earlier)), previous };
-  } else yield await contentsOf(scripts, copy ?? (await past.open(address, at)));
+  const hasMoved = await earlier?.nextTurn().catch(absent);
+  if (hasMoved === true && earlier?.turn === turn)
+    return { ...(await contentsOf(scripts, earlier)), previous };
+  return contentsOf(scripts, await past.open(address, { kind: "turn", turn }));
+}
+
+async function momentWithPrevious(
+  past: Past,
+  scripts: Scripts,
+  copy: ActorPast,
+): Promise<MomentContents> {
+  const earlier = await openPrevious(past, copy.address, copy.turn);
+  if (earlier === undefined) return contentsOf(scripts, copy);
+  // Only this copy runs guest code, and it runs each turn once.
+  const previous = await contentsOf(scripts, earlier).catch(absent);
+  await earlier.next({ position: copy.position }, () => false);
+  return { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
+}
+
+/** Returns undefined if the turn before `turn` does not exist, or is no longer kept. */
+async function openPrevious(
+  past: Past,
+  address: string,
+  turn: number,
+): Promise<ActorPast | undefined> {
+  return turn > 1 ? past.open(address, { kind: "turn", turn: turn - 1 }).catch(absent) : undefined;
 }
 
 function absent(error: unknown): undefined {
