@@ -207,10 +207,17 @@ describe("a room", () => {
     await deployRoom(client, "restored", SPEC);
     const left = await Member.join(urlOf("restored/rooms/a"));
     await deployRoom(client, "restored", SPEC, "export const added = 1;");
-    left.room.close();
-    await afterCloses("a", 1, "restored");
     const later = await Member.join(urlOf("restored/rooms/a"));
-    await client.releases.rollBackAgent({ namespace: "default", name: "restored", restore: true });
+    const agent = { namespace: "default", name: "restored" };
+    await client.agents.suspendAgent(agent);
+    left.room.close();
+    // The connection's `close`, and the sweep's `close` and `forget`. The rollback undoes all three, mostly before the next sweep.
+    const actor = async () =>
+      (await client.actors.getActor({ address: "default/restored/a" })).actor!;
+    await until(async () => (await actor()).mailboxMessages >= 3);
+    await client.agents.resumeAgent(agent);
+    await afterCloses("a", 1, "restored");
+    await client.releases.rollBackAgent({ ...agent, restore: true });
     await until(() => later.resets === 1 && later.opens === 2);
     expect(await afterCloses("a", 1, "restored")).toContain(`close ${left.room.id!} 1006`);
     expect((await askRoom(client, "default/restored/a")).open).toEqual([later.room.id]);

@@ -178,6 +178,10 @@ export class AgentAdmin implements AgentOperations {
     return record && this.registry.revision(record.revision).manifest;
   }
 
+  generationOf(agent: string): number {
+    return this.registry.named(agent)?.generation ?? 0;
+  }
+
   hasFeature(agent: string, feature: string): boolean {
     const record = this.registry.named(agent);
     if (record === undefined) return false;

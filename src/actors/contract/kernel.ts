@@ -517,6 +517,8 @@ export interface AgentOperations {
   manifests(): AgentManifest[];
   /** Returns the manifest of `namespace/name`, or undefined. Fast enough for each message. */
   manifestOf(agent: string): AgentManifest | undefined;
+  /** Returns a number that rises with each deployment, step of a rollout and rollback of the agent. 0 if it has none. */
+  generationOf(agent: string): number;
   /** Whether the kit of the agent's version has declared a feature; during a rollout, the kits of both versions. */
   hasFeature(agent: string, feature: string): boolean;
   /** Lists the agents that subscribe to topics or publish to them. */

@@ -6,7 +6,12 @@
  * - A process closes its own sockets that it no longer holds, and drops the connections that their actors no longer list.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type ListedSocket, partitionOfReceiver, SOCKET_LIMITS } from "../../../actors/index.ts";
+import {
+  agentOf,
+  type ListedSocket,
+  partitionOfReceiver,
+  SOCKET_LIMITS,
+} from "../../../actors/index.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { PeriodicCheck } from "../../../base/periodic-check.ts";
 import type { ApiContext } from "../../request.ts";
@@ -26,7 +31,7 @@ export class SocketSweep extends PeriodicCheck {
   #owned: ReadonlySet<number> = new Set();
   /** Partitions whose sweep has not ended. One without an owner must not delay the others. */
   readonly #running = new Set<number>();
-  /** The newest durable event for each socket that the last sweep of a partition has found, by holder. */
+  /** The newest durable event for each socket that the last sweep of a partition has found, by holder and generation. */
   readonly #sent = new Map<number, ReadonlyMap<string, "close" | "forget" | undefined>>();
   #unwatch: (() => void) | undefined;
 
@@ -108,7 +113,7 @@ export class SocketSweep extends PeriodicCheck {
 
   #isHolderGone(partition: number, { actor, holder }: ListedSocket): boolean {
     const { kernel, cluster } = this.#api;
-    const routes = kernel.agents.manifestOf(actor.split("/", 2).join("/"))?.http ?? [];
+    const routes = kernel.agents.manifestOf(agentOf(actor))?.http ?? [];
     const times = routes.map((route) =>
       route.websocket ? (route.sockets ?? SOCKET_LIMITS).resumeMs : 0,
     );
@@ -116,14 +121,19 @@ export class SocketSweep extends PeriodicCheck {
     return kernel.outputs.holders(partition, withinMs)?.has(holder.split(".")[0]!) === false;
   }
 
-  /** Sends `close` once, and `forget` if the socket is still listed after that. A mailbox keeps their order. */
+  /**
+   * Sends `close` once, and `forget` if the socket is still listed after that. A mailbox keeps their order. Begins again after a
+   * change of the agent's version, because a rollback may have undone both.
+   */
   async #close(partition: number, orphans: readonly ListedSocket[]): Promise<void> {
     const before = this.#sent.get(partition);
     const sending = orphans.map(async (socket) => {
-      const last = before?.get(socket.holder);
+      const generation = this.#api.kernel.agents.generationOf(agentOf(socket.actor));
+      const key = `${socket.holder} ${generation}`;
+      const last = before?.get(key);
       const next = last === undefined ? "close" : "forget";
       const isSent = last !== "forget" && (await this.#closes.send(socket, next, LOST));
-      return [socket.holder, isSent ? next : last] as const;
+      return [key, isSent ? next : last] as const;
     });
     if (orphans.length === 0) this.#sent.delete(partition);
     else this.#sent.set(partition, new Map(await Promise.all(sending)));
