@@ -56,8 +56,8 @@ function open(at = url) {
 }
 
 /** Resolves with the present time, and the id of the timeline, when the timeline has that time. */
-async function archivedNow(index = 0): Promise<[nowMs: number, timeline: string]> {
-  const [nowMs, archive] = [Date.now(), await open()];
+async function archivedNow(index = 0, at = url): Promise<[nowMs: number, timeline: string]> {
+  const [nowMs, archive] = [Date.now(), await open(at)];
   let id = "";
   await until(async () => {
     const timeline = (await archive.timelines().catch(() => []))[index];
@@ -219,4 +219,26 @@ test("a drill has the agents of its time, and gets a timeline that is never chos
   expect(await sumAfterRestore("second", "--timeline", drill)).toBe(1011);
   expect(await sumAfterRestore("before-fork", "--timeline", drill, ...toTime(firstMs))).toBe(1);
   expect(new Set(replyIds).size).toBe(replyIds.length);
+});
+
+test("has an agent that lived too briefly for the archive to see its record", async () => {
+  const brief = join(folder, "brief archive");
+  const { server, wire } = await start("brief", [...KEY, `backup.url=${brief}`]);
+  await archivedNow(0, brief);
+  await wire.deploy(manifest("brief"), fixtureModule("adder"));
+  await add(wire, 7, "default/brief/a");
+  const livedMs = Date.now() + 1;
+  await until(() => Date.now() > livedMs);
+  const agent = { namespace: "default", name: "brief" };
+  const before = await wire.call(wire.agents.getAgent.bind(wire.agents), agent);
+  await wire.call(wire.agents.deleteAgent.bind(wire.agents), agent);
+  await server.kill("SIGTERM");
+
+  const args = into("was brief", "--from", brief, ...toTime(livedMs));
+  expect(await restore(args, KEY)).toMatchObject({ code: EXIT.ok });
+  const restored = (await start("was brief")).wire;
+  expect(await add(restored, 1, "default/brief/a")).toBe(8);
+  const after = await restored.call(restored.agents.getAgent.bind(restored.agents), agent);
+  const { version, language, moduleBytes, status } = before.agent!;
+  expect(after.agent).toMatchObject({ version, language, moduleBytes, status });
 });

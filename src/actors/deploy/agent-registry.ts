@@ -32,7 +32,7 @@ import { templateKeyOfCode } from "./same-source.ts";
 
 export type { AgentRecord };
 
-const AGENT_PREFIX = "agents/";
+export const AGENT_PREFIX = "agents/";
 export const REVISION_PREFIX = "environments/";
 export const NEWEST_ID_KEY = "newest-revision";
 const DEPLOYING_PREFIX = "deploying/";

@@ -10,6 +10,7 @@ import type { PastSource } from "../past/source.ts";
 import type { Cut, CutPartition } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
 import { isDamage, missing } from "./partition-ends.ts";
+import { unlistedAgents } from "./unlisted-agents.ts";
 
 export interface CutCopy {
   readonly source: PastSource;
@@ -33,7 +34,9 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
     }
   }
   const cut = yield* startEntries(copy, blobEntries);
-  const { records, agents } = fitRecords(cut.partitions, await copy.listings(cut));
+  const listings = await copy.listings(cut);
+  const unlisted = await unlistedAgents(source, cut, listings);
+  const { records, agents } = fitRecords(cut.partitions, [...listings, unlisted]);
   const revisions = await revisionsOfCut(source, cut, agents.flatMap(revisionsOf));
   yield* blobEntries(revisions.flatMap(blobsOfRevision));
   for (const [partition, each] of cut.partitions.entries()) yield* frames(source, partition, each);

@@ -6,6 +6,7 @@
  */
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
+import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
 import { keptOf } from "../deploy/record-changes.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import type { CutPartition } from "./find-cut.ts";
@@ -14,7 +15,6 @@ import type { LoggedAgent } from "./partition-ends.ts";
 /** Values by key. */
 export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
-const AGENT_PREFIX = "agents/";
 const NAMESPACES_KEY = "namespaces";
 const MARKS_PREFIX = "erasure/marks/";
 const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
