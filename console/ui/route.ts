@@ -39,6 +39,10 @@ export function hrefWith(query: Query): string {
   return href(route.value.path, { ...route.value.query, ...query });
 }
 
+export function agentOf(address: string): string {
+  return address.split("/", 2).join("/");
+}
+
 export function agentHref(agent: string, ...rest: readonly string[]): string {
   return href(["agents", ...agent.split("/"), ...rest]);
 }

@@ -6,14 +6,12 @@ import { actorPath, call, readActor } from "../../api/client.ts";
 import { useLoad } from "../../api/load.ts";
 import { Action } from "../../ui/action.tsx";
 import { commandText, many } from "../../ui/format.ts";
-import { actorHref, agentHref } from "../../ui/route.ts";
+import { actorHref, agentHref, agentOf } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 
 interface OfActor {
   readonly address: string;
 }
-
-const agentOf = (address: string): string => address.split("/", 2).join("/");
 
 export function Release({ address }: OfActor): VNode {
   const run = async (): Promise<string> => {

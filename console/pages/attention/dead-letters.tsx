@@ -15,7 +15,7 @@ import { Action } from "../../ui/action.tsx";
 import { Text, textOf } from "../../ui/content.tsx";
 import { commandText, headline, many, wholeNumber } from "../../ui/format.ts";
 import { Badge, Card, Party, Time, TraceLink } from "../../ui/parts.tsx";
-import { agentHref } from "../../ui/route.ts";
+import { agentHref, agentOf } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 
@@ -25,12 +25,12 @@ const LANES = 4;
 
 type Letter = Json<DeadLetter>;
 
-const agentOf = ({ message }: Letter): string => message!.receiver.split("/", 2).join("/");
+const agentOfLetter = ({ message }: Letter): string => agentOf(message!.receiver);
 
 /** Errors that differ only in numbers, ids and quoted texts are the same. */
 function groupOf(letter: Letter): string {
   const error = headline(letter.reason).replace(/"[^"]*"|(?<!\w)'[^']*'|[\w-]*\d[\w-]*/g, "…");
-  return `${agentOf(letter)} ${letter.code ?? ""} ${error}`;
+  return `${agentOfLetter(letter)} ${letter.code ?? ""} ${error}`;
 }
 
 /** A letter may be replaced without a change of the count, but then a message has failed. */
@@ -60,7 +60,7 @@ export function DeadLetters({ count }: { readonly count: number | undefined }): 
         groupOf,
       ),
     ];
-    const agents = new Set(letters.map(agentOf));
+    const agents = new Set(letters.map(agentOfLetter));
     return {
       agents,
       failures: failuresOf(agents),
@@ -121,7 +121,7 @@ function Group({ letters }: { readonly letters: readonly Letter[] }): VNode {
           <b class="lines">{headline(newest.reason)}</b>
           <p class="quiet">
             <Badge text={newest.code ?? ""} /> {many(letters.length, "message")} to{" "}
-            <a href={agentHref(agentOf(newest))}>{agentOf(newest)}</a>, the last{" "}
+            <a href={agentHref(agentOfLetter(newest))}>{agentOfLetter(newest)}</a>, the last{" "}
             <Time ms={newest.atMs} />
           </p>
         </div>
