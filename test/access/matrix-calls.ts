@@ -63,10 +63,8 @@ export function overGrpc(
     }
     // A backup says only after its start that it is unavailable.
     stream.on(method.name === "CreateBackup" ? "status" : "metadata", () => {
-      setImmediate(() => {
-        resolve({ code: "OK", text: "" });
-        stream.cancel();
-      });
+      resolve({ code: "OK", text: "" });
+      stream.cancel();
     });
   });
 }
