@@ -90,7 +90,8 @@ export class StreamReader {
     };
     const failed = (thrown: unknown): void => {
       const error = asCaxtonError(thrown);
-      if (this.#head === undefined) this.#finish(error);
+      // The failure of a handler can overtake its head. A refusal has none to wait for.
+      if (this.#head === undefined && !isOfHandler(error)) this.#finish(error);
       else if (!isLost(error) || !this.isResumable) this.#outcome = { error };
       this.#isAsking = false;
     };
@@ -148,7 +149,9 @@ export class StreamReader {
     try {
       await following.sync();
     } catch (error) {
-      this.#finish(asCaxtonError(error));
+      // Without a head, the ask's failure says more than that of the log.
+      const isKnown = !this.#head && "error" in outcome && outcome.error !== this.#incomplete;
+      this.#finish(isKnown ? outcome.error : asCaxtonError(error));
     }
     if (following !== this.#following) return;
     if ("reply" in outcome && this.#head !== undefined) this.#add(this.#unsent(outcome.reply));
@@ -228,4 +231,9 @@ export class StreamReader {
 /** Returns true if an error says nothing of the handler, which may go on. */
 function isLost({ code }: CaxtonError): boolean {
   return ERRORS[code].grpc === "UNAVAILABLE";
+}
+
+/** Returns true if the agent's code has run and failed. */
+function isOfHandler({ code }: CaxtonError): boolean {
+  return ERRORS[code].grpc === "ABORTED" && ERRORS[code].http === 422;
 }
