@@ -61,6 +61,7 @@ const STRICT = [
 
 export default defineConfig({
   plugins: ["eslint", "typescript", "import", "oxc"],
+  jsPlugins: ["./scripts/lint-rules.ts"],
   categories: { correctness: "error" },
   options: {
     typeAware: true,
@@ -122,6 +123,10 @@ export default defineConfig({
   },
   overrides: [
     {
+      files: ["src/**", "cli/**", "console/**", "sdk/**"],
+      rules: { "caxton/no-list-as-arguments": "error" },
+    },
+    {
       files: DETERMINISTIC,
       excludeFiles: DRIVERS,
       rules: {
@@ -165,7 +170,7 @@ export default defineConfig({
     },
     {
       // Tools that load these files look for a default export, and so does the node in a web application.
-      files: ["*.config.{ts,js}", "scripts/count-reporter.ts", "examples/**/index.ts"],
+      files: ["*.config.{ts,js}", "scripts/{count-reporter,lint-rules}.ts", "examples/**/index.ts"],
       rules: { "import/no-default-export": "off" },
     },
     {

@@ -1,4 +1,5 @@
 /** Describes a cluster in words, for `caxton cluster`. */
+import { maxOf } from "../src/base/collections/long-lists.ts";
 import { printableCell } from "../src/base/printable.ts";
 import type {
   ClusterMember,
@@ -68,7 +69,7 @@ function nodeNotes({ nodes }: ClusterStatus): string[] {
 }
 
 function versionNotes({ nodes, clusterVersion }: ClusterStatus): string[] {
-  const newest = Math.max(...nodes.map(({ clusterVersionMax }) => clusterVersionMax));
+  const newest = maxOf(nodes.map(({ clusterVersionMax }) => clusterVersionMax));
   const older = nodes.filter(({ clusterVersionMax }) => clusterVersionMax < newest);
   if (clusterVersion >= newest || older.length === 0) return [];
   const ids = older.map(({ id }) => id).join(", ");
@@ -81,7 +82,10 @@ function versionNotes({ nodes, clusterVersion }: ClusterStatus): string[] {
 function overviewColumns({ nodes }: ClusterStatus): Column<ClusterMember>[] {
   const differ = (field: "zone" | "version"): boolean =>
     new Set(nodes.filter(({ reachable }) => reachable).map((node) => node[field])).size > 1;
-  const most = Math.max(1, ...nodes.map(({ partitions }) => partitions));
+  const most = maxOf(
+    nodes.map(({ partitions }) => partitions),
+    1,
+  );
   const numberWidth = String(most).length;
   const barOf = ({ partitions }: ClusterMember): string => {
     const width = most <= BAR_WIDTH_MAX ? partitions : (partitions / most) * BAR_WIDTH_MAX;

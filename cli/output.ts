@@ -1,5 +1,6 @@
 /** Prints answers: tables for people, JSON and YAML for programs. */
 import { type ScalarTag, stringify } from "yaml";
+import { maxOf } from "../src/base/collections/long-lists.ts";
 import { type ExactNumber, isExactNumber } from "../src/base/exact-json.ts";
 import {
   isPrintable,
@@ -55,7 +56,7 @@ export class Printer {
       return;
     }
     if (this.#selected([thing], columns)) return;
-    const width = Math.max(...columns.map((column) => column.title.length));
+    const width = maxOf(columns.map((column) => column.title.length));
     for (const column of columns) {
       const label = bold(`${column.title.toLowerCase()}:`.padEnd(width + 2));
       const text = cell(column.value(thing));
@@ -194,7 +195,10 @@ export function pairs(values: Readonly<Record<string, unknown>>): string {
 export function tableLines<T>(rows: readonly T[], columns: readonly Column<T>[]): string[] {
   const cells = rows.map((row) => columns.map((column) => cell(column.value(row))));
   const widths = columns.map(({ title }, i) =>
-    Math.max(title.length, ...cells.map((row) => row[i]!.length)),
+    maxOf(
+      cells.map((row) => row[i]!.length),
+      title.length,
+    ),
   );
   const line = (texts: readonly string[]): string[] =>
     texts.map((text, i) => (i === columns.length - 1 ? text : text.padEnd(widths[i]!)));

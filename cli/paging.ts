@@ -1,4 +1,5 @@
 /** Fetches pages until `limit` rows are collected. Prints a note if the server has more rows. */
+import { pushAll } from "../src/base/collections/long-lists.ts";
 import { note } from "./output.ts";
 
 const PAGE_SIZE_MAX = 1000;
@@ -15,7 +16,7 @@ export async function collectPages<T>(
   do {
     const pageSize = Math.min(PAGE_SIZE_MAX, limit - collected.length);
     const page = await fetchPage(pageSize, pageToken);
-    collected.push(...page.items);
+    pushAll(collected, page.items);
     pageToken = page.nextPageToken;
   } while (pageToken !== "" && collected.length < limit);
   if (pageToken !== "") note(`There are more than ${limit}; raise --limit to see them.`);

@@ -120,7 +120,7 @@ class Collection {
     }
     for (const name of importedBy(text, path)) this.#follow(name, module);
     for (const name of searchedBy(text)) {
-      const within = join(root, ...name);
+      const within = join(root, name.join("/"));
       const names = existsSync(join(within, "__init__.py")) ? readdirSync(within) : [];
       for (const file of names) this.#follow([...name, file.replace(/\.py$/, "")], module);
     }

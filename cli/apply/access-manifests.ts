@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { canonicalSubject, SUBJECT_FORMS } from "../../src/base/access/subject.ts";
 import { PERMISSIONS } from "../../src/base/access/permissions.ts";
+import { pushAll } from "../../src/base/collections/long-lists.ts";
 import { type Checked, checkWith, parseMapping } from "../../src/base/config/schema.ts";
 import { shortName } from "../../src/base/config/setting-types.ts";
 import { CaxtonError, type Finding } from "../../src/base/errors.ts";
@@ -56,7 +57,10 @@ export function accessManifestsIn(file: string, text: string): AccessManifest[] 
     const checked = parsed.ok ? check(file, own, parsed.value) : parsed;
     if (checked.ok) return [checked.value];
     const place = declared.length > 1 && parsed.ok ? ` (document at line ${line})` : "";
-    findings.push(...checked.findings.map((each) => ({ ...each, at: each.at + place })));
+    pushAll(
+      findings,
+      checked.findings.map((each) => ({ ...each, at: each.at + place })),
+    );
     return [];
   });
   if (findings.length > 0) throw new CaxtonError("INVALID_MANIFEST", undefined, { findings });

@@ -1,5 +1,6 @@
 /** Commands for the server's configuration. The schemas are loaded when a command needs them, so that others start faster. */
 import { Command } from "commander";
+import { pushAll } from "../../src/base/collections/long-lists.ts";
 import type { ConfigSources } from "../../src/base/config/config.ts";
 import type { Setting as KnownSetting } from "../../src/base/config/schema.ts";
 import { settingText } from "../../src/base/hidden-keys.ts";
@@ -114,6 +115,6 @@ function reloadText(
 ): string[] {
   const line = ({ key, before, after }: SettingChange): string => `  ${key}: ${before} -> ${after}`;
   const lines = [applied.length === 0 ? "Nothing has changed." : "Changed:", ...applied.map(line)];
-  if (waiting.length > 0) lines.push("Needs a restart:", ...waiting.map(line));
+  if (waiting.length > 0) pushAll(lines, ["Needs a restart:", ...waiting.map(line)]);
   return lines;
 }

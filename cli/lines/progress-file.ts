@@ -8,6 +8,7 @@
 import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
+import { maxOf } from "../../src/base/collections/long-lists.ts";
 import { CaxtonError, ensureError } from "../../src/base/errors.ts";
 import { UsageError } from "../usage-error.ts";
 import type { Defaults } from "./line-message.ts";
@@ -71,7 +72,7 @@ export class ProgressFile {
     input: AsyncIterable<Line[]>,
     checked: (lines: number) => void,
   ): AsyncGenerator<Line[]> {
-    const last = Math.max(this.#upTo, ...this.#ahead, ...this.inFlight.keys());
+    const last = maxOf([this.#upTo, ...this.#ahead, ...this.inFlight.keys()]);
     let isChecked = last === 0;
     let digest = 0n;
     const kept: Line[] = [];

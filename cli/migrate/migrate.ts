@@ -1,6 +1,7 @@
 /** `caxton migrate`: inspects a module or a project of the earlier Rust library, writes a manifest and reports the changes. */
 import { lstatSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { maxOf } from "../../src/base/collections/long-lists.ts";
 import { ensureError } from "../../src/base/errors.ts";
 import { withoutMark } from "../../src/base/read-text.ts";
 import { codeIn, MANIFEST_FILES, nameFrom, reading } from "../agent-source.ts";
@@ -87,7 +88,13 @@ function inspectAll(
       "Name the built .wasm file, or a project in Rust, Go, AssemblyScript, C or WebAssembly text.",
     );
   }
-  return { changes, memoryPages: Math.max(0, ...modules.map(({ memoryPages }) => memoryPages)) };
+  return {
+    changes,
+    memoryPages: maxOf(
+      modules.map(({ memoryPages }) => memoryPages),
+      0,
+    ),
+  };
 }
 
 /** Follows no symbolic links. */

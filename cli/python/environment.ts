@@ -3,6 +3,7 @@ import { existsSync, globSync, readFileSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { isBuiltInPackage } from "../../src/base/bundling/python-built-in.ts";
 import { isStandardModule } from "../../src/base/bundling/python-modules.ts";
+import { pushAll } from "../../src/base/collections/long-lists.ts";
 import { COMPILED_PACKAGES } from "./unusable.ts";
 
 const ENVIRONMENTS = [".venv", "venv"];
@@ -176,7 +177,10 @@ function normalName(text: string): string {
 function packageFolders(folder: string): string[] {
   const environments: string[] = [];
   for (let place = resolve(folder); ; place = dirname(place)) {
-    environments.push(...ENVIRONMENTS.map((name) => join(place, name)));
+    pushAll(
+      environments,
+      ENVIRONMENTS.map((name) => join(place, name)),
+    );
     if (place === dirname(place)) break;
   }
   const active = process.env["VIRTUAL_ENV"];

@@ -1,4 +1,5 @@
 /** Reads the imports of a file in Python, without parsing it. */
+import { pushAll } from "../../src/base/collections/long-lists.ts";
 
 /** Matches `import a.b, c as d` and `from a import b, c`, whose list can have parentheses and several lines. */
 const STATEMENT = String.raw`(?:from[ \t]+([.\w]+)[ \t]+import[ \t]*(\([^)]*\)|[^\n#;]+)|import[ \t]+([^\n#;]+))`;
@@ -52,13 +53,16 @@ function namesIn(statements: Iterable<RegExpMatchArray>, path: string): string[]
   const around = path.split("/").slice(0, -1);
   const names: string[] = [];
   for (const [, from, list = "", modules = ""] of statements) {
-    names.push(...itemsOf(modules));
+    pushAll(names, itemsOf(modules));
     if (from === undefined) continue;
     const [, dots, rest] = /^(\.*)(.*)$/.exec(from)!;
     const above = dots === "" ? [] : around.slice(0, around.length + 1 - dots!.length);
     const base = [...above, ...(rest === "" ? [] : [rest!])].join(".");
     if (base !== "") names.push(base);
-    names.push(...itemsOf(list).map((item) => (base === "" ? item : `${base}.${item}`)));
+    pushAll(
+      names,
+      itemsOf(list).map((item) => (base === "" ? item : `${base}.${item}`)),
+    );
   }
   return names.map((name) => name.split("."));
 }

@@ -159,7 +159,9 @@ export class Channel {
     const { path, requestSerialize, responseDeserialize } = method;
     return new Promise((resolve, reject) => {
       const call = route.node.client.makeUnaryRequest(
-        ...([path, requestSerialize, responseDeserialize] as const),
+        path,
+        requestSerialize,
+        responseDeserialize,
         request,
         route.headers.clone(),
         { deadline: Math.min(deadline, Date.now() + ATTEMPT_MS_MAX) },
@@ -176,7 +178,9 @@ export class Channel {
   duplex<Q, A>(method: Method<Q, A>, { node, headers }: Route): ClientDuplexStream<Q, A> {
     const { path, requestSerialize, responseDeserialize } = method;
     const stream = node.client.makeBidiStreamRequest(
-      ...([path, requestSerialize, responseDeserialize] as const),
+      path,
+      requestSerialize,
+      responseDeserialize,
       headers.clone(),
     );
     this.#inFlight.add(stream);
@@ -246,7 +250,9 @@ export class Channel {
     const route = await this.route(Date.now() + this.timeoutMs, new Set());
     const { path, requestSerialize, responseDeserialize } = method;
     const events = route.node.client.makeServerStreamRequest(
-      ...([path, requestSerialize, responseDeserialize] as const),
+      path,
+      requestSerialize,
+      responseDeserialize,
       request,
       route.headers.clone(),
     );

@@ -1,5 +1,6 @@
 /** `caxton cluster recover`: rebuilds a cluster from the data of one node. */
 import type { Command } from "commander";
+import { maxOf } from "../base/collections/long-lists.ts";
 import { loadConfig } from "../base/config/config.ts";
 import { createLogger } from "../base/log/log.ts";
 import { prepareRecovery } from "../storage/index.ts";
@@ -24,7 +25,7 @@ async function recover({ config: file, set = [], dryRun = false }: RecoverOption
   const config = loadConfig({ file, env, sets: [...set, "storage.engine=jetstream"] });
   const log = createLogger({ ...config.log, level: "warn" });
   const { server, parts } = await prepareRecovery({ config, env, log, isDryRun: dryRun });
-  const width = Math.max(...parts.map(({ name }) => name.length));
+  const width = maxOf(parts.map(({ name }) => name.length));
   const lines = [
     `${server} has all writes up to these times. Later ones may be lost, although they were acknowledged:`,
     ...parts.map(

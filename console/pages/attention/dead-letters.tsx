@@ -1,6 +1,7 @@
 /** Dead letters, grouped by their agent and their error. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { pushAll } from "../../../src/base/collections/long-lists.ts";
 import type {
   DeadLetter,
   ListDeadLettersResponse,
@@ -51,7 +52,7 @@ export function DeadLetters({ count }: { readonly count: number | undefined }): 
         query: { pageSize: 1000, pageToken },
         signal,
       });
-      letters.push(...page.deadLetters);
+      pushAll(letters, page.deadLetters);
       pageToken = page.nextPageToken;
     } while (pageToken !== undefined && letters.length < max);
     const groups = [

@@ -38,7 +38,7 @@ export function TalkGraph({
   const edges = all.filter((edge) => largest.has(edge));
   const places = placesOf(edges);
   const extent = (axis: keyof Place): number =>
-    Math.max(0, ...[...places.values()].map((place) => place[axis]));
+    [...places.values()].reduce((max, place) => Math.max(max, place[axis]), 0);
   return (
     <Card
       title="Who talks to whom"

@@ -52,7 +52,7 @@ export function parseArgs(config: ParseArgsConfig = {}): {
   while (rest.length > 0) {
     const arg = rest.shift()!;
     if (arg === "--") {
-      positionals.push(...rest.splice(0));
+      for (const positional of rest.splice(0)) positionals.push(positional);
     } else if (arg.startsWith("--")) {
       const [, name = arg.slice(2), text] = /^--([^=]+)(?:=([^]*))?$/.exec(arg) ?? [];
       set(name, `--${name}`, text);

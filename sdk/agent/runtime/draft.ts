@@ -104,7 +104,7 @@ function encoded(extensions: [number, Uint8Array][]): Uint8Array | undefined {
   if (extensions.length === 0) return undefined;
   // Sorts the extensions by tag, because the host accepts only this order.
   extensions.sort(([a], [b]) => a - b);
-  const longest = Math.max(...extensions.map(([, value]) => value.length));
+  const longest = extensions.reduce((max, [, value]) => Math.max(max, value.length), 0);
   if (longest > EXTENSION_BYTES_MAX) {
     const text = `a header or field of the message has ${longest} bytes`;
     throw new RangeError(`${text}, more than ${EXTENSION_BYTES_MAX}`);

@@ -337,6 +337,7 @@ export function setTimer(
   const delayMs = delayOf(delay);
   const everyMs = repeats ? Math.max(1, delayMs) : undefined;
   const set = { name: callback.name, args, everyMs, delayMs, sinceMs: 0 };
+  // oxlint-disable-next-line caxton/no-list-as-arguments -- the caller's own arguments
   const timer = { handler: undefined, repeats, set, fire: () => callback(...args) };
   if (waiting === undefined) start(id, timer);
   else waiting.set(id, timer);

@@ -109,8 +109,10 @@ export class FlagAdmin implements FlagOperations {
     const ids = canary === undefined ? [revision] : [revision, canary.revision];
     const manifests = ids.map((id) => this.#ports.registry.revision(id).manifest);
     return firstByName(
-      ...manifests.map(({ variantFlags }) => variantFlags),
-      ...manifests.map(({ flags }) => Object.entries(flags).map((flag) => switchRule(...flag))),
+      manifests.flatMap(({ variantFlags }) => variantFlags ?? []),
+      manifests.flatMap(({ flags }) =>
+        Object.entries(flags).map(([name, on]) => switchRule(name, on)),
+      ),
     );
   }
 

@@ -3,6 +3,7 @@
  */
 import { nodeCgroup } from "../../base/cgroup/node-cgroup.ts";
 import { systemClock } from "../../base/clock.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { NodeRates, RatesReport } from "../../base/rates/node-rates.ts";
@@ -201,7 +202,10 @@ export class NodeAdmin implements NodeOperations {
         return {
           agent,
           isSuspended: shares.some((share) => share.suspended !== undefined),
-          canaryPercent: Math.max(0, ...shares.map((share) => share.canaryPercent ?? 0)),
+          canaryPercent: maxOf(
+            shares.map((share) => share.canaryPercent ?? 0),
+            0,
+          ),
           actors: shares.reduce((sum, share) => sum + share.actors, 0),
           memoryBytes: shares.reduce((sum, share) => sum + share.memoryBytes, 0),
           ...turnCounts(sums),

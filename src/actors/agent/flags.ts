@@ -1,5 +1,6 @@
 /** Flags with variants: their rules, their limits, and how manifests declare them. */
 import * as z from "zod";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
 import { checkWith } from "../../base/config/schema.ts";
 import { type Finding, FINDINGS_MAX, shorten } from "../../base/errors.ts";
@@ -94,7 +95,7 @@ export function ruleFindings({ split, keys }: FlagRule, prefix = ""): Finding[] 
     const at = `${prefix}keys.${shown(key)}`;
     if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX) {
       findings.push({ at, message: `the key of an actor has 1 to ${KEY_BYTES_MAX} bytes` });
-    } else findings.push(...variantFindings(at, variant, split));
+    } else pushAll(findings, variantFindings(at, variant, split));
   }
   return findings;
 }
@@ -159,8 +160,9 @@ export function compileFlags(given: Readonly<Record<string, unknown>>): Compiled
     const isMapping = typeof value === "object" && value !== null && !Array.isArray(value);
     const checked = checkWith(isMapping ? declaredSchema : z.boolean(), value);
     if (!checked.ok) {
-      findings.push(
-        ...checked.findings.map((one) => ({ ...one, at: isMapping ? `${at}.${one.at}` : at })),
+      pushAll(
+        findings,
+        checked.findings.map((one) => ({ ...one, at: isMapping ? `${at}.${one.at}` : at })),
       );
       continue;
     }
@@ -172,9 +174,9 @@ export function compileFlags(given: Readonly<Record<string, unknown>>): Compiled
       keys: Object.entries(keys).map(([key, variant]) => [key, String(variant)]),
     };
     rules.push(rule);
-    findings.push(...flagNameFindings("spec.flags", name), ...ruleFindings(rule, `${at}.`));
+    pushAll(findings, [...flagNameFindings("spec.flags", name), ...ruleFindings(rule, `${at}.`)]);
   }
-  findings.push(...totalFindings("spec.flags", rules));
+  pushAll(findings, totalFindings("spec.flags", rules));
   const flags = Object.fromEntries(switches);
   return { flags, ...(rules.length > 0 && { variantFlags: rules }), findings };
 }

@@ -1,4 +1,5 @@
 /** Reads the frames of a timeline. Batches may overlap, because owners repeat frames after takeovers and failed uploads. */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { FrameRange, LogRecord } from "../../storage/index.ts";
 import {
@@ -86,7 +87,7 @@ export class ArchivedLog {
   async #firstFrom(track: number, from: number): Promise<number> {
     await this.#index.ends();
     const bases = await this.#index.bases(track);
-    const first = Math.max(from, Math.min(...bases.map(({ floor }) => floor)));
+    const first = Math.max(from, minOf(bases.map(({ floor }) => floor)));
     return bases.find((base) => isInGapBefore(base, first))?.floor ?? first;
   }
 

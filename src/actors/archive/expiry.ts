@@ -8,6 +8,7 @@
  *    of the earlier bases, with their blobs.
  * 4. Another timeline expires by its own `keepMs`, and only while no server writes it.
  */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { baseIntervalMs } from "../../base/config/config-backup.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Archive } from "./archive.ts";
@@ -112,7 +113,7 @@ class TimelineExpiry {
       const oldest = anchors.get(track) ?? (await this.#index.bases(track))[0];
       return oldest && oldest.upTo < ends.get(track)!.frameNo ? oldest.atMs : Infinity;
     });
-    await expire(RECORDS_TRACK, Math.min(...changed));
+    await expire(RECORDS_TRACK, minOf(changed));
     await this.#expireBatches(anchors);
   }
 

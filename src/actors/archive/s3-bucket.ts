@@ -11,6 +11,7 @@ import {
   S3ServiceException,
 } from "@aws-sdk/client-s3";
 import { systemClock } from "../../base/clock.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Bucket } from "./bucket.ts";
@@ -80,8 +81,14 @@ export class S3Bucket implements Bucket {
     const path = `${this.#prefix}${folder}/`;
     const names: string[] = [];
     for await (const { Contents = [], CommonPrefixes = [] } of this.#pages(path + start, "/")) {
-      names.push(...Contents.map(({ Key }) => Key!.slice(path.length)));
-      names.push(...CommonPrefixes.map(({ Prefix }) => Prefix!.slice(path.length, -1)));
+      pushAll(
+        names,
+        Contents.map(({ Key }) => Key!.slice(path.length)),
+      );
+      pushAll(
+        names,
+        CommonPrefixes.map(({ Prefix }) => Prefix!.slice(path.length, -1)),
+      );
     }
     return names.filter((name) => isArchiveName(`${folder}/${name}`)).toSorted();
   }

@@ -2,6 +2,7 @@
  * Finds the objects of a timeline, and says how far they reach. Keeps each listing, so an instance shows the timeline as it
  * was when it was first asked. The number of requests does not depend on the number of batches.
  */
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { type CaxtonError, hasCode } from "../../base/errors.ts";
 import type { ArchiveGap } from "../contract/archive.ts";
 import type { ArchiveObjects, OpenObject } from "./archive-objects.ts";
@@ -116,8 +117,8 @@ export class TimelineIndex {
     const ends = await this.ends();
     if (ends.size < this.tracks.length) return undefined;
     const bases = await mapAhead(this.tracks, (track) => this.bases(track));
-    let fromMs = Math.max(...bases.map(([oldest]) => oldest!.atMs));
-    let toMs = Math.min(...[...ends.values()].map(({ untilMs }) => untilMs));
+    let fromMs = maxOf(bases.map(([oldest]) => oldest!.atMs));
+    let toMs = minOf([...ends.values()].map(({ untilMs }) => untilMs));
     const gaps = gapsOf(bases.flatMap((each) => each.slice(1))).filter((gap) => {
       if (gap.fromMs < fromMs) fromMs = Math.max(fromMs, gap.toMs);
       else if (gap.toMs > toMs) toMs = Math.min(toMs, gap.fromMs);
@@ -132,7 +133,7 @@ export class TimelineIndex {
    * the span ends too early. Later uploads make up for it, because a writer continues where the readable batches end.
    */
   async endDamage(): Promise<CaxtonError | undefined> {
-    const endMs = Math.min(...[...(await this.ends()).values()].map(({ untilMs }) => untilMs));
+    const endMs = minOf([...(await this.ends()).values()].map(({ untilMs }) => untilMs));
     const hiding = [...this.#damaged.values()].filter(({ atMs }) => atMs > endMs);
     return hiding.toSorted((a, b) => a.atMs - b.atMs)[0]?.error;
   }

@@ -8,6 +8,7 @@
  * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
  */
 import { invariant } from "../../base/assert.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
@@ -165,7 +166,7 @@ export class AgentRegistry {
     const isSettled = ({ id, agent }: AgentRevision): boolean => {
       if (!this.isShared || !marks.has(DEPLOYING_PREFIX + id)) return true;
       const record = this.agents.get(agent)?.value;
-      return record !== undefined && id <= Math.max(...revisionsOf(record));
+      return record !== undefined && id <= maxOf(revisionsOf(record));
     };
     return new Set(known.filter(isSettled).map(({ id }) => id));
   }
@@ -185,7 +186,7 @@ export class AgentRegistry {
     const used = [...referenced, ...this.all().flatMap(revisionsOf)];
     const needed = new Set(used.map((id) => codeOf(this.revision(id))));
     // Keeps the newest revision, because earlier releases compute the next id from its id.
-    const newest = Math.max(0, ...this.revisions.keys());
+    const newest = maxOf(this.revisions.keys(), 0);
     const unused = this.allRevisions().filter(
       (e) => settled.has(e.id) && e.id !== newest && !needed.has(codeOf(e)),
     );
@@ -219,7 +220,7 @@ export class AgentRegistry {
   /** Whether there are revisions that no agent lists any more, except the newest one, which is kept. */
   get hasReplaced(): boolean {
     const used = new Set(this.all().flatMap(revisionsOf));
-    used.add(Math.max(0, ...this.revisions.keys()));
+    used.add(maxOf(this.revisions.keys(), 0));
     return this.revisions.size + this.retired.size > used.size;
   }
 
@@ -308,7 +309,7 @@ export class AgentRegistry {
     for (;;) {
       const held = await records.get(NEWEST_ID_KEY);
       const newest = Number(Buffer.from(held?.value ?? []).toString());
-      const id = Math.max(newest, ...this.revisions.keys()) + 1;
+      const id = maxOf(this.revisions.keys(), newest) + 1;
       const written = await records.put(NEWEST_ID_KEY, Buffer.from(`${id}`), held?.revision ?? 0);
       if (written.kind === "written") return id;
     }

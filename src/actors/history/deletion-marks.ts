@@ -5,6 +5,7 @@
  * message for each key that ever existed, and limits the size of a record.
  */
 import { hash } from "node:crypto";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
 import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
 import { agentOf } from "../message/address.ts";
@@ -61,7 +62,10 @@ export class Deletions {
 
   /** Returns the position of the actor's newest deletion in its partition, or 0. */
   positionOf(address: string, partition: number): number {
-    return Math.max(0, ...this.of(address).map(({ positions }) => positions[partition] ?? 0));
+    return maxOf(
+      this.of(address).map(({ positions }) => positions[partition] ?? 0),
+      0,
+    );
   }
 
   /** Like `positionOf`, also for deletions that erase nothing. Earlier turns are those of another actor with this address. */

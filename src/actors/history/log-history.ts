@@ -4,6 +4,7 @@
  * Owns the number of running scans. At most SCANS_MAX scans run at once, and further requests are refused.
  */
 import type { Clock } from "../../base/clock.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
 import type { ActorOperations, Page, PageRequest } from "../contract/kernel.ts";
@@ -64,7 +65,7 @@ export class LogHistory implements HistoryOperations {
   private async reachMs(partitions: readonly number[]): Promise<number> {
     const oldest = await Promise.all(partitions.map((each) => oldestFrame(this.log, each)));
     const times = oldest.map((frame) => (frame && frame.sequence > FIRST_FRAME ? frame.timeMs : 0));
-    return Math.max(...times);
+    return maxOf(times);
   }
 
   private async search(

@@ -1,4 +1,5 @@
 /** Finds a recent trace without reading a long log. A trace is built forwards, so each round begins further back. */
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Log } from "../../storage/index.ts";
 import type { Trace, TraceEvent } from "../contract/history.ts";
 import type { ScannedFrame, ScanRange } from "./log-scan.ts";
@@ -32,7 +33,7 @@ export async function searchBackwards(
     const found = trace.events.filter(counts);
     const isNothingNew = found.length <= (last?.events.filter(counts).length ?? 0);
     if (!trace.complete && last !== undefined && isNothingNew) return last;
-    const fromMs = Math.max(...tails.map((tail) => tail.fromMs));
+    const fromMs = maxOf(tails.map((tail) => tail.fromMs));
     if (fromMs === 0) return trace;
     last = { ...trace, complete: false, searchedFromMs: fromMs };
     // A message has nothing before it. A conversation may have.

@@ -3,6 +3,7 @@
  * The storage is asked first. Frames may be missing between two starts.
  */
 import type { Clock } from "../../base/clock.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { FrameRange, LogRecord } from "../../storage/index.ts";
@@ -67,11 +68,11 @@ export class ArchivedSource implements PastSource {
   }
 
   async #extended(partition: number, stored: readonly HistoryStart[]): Promise<HistoryStart[]> {
-    const starts = [...stored];
+    let starts = [...stored];
     for (const { reader, cut } of await this.#layers(true)) {
       const last = Math.min(starts[0]!.stateFrameNo - 1, cut?.[partition] ?? Infinity);
       const archived = await reader.starts(partition);
-      starts.unshift(...archived.filter(({ stateFrameNo }) => stateFrameNo <= last));
+      starts = archived.filter(({ stateFrameNo }) => stateFrameNo <= last).concat(starts);
     }
     return starts;
   }
@@ -150,7 +151,7 @@ export class ArchivedSource implements PastSource {
   }
 
   async #readRanges(partition: number, ranges: readonly FrameRange[]): Promise<Uint8Array[]> {
-    const newest = Math.max(...ranges.map(({ sequence }) => sequence));
+    const newest = maxOf(ranges.map(({ sequence }) => sequence));
     try {
       return await this.#ports.stored.log.readRanges(partition, ranges);
     } catch (missing) {

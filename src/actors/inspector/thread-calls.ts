@@ -43,6 +43,7 @@ export class ThreadCalls {
 
   async *iterate<T>(name: string, args: unknown[], signal?: AbortSignal): AsyncGenerator<T> {
     signal?.throwIfAborted();
+    // oxlint-disable-next-line caxton/no-list-as-arguments -- the parameters of a function
     const started = this.call(name, ...args);
     const of = this.#number;
     await started;
@@ -106,6 +107,7 @@ export class ThreadCalls {
     if (request.kind === "end") return this.#end(request.of);
     if (request.kind !== "call") return this.#iterations.get(request.of)?.items.next();
     const end = new AbortController();
+    // oxlint-disable-next-line caxton/no-list-as-arguments -- the parameters of a function
     const result = this.#functions[request.name]!(...([...request.args, end.signal] as never[]));
     if (!isIterable(result)) return result;
     this.#iterations.set(number, { items: result[Symbol.asyncIterator](), end });

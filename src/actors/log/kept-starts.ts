@@ -4,6 +4,7 @@
  * 1. The last start is the partition's newest checkpoint, or its empty state. It is never removed.
  * 2. A pack is referenced by consecutive checkpoints, so a range of frame numbers says which starts need it.
  */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
 import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
 
@@ -86,7 +87,7 @@ export class KeptStarts {
 
   /** Number of the oldest frame that a start needs. */
   get logFloor(): number {
-    return Math.min(...this.#starts.map(({ logFloor }) => logFloor));
+    return minOf(this.#starts.map(({ logFloor }) => logFloor));
   }
 
   /** Hashes of the blobs that are kept only for history. */
@@ -173,7 +174,7 @@ export class KeptStarts {
         i < from || i + 1 === firstWhole ? Infinity : timeMs - starts[i]!.timeMs,
       );
     if (gaps.length === 0) return;
-    const at = gaps.indexOf(Math.min(...gaps));
+    const at = gaps.indexOf(minOf(gaps));
     const [before, removed] = [starts[at]!, starts[at + 1]!];
     starts.splice(at, 2, {
       ...before,

@@ -9,6 +9,7 @@
  * 3. A log is never trimmed beyond the frame that `keptFrom` returns. The rest is tried again later.
  */
 import type { Clock } from "../../base/clock.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
@@ -149,7 +150,7 @@ export class LogRetention {
   get usage(): HistoryUsage {
     const { keepMs, bytesMax } = this.#ports.policy();
     const oldest = this.#all.map(({ starts }) => starts.find(({ isWhole }) => isWhole)!.timeMs);
-    const sinceMs = oldest.length === 0 ? undefined : Math.max(...oldest);
+    const sinceMs = oldest.length === 0 ? undefined : maxOf(oldest);
     return { keepMs, bytesMax, bytes: this.#bytes, sinceMs };
   }
 
@@ -211,7 +212,7 @@ export class LogRetention {
       const all = this.#all;
       const sizes = all.map(({ thinnableBytes }) => thinnableBytes);
       if (sizes.reduce((sum, each) => sum + each, 0) > bytesMax * THINNABLE_SHARE) {
-        const densest = all[sizes.indexOf(Math.max(...sizes))]!;
+        const densest = all[sizes.indexOf(maxOf(sizes))]!;
         densest.thin(densest.firstWhole);
       } else if (all.reduce((sum, { blobBytes }) => sum + blobBytes, 0) > bytesMax * BLOBS_SHARE) {
         const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
@@ -303,7 +304,7 @@ export class LogRetention {
       const isSettled = kept.starts.length === 1 && kept.changes === saved.changes;
       return isSettled ? Infinity : Math.min(CHECK_MS, kept.replacedAtMs - expiredMs);
     });
-    const waitMs = Math.min(...waits);
+    const waitMs = minOf(waits);
     if (waitMs === Infinity || this.#isStopped) return;
     this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => {
       // The storage reports its failures itself.

@@ -3,6 +3,7 @@
  * and recovery use these functions.
  */
 import { checkClusterVersion } from "../../base/cluster-version.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
@@ -169,7 +170,7 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
   if (share === undefined) return;
   share.suspended = undefined;
   for (const actor of share.actors) actor.restartTimesMs = [];
-  follow.wake.push(...share.actors);
+  pushAll(follow.wake, share.actors);
 }
 
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {
@@ -182,7 +183,10 @@ function remove(state: PartitionState, name: string, follow: ControlFollowUp): v
     const sender = actor.address;
     dropRestorePoint(actor);
     const handlers = [...actor.handlers.values()];
-    letters.push(...state.removeActor(actor).map((message) => ({ sender, message })));
+    pushAll(
+      letters,
+      state.removeActor(actor).map((message) => ({ sender, message })),
+    );
     for (const { root, replied } of handlers) {
       if (replied) continue;
       state.completeClient(root, { kind: "failure", code, reason });

@@ -7,6 +7,7 @@
  */
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LogRetention } from "../log/log-retention.ts";
 import type { LogSpace } from "../log/log-space.ts";
@@ -136,7 +137,10 @@ export class WorkerPool implements HostedPartitions {
         .map(({ id }) => [id, appender.newestFrame(id) ?? 0]),
       caughtUp: standbys.filter(({ isCaughtUp }) => isCaughtUp).map(({ id }) => id),
       opened: this.#opened,
-      standbyLagMs: Math.max(0, ...standbys.map(({ lagsSinceMs }) => nowMs - lagsSinceMs)),
+      standbyLagMs: maxOf(
+        standbys.map(({ lagsSinceMs }) => nowMs - lagsSinceMs),
+        0,
+      ),
     };
   }
 
@@ -314,7 +318,7 @@ export class WorkerPool implements HostedPartitions {
   #freeSlot(): WorkerSlot {
     const { slots } = this.threads;
     const counts = slots.map((slot) => this.#lives.filter((life) => life.slot === slot).length);
-    return slots[counts.indexOf(Math.min(...counts))]!;
+    return slots[counts.indexOf(minOf(counts))]!;
   }
 
   #notify(): void {

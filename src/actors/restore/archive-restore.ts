@@ -1,5 +1,6 @@
 /** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
@@ -48,7 +49,7 @@ export class ArchiveRestore {
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
     const created = timelines.map(({ createdAtMs, damage }) => createdAtMs + (damage ? 1000 : 0));
-    this.notBeforeMs = Math.max(...created) + 1000;
+    this.notBeforeMs = maxOf(created) + 1000;
     this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
   }
 
@@ -119,7 +120,7 @@ export class ArchiveRestore {
         return cut;
       },
       listings: async ({ partitions }) => {
-        const lastMs = Math.max(...partitions.map(({ end }) => end.wallMs));
+        const lastMs = maxOf(partitions.map(({ end }) => end.wallMs));
         const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
         // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
         const laterMs = (await this.#reader.recordBases()).find((timeMs) => timeMs > toMs);
@@ -179,7 +180,15 @@ export class ArchiveRestore {
 function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
   const agents = partitions.flatMap(({ end }) => [...end.dependencies.agents.values()]);
   // A generation is the time of its deployment, unless a clock went back.
-  return Math.min(reachedMs, Math.max(0, ...agents.map(({ generation }) => generation))) - 1;
+  return (
+    Math.min(
+      reachedMs,
+      maxOf(
+        agents.map(({ generation }) => generation),
+        0,
+      ),
+    ) - 1
+  );
 }
 
 function undefinedIfDamaged(error: unknown): undefined {

@@ -1,6 +1,7 @@
 /** Reads the data of a consistent cut as the entries of a backup: blobs, then frames, then records. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import { withCheckpointFrame } from "../../storage/index.ts";
 import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
@@ -42,7 +43,15 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   for (const [partition, each] of cut.partitions.entries()) yield* frames(source, partition, each);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());
-  records.set(NEWEST_ID_KEY, Buffer.from(`${Math.max(newest, ...revisions.map(({ id }) => id))}`));
+  records.set(
+    NEWEST_ID_KEY,
+    Buffer.from(
+      `${maxOf(
+        revisions.map(({ id }) => id),
+        newest,
+      )}`,
+    ),
+  );
   for (const [key, body] of records) yield { head: { kind: "record", key }, body };
 }
 

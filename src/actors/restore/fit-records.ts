@@ -4,6 +4,7 @@
  * Records are not read at the moment of the cut, and an agent's record decides: a node would finish a deployment or a
  * deletion from after the cut, and would undo one that the record lacks. So the partitions' logs choose among the forms of a record.
  */
+import { maxOf } from "../../base/collections/long-lists.ts";
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
 import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
@@ -39,7 +40,7 @@ export function fitRecords(
     agents.push(record);
     records.set(key, writeAgent(record));
   }
-  const generation = Math.max(...logged.map((each) => each.namespaceGeneration));
+  const generation = maxOf(logged.map((each) => each.namespaceGeneration));
   const namespaces = formsOf(NAMESPACES_KEY).find(
     (value) => decodeJson<{ generation: number }>(value).generation === generation,
   );

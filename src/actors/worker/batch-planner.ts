@@ -1,4 +1,5 @@
 /** Fills a worker's batches with the turns of its partitions. */
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { PartitionProcessor } from "../partition/processor.ts";
 import type { Account, FairShares } from "../partition/turns/fair-shares.ts";
 import type { TurnBatch } from "../partition/turns/turn-batch.ts";
@@ -21,7 +22,7 @@ export class BatchPlanner {
     const { shares } = this;
     if (all.length === 0) return [];
     // Uses the newest clock of all partitions, because time must never go back for any partition.
-    batch.start(Math.max(...all.map(({ processor }) => processor.clock.nowMs())));
+    batch.start(maxOf(all.map(({ processor }) => processor.clock.nowMs())));
     batch.bytesMax = shares.writtenBytesMax;
     batch.sliceMs = shares.sliceMs;
     const open = all.filter(({ phase }) => phase === "open").map(({ processor }) => processor);

@@ -11,6 +11,7 @@
  *    dropped.
  * 4. A partition's frames are dropped only when no replay in progress needs them.
  */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { Queue } from "../../base/collections/queue.ts";
 import type { FrameRange } from "../../storage/index.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -261,7 +262,7 @@ export class ReplayQueue {
       const { first, end } = this.frames.loaded(processor.id);
       // The message of a turn may be in a much earlier frame than the turn. The next window then overlaps the present
       // one, but by at most half, so that no frame is loaded more than twice.
-      const oldest = Math.min(...parked.map(({ turn }) => sequenceOf(turn.message)));
+      const oldest = minOf(parked.map(({ turn }) => sequenceOf(turn.message)));
       this.load(backlog, Math.max(oldest, Math.ceil((first + end) / 2)));
       return true;
     }

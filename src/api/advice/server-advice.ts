@@ -1,5 +1,6 @@
 /** Recommends nodes, memory and disk for the server from the use of its nodes. A pure function. docs/sizing.md lists the rules. */
 import type { NodeStatus, ProcessPeaks } from "../../actors/index.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import type { Recommendation, ServerAdvice } from "../../gen/caxton/v1/node.ts";
 import { bytesText, counted, doubtsAbout, MIB, powerOfTwoFrom, TURNS_MIN } from "./amounts.ts";
 
@@ -27,7 +28,7 @@ export interface ServerFacts {
 export function adviseServer(facts: ServerFacts): ServerAdvice {
   const { nodes, silent, nowMs } = facts;
   const turns = nodes.reduce((sum, node) => sum + node.turns, 0);
-  const observedMs = Math.max(0, nowMs - Math.max(...nodes.map((node) => node.startedAtMs)));
+  const observedMs = Math.max(0, nowMs - maxOf(nodes.map((node) => node.startedAtMs)));
   const notes = doubtsAbout(turns, observedMs);
   if (silent.length > 0) notes.push(`No figures from ${silent.join(", ")}.`);
   if (turns < TURNS_MIN) return { turns, observedMs, notes, recommendations: [] };
@@ -38,7 +39,7 @@ export function adviseServer(facts: ServerFacts): ServerAdvice {
 
 function nodesFor({ nodes, silent, isCluster, partitions }: ServerFacts): Recommendation {
   const busy = nodes.reduce((sum, { peaks }) => sum + peaks.busyCores, 0);
-  const cores = Math.min(...nodes.map(({ peaks }) => peaks.usableCores));
+  const cores = minOf(nodes.map(({ peaks }) => peaks.usableCores));
   const needed = Math.max(1, Math.ceil(busy / (cores * BUSY_SHARE)));
   const reasons = [
     `Up to ${busy.toFixed(2)} cores were busy. That needs ${counted(needed, "node")} of ${counted(cores, "core")}, used to ${100 * BUSY_SHARE} %.`,
@@ -56,7 +57,7 @@ function nodesFor({ nodes, silent, isCluster, partitions }: ServerFacts): Recomm
 }
 
 function memoryFor(nodes: readonly NodeFacts[], count: number): Recommendation {
-  const largest = Math.max(...nodes.map(({ peaks }) => peaks.rssBytes));
+  const largest = maxOf(nodes.map(({ peaks }) => peaks.rssBytes));
   const sum = nodes.reduce((total, { peaks }) => total + peaks.rssBytes, 0);
   const needed = Math.max(largest, sum / Math.max(1, count - 1));
   // Twice, because live actors may have only half of the limit.
@@ -65,15 +66,15 @@ function memoryFor(nodes: readonly NodeFacts[], count: number): Recommendation {
   return {
     key: "limits.memoryBytesMax",
     value,
-    current: Math.min(...nodes.map((node) => node.memoryBytesMax)),
+    current: minOf(nodes.map((node) => node.memoryBytesMax)),
     reason: `A node had up to ${bytesText(largest)}${takeover}. This allows at least twice as much. Give each machine ${bytesText(value / 0.75)}.`,
   };
 }
 
 /** Is never lowered, because unused space costs nothing. */
 function diskFor(nodes: readonly NodeFacts[]): Recommendation {
-  const bytes = Math.max(...nodes.map(({ storage }) => storage.bytes));
-  const current = Math.min(...nodes.map(({ storage }) => storage.bytesMax));
+  const bytes = maxOf(nodes.map(({ storage }) => storage.bytes));
+  const current = minOf(nodes.map(({ storage }) => storage.bytesMax));
   const isTight = 2 * bytes > current;
   const verdict = isTight
     ? "more than half of its space. Check the free disk too"

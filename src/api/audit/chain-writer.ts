@@ -10,6 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { type AuditEntry, CHAIN_DAMAGED, hashOf } from "../../base/audit/record.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { encodeJson } from "../../storage/index.ts";
 import {
   type Head,
@@ -220,7 +221,7 @@ export class ChainWriter {
       if (!isLeft || (await put(first.revision)).kind === "conflict") throw new Conflict();
     }
     const times = records.map(({ timeMs }) => timeMs);
-    const [firstMs, lastMs] = [Math.min(...times), Math.max(...times)];
+    const [firstMs, lastMs] = [minOf(times), maxOf(times)];
     return { slot, last: head.end.sequence, firstMs, lastMs, bytes: loaded.headBytes };
   }
 

@@ -7,6 +7,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import { certificatesIn, type ServerCertificate } from "../../base/tls/server-certificate.ts";
 import { type Caller, loginCaller } from "./caller.ts";
@@ -72,7 +73,7 @@ function peerOf(socket: TLSSocket): Peer | CaxtonError | undefined {
   if (shown?.raw === undefined) return undefined;
   const name = nameOf(shown);
   const chain = chainOf(shown);
-  const expiresAtMs = Math.min(...chain.map(({ validToDate }) => validToDate.getTime()));
+  const expiresAtMs = minOf(chain.map(({ validToDate }) => validToDate.getTime()));
   if (!socket.authorized)
     return faultOf(String(socket.authorizationError), name, chain[0]!, expiresAtMs);
   if (!isLoginName(name)) {

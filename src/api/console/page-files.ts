@@ -27,7 +27,7 @@ let built: Promise<Map<string, Uint8Array>> | undefined;
 
 export function filesRoute(exchange: Exchange): ReturnType<Route> {
   const file = FILES.get(exchange.url.pathname);
-  return file && verbOf(exchange.request) === "GET" ? send(exchange, ...file) : undefined;
+  return file && verbOf(exchange.request) === "GET" ? send(exchange, file[0], file[1]) : undefined;
 }
 
 async function send({ request, response }: Exchange, name: string, type: string): Promise<void> {

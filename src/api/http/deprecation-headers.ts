@@ -1,4 +1,5 @@
 /** Tells the caller of a deprecated method, or of one with a deprecated value, what replaces it and when it may end. */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { type Deprecation, deprecationText, warnOnce } from "../../base/deprecations.ts";
 import type { Logger } from "../../base/log/log.ts";
 
@@ -12,8 +13,8 @@ export function announceDeprecations(
 ): Map<string, string> {
   if (used.length === 0) return new Map();
   for (const deprecation of used) warnOnce(deprecation, log);
-  const sinceMs = Math.min(...used.map(({ since }) => Date.parse(since)));
-  const untilMs = Math.min(...used.map(({ until }) => Date.parse(until)));
+  const sinceMs = minOf(used.map(({ since }) => Date.parse(since)));
+  const untilMs = minOf(used.map(({ until }) => Date.parse(until)));
   return new Map([
     ["deprecation", `@${sinceMs / 1000}`],
     ["sunset", new Date(untilMs).toUTCString()],

@@ -6,6 +6,7 @@
 import { isUtf8 } from "node:buffer";
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { asBuffer } from "../../base/bytes.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import { isJsonType } from "../service/validate.ts";
 import { depthOf } from "../../base/exact-json.ts";
 import { BASE64, enumName, isBytes } from "./json-fields.ts";
@@ -23,7 +24,7 @@ export function encodeJsonMessage(desc: DescMessage, message: ResponseMessage): 
     if (value === undefined || value === "") continue;
     if (isBytes(field)) {
       const type = field.name === "content" ? (message["contentType"] as string) : undefined;
-      members.push(...encodeBytes(field.jsonName, value as Uint8Array, type));
+      pushAll(members, encodeBytes(field.jsonName, value as Uint8Array, type));
     } else {
       const text = encodeField(field, value);
       if (text !== undefined) members.push(member(field.jsonName, text));

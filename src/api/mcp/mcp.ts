@@ -5,6 +5,7 @@
  * proxies need. Clients of earlier versions begin with `initialize`. The node answers it and remembers nothing, so their
  * next requests may go to any node.
  */
+import { pushAll } from "../../base/collections/long-lists.ts";
 import { VERSION } from "../../base/version.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import {
@@ -129,7 +130,10 @@ function checkRequest(
   ];
   if (method === "tools/call") {
     const schema = findTool(exchange, namespace, params["name"])?.tool.input;
-    values.push(["mcp-name", params["name"]], ...mirroredArguments(schema, params["arguments"]));
+    pushAll(values, [
+      ["mcp-name", params["name"]],
+      ...mirroredArguments(schema, params["arguments"]),
+    ]);
   }
   checkHeaders(headers, values, isCurrent);
   return isCurrent;

@@ -3,6 +3,7 @@
  * Sends and asks are left to the node, because it can name the missing permission and audit the refusal.
  */
 import { type AgentManifest, escapeKey, topicOwnerOf } from "../../actors/index.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import {
   type ClientPermissions,
   INBOX_SUBJECTS,
@@ -65,7 +66,7 @@ function subjectsInUse(
     const words = patterns.map((pattern) => topicOwnerOf(pattern) ?? pattern);
     for (const word of [namespace, ...words]) {
       if (word === "*" || word === ">" || unreadable.has(word)) continue;
-      subjects.push(...subjectsIn({ namespace: word }), topicSubjectOf(word));
+      pushAll(subjects, [...subjectsIn({ namespace: word }), topicSubjectOf(word)]);
     }
   }
   return sorted(subjects);

@@ -14,6 +14,7 @@
  */
 import type { DeliveryInfo, JsMsg } from "@nats-io/jetstream";
 import { type Ingress, namespaceOf, type StreamOffset } from "../../actors/index.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf, sentPartitionOf } from "../../base/nats/subjects.ts";
 import { pause } from "../../base/scheduler.ts";
@@ -78,7 +79,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   get oldest(): { readonly n: number; readonly partition: number } | undefined {
     if (this.inFlight.size === 0) return undefined;
     // Takes the lowest number, not the first key: after a rewind, older messages are added after newer ones.
-    const n = Math.min(...this.inFlight.keys());
+    const n = minOf(this.inFlight.keys());
     return { n, partition: this.inFlight.get(n)!.partition };
   }
 
@@ -197,7 +198,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const state = await this.ports.stream.state();
     this.idPrefix = `nats-${state.incarnation.toString(16)}-`;
     const starts = partitions.map((partition) => this.startOf(partition, state));
-    return Math.min(...(await Promise.all(starts)));
+    return minOf(await Promise.all(starts));
   }
 
   private async startOf(partition: number, state: SendStreamState): Promise<number> {

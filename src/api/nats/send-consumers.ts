@@ -8,6 +8,7 @@
  *    the message has waited for `stuckMs`, the message becomes a dead letter, because other agents need the space.
  */
 import type { IngressListener } from "../../actors/index.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
 import { type CaxtonError, ensureError } from "../../base/errors.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
@@ -126,7 +127,7 @@ export class SendConsumers implements IngressListener {
     for (let partition = 0; partition < partitions; partition++) {
       if (!this.open.has(partition)) floors.push(this.floorElsewhere(partition, last));
     }
-    return Math.min(...(await Promise.all(floors)));
+    return minOf(await Promise.all(floors));
   }
 
   /** Returns the number up to which a partition of another node does not need the messages of the stream. */

@@ -8,6 +8,7 @@ import {
   type StoredMsg,
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
+import { minOf } from "../../base/collections/long-lists.ts";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
 import { originOf } from "./streams.ts";
 
@@ -93,7 +94,7 @@ export function sendStreamOf(
     },
     firstSince: async (partition, seconds) => {
       const found = sentTo(partition).map((subject) => firstOfSubject(subject, seconds));
-      const first = Math.min(...(await Promise.all(found)));
+      const first = minOf(await Promise.all(found));
       return first === Infinity ? undefined : first;
     },
     createConsumer: async (base, partitions, start) => {

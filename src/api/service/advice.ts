@@ -1,5 +1,6 @@
 /** Collects what all nodes have observed, and answers with recommendations. */
 import type { NodeStatus } from "../../actors/index.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
 import type { AgentMessages } from "../../base/rates/message-meter.ts";
 import type { GetAdviceRequest, GetAdviceResponse } from "../../gen/caxton/v1/node.ts";
 import { adviseAgent } from "../advice/agent-advice.ts";
@@ -28,9 +29,9 @@ export async function getAdvice(
   ]);
   const nowMs = Date.now();
   const statuses = parts.flatMap((part) => ("answer" in part ? [part.answer] : []));
-  const fuelPerMessageMax = Math.min(
+  const fuelPerMessageMax = minOf(
+    statuses.map(({ limits }) => limits["fuelPerMessageMax"]!),
     config.current.limits.fuelPerMessageMax,
-    ...statuses.map(({ limits }) => limits["fuelPerMessageMax"]!),
   );
   const agents = observed.map((each) => {
     const name = `${each.manifest.namespace}/${each.manifest.name}`;

@@ -1,6 +1,7 @@
 /** Checks the code that a request uploads. */
 import { checkSourceBytes, SOURCE_LANGUAGES } from "../../actors/index.ts";
 import type { DeploySource, SourceLanguage } from "../../actors/index.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
 import { type Finding, shorten } from "../../base/errors.ts";
@@ -30,7 +31,7 @@ export function checkedSource(request: Uploading, limits: NodeLimits): DeploySou
 function deploySource(request: Uploading, findings: Finding[]): DeploySource {
   const { source } = request;
   if (source?.$case === "bundle") {
-    findings.push(...bundleFindings(source.value));
+    pushAll(findings, bundleFindings(source.value));
     const language = source.value.language as SourceLanguage;
     const files = new Map(Object.entries(source.value.files));
     const dataFiles = new Map(Object.entries(source.value.dataFiles?.files ?? {}));

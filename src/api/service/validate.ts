@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { type AgentFilter, TEXT_FIELDS, escapeAddress } from "../../actors/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { pushAll } from "../../base/collections/long-lists.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
 import type { OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 
@@ -18,7 +19,7 @@ const PAGE_SIZE_MAX = 1000;
 
 /** Throws `INVALID_ARGUMENT` if there are findings. */
 export function refuse(findings: readonly Finding[]): void {
-  if (findings.length > 0) throw refusal(...findings);
+  if (findings.length > 0) throw new CaxtonError("INVALID_ARGUMENT", undefined, { findings });
 }
 
 export function refusal(...findings: readonly Finding[]): CaxtonError {
@@ -97,7 +98,7 @@ function messageFindings(message: OutgoingMessage): Finding[] {
       findings.push({ at: `message.${field}`, message: text });
     }
   }
-  findings.push(...headerFindings(message.headers));
+  pushAll(findings, headerFindings(message.headers));
   return findings;
 }
 

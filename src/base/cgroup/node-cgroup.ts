@@ -10,6 +10,7 @@ import { mkdirSync, mkdtempSync, rmdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { minOf } from "../collections/long-lists.ts";
 import type { LiveConfig } from "../config/live-config.ts";
 import { ensureError } from "../errors.ts";
 import type { Logger } from "../log/log.ts";
@@ -117,11 +118,11 @@ class DividedCgroup extends PeriodicCheck {
 
   #wantedLimits(): Record<CgroupUsage["part"], HardLimits> {
     const names = this.#path.split("/");
-    const above = names.map((_, i) => join(files.CGROUP_MOUNT, ...names.slice(0, i + 1)));
+    const above = names.map((_, i) => join(files.CGROUP_MOUNT, names.slice(0, i + 1).join("/")));
     const texts = (file: string): string[] => above.map((folder) => files.textIn(folder, file));
     const total = {
-      bytes: Math.min(totalmem(), ...texts("memory.max").map(files.bytesMaxOf)),
-      cores: Math.min(...texts("cpu.max").map(files.coresMaxOf)),
+      bytes: minOf(texts("memory.max").map(files.bytesMaxOf), totalmem()),
+      cores: minOf(texts("cpu.max").map(files.coresMaxOf)),
     };
     return { ...limitsOfParts(total, this.#machineCores, this.#config.current), total };
   }

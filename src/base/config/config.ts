@@ -6,6 +6,7 @@
 import { hostname } from "node:os";
 import { relative, resolve } from "node:path";
 import type { z } from "zod";
+import { pushAll } from "../collections/long-lists.ts";
 import { cgroupConflicts, nodeHardLimits } from "./config-cgroup.ts";
 import { clusterConflicts, compileCluster, countPeers } from "./config-cluster.ts";
 import { SECRET_VARIABLE_PREFIX } from "./config-egress.ts";
@@ -331,7 +332,7 @@ function applyVariables(
     if (!name.startsWith("CAXTON_") || OTHER_VARIABLES.has(name) || text === undefined) continue;
     const setting = byName.get(name);
     if (setting !== undefined) {
-      findings.push(...assign(raw, setting, text));
+      pushAll(findings, assign(raw, setting, text));
       continue;
     }
     if (name.startsWith(SECRET_VARIABLE_PREFIX)) continue;

@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { minOf } from "../collections/long-lists.ts";
 
 let atStart: number | undefined;
 
@@ -24,7 +25,12 @@ export function usableCores(root = "/", cores = availableParallelism()): number 
       return upFrom(join(root, "sys/fs/cgroup/cpu"), group).map(limitInV1);
     });
   // A group without a limit has the quota "max" or -1.
-  return Math.ceil(Math.min(cores, ...limits.filter((limit) => limit > 0)));
+  return Math.ceil(
+    minOf(
+      limits.filter((limit) => limit > 0),
+      cores,
+    ),
+  );
 }
 
 /**
@@ -33,7 +39,7 @@ export function usableCores(root = "/", cores = availableParallelism()): number 
  */
 function upFrom(mount: string, group: string): string[] {
   const names = group.split("/");
-  return names.map((_, depth) => join(mount, ...names.slice(0, depth + 1)));
+  return names.map((_, depth) => join(mount, names.slice(0, depth + 1).join("/")));
 }
 
 function limitInV2(folder: string): number {

@@ -37,7 +37,7 @@ end
 return balances`;
 
 interface Scripted extends Redis {
-  report(keyCount: number, ...rest: (string | number)[]): Promise<[string, number][]>;
+  report(keyCount: number, rest: (string | number)[]): Promise<[string, number][]>;
 }
 
 export class RedisLedger implements Ledger {
@@ -90,7 +90,7 @@ export class RedisLedger implements Ledger {
     if (this.#redis.status !== "ready") throw new Error(this.#connectionFailure);
     const keys = uses.map(({ rate }) => this.#prefix + rate.key);
     const numbers = uses.flatMap(({ rate, used }) => [rate.amount, rate.periodMs, used]);
-    const balances = await this.#redis.report(keys.length, ...keys, this.#node, ...numbers);
+    const balances = await this.#redis.report(keys.length, [...keys, this.#node, ...numbers]);
     return balances.map(([level, users]) => ({ level: Number(level), users }));
   }
 

@@ -5,6 +5,7 @@
  * and a leader that has started after them waits for them too.
  */
 import { CLUSTER_VERSION, FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
 import type { MemberStatus } from "../membership/members.ts";
 import { WITNESS } from "../raft/voting.ts";
 import type { StampedTable } from "./table-record.ts";
@@ -51,7 +52,7 @@ export class VersionRaise {
       .sort();
     const lacksPeers =
       members.length < this.#peers && nowMs - (this.#firstMs ??= nowMs) <= ABSENCE_MS_MAX;
-    const version = Math.min(CLUSTER_VERSION, ...awaited.map(versionOf));
+    const version = minOf(awaited.map(versionOf), CLUSTER_VERSION);
     return { version: lacksPeers ? FIRST_CLUSTER_VERSION : version, awaited };
   }
 }

@@ -1,4 +1,5 @@
 /** Finds the NATS servers that can't replace another one at the moment. */
+import { maxOf } from "../../base/collections/long-lists.ts";
 import {
   type JetStreamApi,
   serversUnavailable,
@@ -45,7 +46,10 @@ function hasMajority({ cluster }: StreamInfo): boolean {
 
 /** Returns the servers that will get a copy of a stream, but are not among its replicas yet. */
 function notCopiedYet(infos: readonly StreamInfo[], replicasMin: number): string[] {
-  const wanted = Math.max(replicasMin, ...infos.map(({ config }) => config.num_replicas));
+  const wanted = maxOf(
+    infos.map(({ config }) => config.num_replicas),
+    replicasMin,
+  );
   const all = infos.flatMap(serversOf);
   const short = infos.filter(({ config }) => config.num_replicas < wanted).map(serversOf);
   const names = short.flatMap((own) => all.filter((name) => !own.includes(name)));

@@ -184,6 +184,7 @@ export function leafOf([name, ...args]: readonly unknown[]): object | undefined 
   const Class = classNamed(name as string) as (new (...args: unknown[]) => object) | undefined;
   const given =
     LEAVES[name as string] === pairs ? [JSON.parse(args[0] as string) as unknown] : args;
+  // oxlint-disable-next-line caxton/no-list-as-arguments -- the parameters of a built-in class
   return Class ? new Class(...given) : LEAF_MAKERS[name as string]?.(args as never);
 }
 

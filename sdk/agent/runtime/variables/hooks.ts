@@ -64,5 +64,5 @@ export function importChecked(
       report.gone.push(key);
     else report.lose(key, "gone", "");
   }
-  report.added.push(...now.filter((key) => !keys.includes(key)));
+  for (const key of now) if (!keys.includes(key)) report.added.push(key);
 }

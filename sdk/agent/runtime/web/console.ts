@@ -55,7 +55,9 @@ function table(data: unknown, only?: readonly string[]): void {
       ...(hasValues ? [isObject(row) ? "" : text(row)] : []),
     ]),
   ];
-  const widths = cells[0]!.map((_, i) => Math.max(...cells.map((line) => line[i]!.length)));
+  const widths = cells[0]!.map((_, i) =>
+    cells.reduce((max, line) => Math.max(max, line[i]!.length), 0),
+  );
   const lines = cells.map((line) =>
     line
       .map((cell, i) => cell.padEnd(widths[i]!))

@@ -77,7 +77,7 @@ const subtle = {
     const secret = CryptoKey.secretOf(key);
     if (format === "raw") return secret.slice().buffer;
     if (format !== "jwk") throw unsupported(`keys of format ${format}`);
-    const text = btoa(String.fromCharCode(...secret));
+    const text = btoa(Array.from(secret, (byte) => String.fromCharCode(byte)).join(""));
     const k = text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
     const { hash } = key.algorithm as { hash: { name: string } };
     const alg = hash.name.replace("SHA-", "HS");

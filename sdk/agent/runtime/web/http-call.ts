@@ -65,7 +65,9 @@ function parse(message: Uint8Array): HttpMessage {
   const head = message.subarray(0, headEnd);
   const utf8 = host.decode(head);
   // Some servers write UTF-8, and others Latin-1.
-  const text = utf8.includes("\ufffd") ? String.fromCharCode(...head) : utf8;
+  const text = utf8.includes("\ufffd")
+    ? Array.from(head, (byte) => String.fromCharCode(byte)).join("")
+    : utf8;
   const lines = text.split("\r\n");
   const headers: HeaderValues = new Map();
   const own: Record<string, string> = {};

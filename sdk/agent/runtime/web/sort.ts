@@ -33,7 +33,7 @@ function sortedStart(items: unknown[], compare: Compare): number {
   const isReverse = compare(items[1], items[0]) < 0;
   let end = 2;
   while (end < items.length && compare(items[end], items[end - 1]) < 0 === isReverse) end++;
-  if (isReverse) items.splice(0, end, ...items.slice(0, end).reverse());
+  if (isReverse) items.slice(0, end).forEach((item, at) => (items[end - 1 - at] = item));
   return end;
 }
 

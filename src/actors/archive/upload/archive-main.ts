@@ -20,6 +20,7 @@ async function answer({ no, method, args }: WriterCall): Promise<WriterAnswer> {
   try {
     return {
       no,
+      // oxlint-disable-next-line caxton/no-list-as-arguments -- the parameters of a method
       result: await (writer[method] as (...all: unknown[]) => Promise<unknown>)(...args),
     };
   } catch (error) {

@@ -1,4 +1,5 @@
 /** The work of the archive's thread: compression, encryption and all requests to the bucket. Arguments are plain data. */
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { hasCode } from "../../../base/errors.ts";
 import type { TimelineStatus } from "../../contract/archive.ts";
 import { type Archive, openArchive } from "../archive.ts";
@@ -87,7 +88,10 @@ export class ArchiveWriter {
       const blobs = base?.keyId === index.objects.keys[0]!.id ? base.head.blobs : undefined;
       return [track, { end, base: { atMs, upTo, blobs } }] as const;
     });
-    const newestMs = Math.max(await index.newestMs(), ...tracks.map(([, { base }]) => base.atMs));
+    const newestMs = maxOf(
+      tracks.map(([, { base }]) => base.atMs),
+      await index.newestMs(),
+    );
     return { tracks: new Map(tracks), newestMs };
   }
 

@@ -5,6 +5,7 @@
  * The main thread only copies each durable frame once. If the copies are dropped, because the archive is slow or down, the
  * frames are read from the log later.
  */
+import { minOf } from "../../../base/collections/long-lists.ts";
 import { type BackupConfig, baseIntervalMs } from "../../../base/config/config-backup.ts";
 import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
@@ -138,7 +139,7 @@ export class Archiver implements ArchiveOperations {
     const ends = this.#ports
       .open()
       .map((partition) => this.#untilMs(partition) ?? this.#completeMs);
-    const endAgeMs = Math.max(0, this.#ports.nowMs() - Math.min(...ends));
+    const endAgeMs = Math.max(0, this.#ports.nowMs() - minOf(ends));
     return { ...this.#ports.counts, endAgeMs, isFailing: this.#failing.size > 0 };
   }
 

@@ -1,4 +1,5 @@
 /** Tells the operator if a node stops before the archive has all of its frames. */
+import { minOf } from "../../../base/collections/long-lists.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { PartitionUpload } from "./partition-upload.ts";
 
@@ -17,7 +18,7 @@ export function watchLastUpload(
   return () => {
     const all = new Map([...before, ...(uploads() ?? [])]);
     const ends = [...partitions, ...all.keys()].map((each) => all.get(each)?.end?.untilMs ?? 0);
-    const untilMs = Math.min(...ends);
+    const untilMs = minOf(ends);
     if (untilMs >= stopMs) return;
     const archivedUntil = untilMs === 0 ? "unknown" : new Date(untilMs).toISOString();
     const hint =

@@ -7,6 +7,7 @@
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { crcOfFrame, readFrameHeader } from "../../../storage/frame-codec.ts";
@@ -90,7 +91,11 @@ export class PartitionUpload {
     if (end === undefined || this.#isBroken) return undefined;
     const blocks = await this.#read(end.frameNo + 1, Math.min(newest, recent.first - 1), bytesMax);
     const next = (blocks.at(-1)?.last ?? end.frameNo) + 1;
-    if (recent.first <= next) blocks.push(...recent.take().filter(({ last }) => last >= next));
+    if (recent.first <= next)
+      pushAll(
+        blocks,
+        recent.take().filter(({ last }) => last >= next),
+      );
     const block = blocks.at(-1);
     const frameNo = block?.last ?? end.frameNo;
     const sealedMs = block === undefined ? 0 : readFrameHeader(block.lastFrame).wallMs;

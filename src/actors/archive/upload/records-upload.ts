@@ -5,6 +5,7 @@
  * 2. A revision and its blobs are in a base before any frame has its record.
  */
 import { asBuffer } from "../../../base/bytes.ts";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { encodeJson } from "../../../storage/index.ts";
 import { readRevision } from "../../deploy/agent-records.ts";
 import { REVISION_PREFIX } from "../../deploy/agent-registry.ts";
@@ -93,7 +94,10 @@ export class RecordsUpload {
       track: RECORDS_TRACK,
       atMs,
       timeMs: this.#watch.archivedAtMs,
-      stateNo: Math.max(0, ...records.map(({ id }) => id)),
+      stateNo: maxOf(
+        records.map(({ id }) => id),
+        0,
+      ),
       floor,
       upTo: frames.at(-1)!.sequence,
       gapFrameNo: this.#lastFrameNo,

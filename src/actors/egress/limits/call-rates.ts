@@ -6,6 +6,7 @@
  * The number of model tokens that a call uses is known only from its response. So a call can exceed the limit, and the next
  * calls wait longer.
  */
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import type { Rate, Rates } from "../../../base/rates/rates.ts";
 import { ModelTokens } from "./model-tokens.ts";
@@ -104,7 +105,7 @@ export class CallRates {
     const { calls, tokens } = needed;
     for (let next = line.peek(); next !== undefined; next = line.peek()) {
       if (!next.signal.aborted) {
-        const waitMs = Math.max(...[...calls, ...tokens].map((rate) => this.#rates.waitMs(rate)));
+        const waitMs = maxOf([...calls, ...tokens].map((rate) => this.#rates.waitMs(rate)));
         if (waitMs > 0) {
           const step = (): void => this.#startWaiting(name, line, needed);
           setTimeout(step, Math.min(waitMs, CHECK_MS)).unref();

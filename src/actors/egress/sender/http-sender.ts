@@ -3,6 +3,7 @@
  * call is repeated. Runs in the gateway's thread.
  */
 import type { Dispatcher } from "undici";
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import { retryAfterMs } from "../../../base/retry-after.ts";
 import { openDispatcher } from "../../../base/network/dispatcher.ts";
@@ -193,7 +194,7 @@ export class HttpSender {
     let why = "";
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
       const added = await this.#headersOfRule(exchange, next, why);
-      secretHeaders.push(...Object.keys(added));
+      pushAll(secretHeaders, Object.keys(added));
       next = { ...next, headers: { ...next.headers, ...added } };
       const response = await sendRequest(this.#dispatcher, next, departure, signal);
       const target = next.takesRedirects ? undefined : redirected(next, response, secretHeaders);

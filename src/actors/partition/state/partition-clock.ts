@@ -10,6 +10,7 @@
  *   which no node ran.
  */
 import type { Clock } from "../../../base/clock.ts";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 
 /** Clock values that are stored in the log and restored after a restart. */
 export interface LoggedTime {
@@ -52,7 +53,7 @@ export function onOwnClock(
   const possible = [0, ...clocksAheadMs]
     .map((aheadMs) => wallMs - aheadMs)
     .filter((ownMs) => ownMs <= nowMs + DIFFERENCE_ERROR_MS_MAX);
-  return possible.length === 0 ? wallMs : Math.max(...possible);
+  return possible.length === 0 ? wallMs : maxOf(possible);
 }
 
 export class PartitionClock {

@@ -144,8 +144,10 @@ export class Scene {
       for (const { digest } of outcome.waits) missing.get(digest)?.pop();
       const late = [...this.#extra.values()].filter(({ digest }) => missing.get(digest)?.pop());
       for (const { key } of late) this.#extra.delete(key);
-      outcome.waits.unshift(...late);
-      outcome.effects.unshift(...late.map(({ effect }) => effect));
+      for (const wait of late.toReversed()) {
+        outcome.waits.unshift(wait);
+        outcome.effects.unshift(wait.effect);
+      }
     }
     this.#hasCommitted ||= !turn.isUndone;
     // Cancellations are the last effects.

@@ -4,6 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import type { EffectText } from "../../contract/rehearsal.ts";
 import { keyedEffect } from "../../history/logged-effects.ts";
 import { plainAddress } from "../../message/address.ts";
@@ -86,7 +87,10 @@ export function outcomeOfEffects(bytes: Buffer, own: number): TurnOutcome {
     } else if (kind === effect.EFFECT_HANDLER_END) outcome.failure ??= handlerFailure(bytes, at);
   }
   // The position of a cancellation among the other effects changes nothing.
-  effects.push(...cancels.map(() => TIMER_CANCELLED));
+  pushAll(
+    effects,
+    cancels.map(() => TIMER_CANCELLED),
+  );
   return outcome;
 }
 

@@ -1,4 +1,5 @@
 /** Sends queries and changes to partitions: to one, to all, or to one after the other for a list in pages. */
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
 import type { PartitionCalls, PartitionQuery } from "../cluster-port.ts";
@@ -60,8 +61,9 @@ export class PartitionAccess {
     while (partition < this.count) {
       const max = shows === undefined ? pageSize - items.length : FILTERED_BATCH;
       const found = await read(partition, after, max);
-      items.push(
-        ...(shows === undefined ? found : found.filter(shows)).slice(0, pageSize - items.length),
+      pushAll(
+        items,
+        (shows === undefined ? found : found.filter(shows)).slice(0, pageSize - items.length),
       );
       if (items.length === pageSize) {
         return { items, nextPageToken: pageTokenOf(partition, keyOf(items.at(-1)!)) };
@@ -86,7 +88,7 @@ export class PartitionAccess {
         .flat()
         .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
         .slice(0, max);
-      items.push(...(shows === undefined ? found : found.filter(shows)));
+      pushAll(items, shows === undefined ? found : found.filter(shows));
       if (items.length > pageSize) {
         const nextPageToken = pageTokenOf(0, keyOf(items[pageSize - 1]!));
         return { items: items.slice(0, pageSize), nextPageToken };

@@ -5,6 +5,7 @@
  * continues with the first run that has no message yet. A partition ignores a run that is already done.
  */
 import type { Clock } from "../../../base/clock.ts";
+import { minOf } from "../../../base/collections/long-lists.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
 import { sharingRuns } from "../../../base/sharing-runs.ts";
@@ -108,7 +109,7 @@ class PartitionSchedules {
     const query = { kind: "schedules", partition, allowsStale: true } as const;
     const shares = await own.query<ScheduleShare[]>(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
-    const nextMs = Math.min(...(await Promise.all(active.map((share) => this.advance(share)))));
+    const nextMs = minOf(await Promise.all(active.map((share) => this.advance(share))));
     if (nextMs === Infinity) return Infinity;
     return Math.min(Math.max(nextMs - clock.wallMs(), 0), SLEEP_MS_MAX);
   }

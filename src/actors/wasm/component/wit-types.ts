@@ -2,6 +2,7 @@
  * Describes types of the component model: their text, their layout in memory, and the core values that represent them
  * as parameters.
  */
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import type { FunctionType, ValueType } from "../rewrite/module-model.ts";
 
 export interface WitType {
@@ -93,7 +94,7 @@ function layOut(types: readonly WitType[]): Omit<WitType, "text"> & { at: number
     at.push(start);
     end = start + bytes;
   }
-  const align = Math.max(...types.map((type) => type.align));
+  const align = maxOf(types.map((type) => type.align));
   return { at, bytes: aligned(end, align), align, flat: types.flatMap(({ flat }) => flat) };
 }
 
@@ -122,8 +123,14 @@ function variantOf(
   cases: readonly (WitType | undefined)[],
 ): Omit<WitType, "text"> & { payloadAt: number } {
   const payloads = cases.filter((type) => type !== undefined);
-  const align = Math.max(1, ...payloads.map((type) => type.align));
-  const bytes = Math.max(0, ...payloads.map((type) => type.bytes));
+  const align = maxOf(
+    payloads.map((type) => type.align),
+    1,
+  );
+  const bytes = maxOf(
+    payloads.map((type) => type.bytes),
+    0,
+  );
   const payloadAt = aligned(1, align);
   const flat: ValueType[] = [];
   for (const payload of payloads) {

@@ -7,6 +7,7 @@
  * changes with the version of Node.js, and a replay must see the same order as the first run. For the same reason the
  * order that is defined here must never change.
  */
+import { pushAll } from "../../../base/collections/long-lists.ts";
 
 const BEFORE_LETTERS =
   "\t\n\v\f\r  _-–—,;:!?.…'‘’\"“”()[]{}§¶@*/\\&#%`´^¨°©®+±÷×<=>|¬~¤¢$£¥€0123456789";
@@ -106,7 +107,7 @@ function keyOf(text: string, { language, isNumeric, ignoresPunctuation }: Collat
     const plain = apart.replace(/(?<=.)\p{M}+/gu, "");
     const folded = FOLDED[plain] ?? plain;
     if (ignoresPunctuation && /^[\p{P}\s]$/u.test(folded)) continue;
-    base.push(...(own === undefined ? Array.from(folded, weightOf) : [own]));
+    pushAll(base, own === undefined ? Array.from(folded, weightOf) : [own]);
     accents += own !== undefined || lower === folded ? " " : apart.slice(1) || lower;
     cases += lower === piece ? "0" : "1";
   }

@@ -119,7 +119,7 @@ function keepNames(model: ModuleModel, header: number, content: ByteReader): voi
   const { offset } = content;
   const isName = content.end - offset >= 5 && content.bytes[offset] === 4;
   if (!isName) return;
-  const text = String.fromCharCode(...content.bytes.subarray(offset + 1, offset + 5));
+  const text = new TextDecoder().decode(content.bytes.subarray(offset + 1, offset + 5));
   if (text === "name") model.names = { start: header, end: content.end };
 }
 

@@ -12,6 +12,7 @@ import {
   partitionOfReceiver,
   SOCKET_LIMITS,
 } from "../../../actors/index.ts";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { PeriodicCheck } from "../../../base/periodic-check.ts";
 import type { ApiContext } from "../../request.ts";
@@ -117,7 +118,7 @@ export class SocketSweep extends PeriodicCheck {
     const times = routes.map((route) =>
       route.websocket ? (route.sockets ?? SOCKET_LIMITS).resumeMs : 0,
     );
-    const withinMs = Math.max(0, ...times) + (cluster === undefined ? 0 : SILENT_MS_MAX);
+    const withinMs = maxOf(times, 0) + (cluster === undefined ? 0 : SILENT_MS_MAX);
     return kernel.outputs.holders(partition, withinMs)?.has(holder.split(".")[0]!) === false;
   }
 

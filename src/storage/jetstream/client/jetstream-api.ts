@@ -7,6 +7,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { invariant } from "../../../base/assert.ts";
 import { asBuffer } from "../../../base/bytes.ts";
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
   isOutage,
@@ -140,7 +141,7 @@ export class JetStreamApi {
       if (cluster !== undefined && !cluster.leader)
         throw serversUnavailable(`${stream} has no leader`);
       const page = Object.keys(state.subjects ?? {});
-      subjects.push(...page);
+      pushAll(subjects, page);
       upTo = Math.min(upTo, state.last_seq);
       if (page.length === 0 || subjects.length >= total) return { subjects, upTo };
     }
@@ -165,7 +166,7 @@ export class JetStreamApi {
     for (;;) {
       const request = { subject, offset: names.length };
       const { streams, total } = await this.#call<NamesPage>("STREAM.NAMES", undefined, request);
-      names.push(...(streams ?? []));
+      pushAll(names, streams ?? []);
       if (streams === null || names.length >= total) return names;
     }
   }

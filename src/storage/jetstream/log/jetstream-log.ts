@@ -2,6 +2,7 @@
  * The log of the JetStream engine. Passes each call to the partition or stream that it concerns, and counts the
  * appended frames.
  */
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type {
   AppendOutcome,
@@ -103,7 +104,10 @@ export class JetStreamLog implements Log {
     return {
       bytes: streams.reduce((sum, stream) => sum + stream.space.bytes, 0),
       bytesMax: this.#bytesMax,
-      fullShare: Math.max(0, ...streams.map(({ space }) => space.fullShare)),
+      fullShare: maxOf(
+        streams.map(({ space }) => space.fullShare),
+        0,
+      ),
       commits: 0,
       fsyncs: 0,
       ...this.#counts,

@@ -3,6 +3,7 @@
  * frames.
  */
 import { DeliverPolicy, jetstream, type JsMsg } from "@nats-io/jetstream";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { indexedMessage } from "./frame-headers.ts";
 import { type JetStreamApi, serversUnavailable } from "../client/jetstream-api.ts";
@@ -30,7 +31,7 @@ export async function loadIndexes(
   // The newest message may be padding (see ../scrubber.ts).
   if (config.subjects.length > partitions.length) {
     const newest = partitions.map(({ subject }) => api.message(stream, { last_by_subj: subject }));
-    to = Math.max(...(await Promise.all(newest)).map((each) => each?.streamSequence ?? 0));
+    to = maxOf((await Promise.all(newest)).map((each) => each?.streamSequence ?? 0));
   }
   await loadRange(api.link, stream, partitions, { from: Math.max(1, state.first_seq), to });
 }

@@ -6,6 +6,7 @@ import { hash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/transport-node";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 import { PEERS_MIN } from "../../../base/config/config-cluster.ts";
 import { CaxtonError, invalidConfig } from "../../../base/errors.ts";
 import { inboxPrefixOf } from "../../../base/nats/subjects.ts";
@@ -25,7 +26,10 @@ const POLL_MS = 200;
 export function refuseFewerPeers(directory: string, peers: number): void {
   const folder = `${directory}/nats/jetstream/${NODE_ACCOUNT}/streams`;
   const streams = existsSync(folder) ? readdirSync(folder) : [];
-  const replicas = Math.max(0, ...streams.map((stream) => replicasOf(`${folder}/${stream}`)));
+  const replicas = maxOf(
+    streams.map((stream) => replicasOf(`${folder}/${stream}`)),
+    0,
+  );
   if (replicas <= peers) return;
   throw invalidConfig({
     at: "cluster.peers",

@@ -22,6 +22,7 @@ export function addToIntl(
   for (const [name, Format] of Object.entries(formats)) {
     Object.defineProperty(Format, "name", { value: name });
     Object.assign(Format, { supportedLocalesOf });
+    // oxlint-disable-next-line caxton/no-list-as-arguments -- the caller's own arguments
     const value = new Proxy(Format, { apply: (_, __, args) => new Format(...(args as never[])) });
     Object.defineProperty(Format.prototype, "constructor", { value, configurable: true });
     Object.defineProperty(Intl, name, { value, writable: true, configurable: true });

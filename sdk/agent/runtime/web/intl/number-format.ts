@@ -93,13 +93,12 @@ class NumberFormat {
     const parts: Part[] =
       sign === "" ? [] : [{ type: sign === "+" ? "plusSign" : "minusSign", value: sign }];
     for (const piece of pattern.split(/(\{n\}|\{c\}|%)/)) {
-      if (piece === "{n}") parts.push(...digits);
+      if (piece === "{n}") for (const digit of digits) parts.push(digit);
       else if (piece === "{c}") parts.push({ type: "currency", value: symbol });
       else if (piece === "%") parts.push({ type: "percentSign", value: piece });
       else if (piece !== "") parts.push({ type: "literal", value: piece });
     }
-    if (style === "unit") parts.push(...this.#unit(digits));
-    return parts;
+    return style === "unit" ? parts.concat(this.#unit(digits)) : parts;
   }
 
   #unit(digits: readonly Part[]): Part[] {

@@ -19,7 +19,7 @@ interface Change {
   readonly offset: number;
 }
 
-const rules: string[] = [];
+let rules: string[] = [];
 const zones = new Map<string, Zone>();
 
 function find(wanted: string): Zone | undefined {
@@ -72,7 +72,7 @@ class History {
   readonly #years = new Map<number, readonly Change[]>();
 
   constructor(text: string) {
-    if (rules.length === 0) rules.push(...RULES.split(";"));
+    if (rules.length === 0) rules = RULES.split(";");
     const [start, ...spans] = text.split(" ");
     this.#start = Number(start);
     this.#spans = spans.reverse().map((span) => {

@@ -1,4 +1,5 @@
 /** Finds the names that the author has written. The bundler appends a number to a name that the bundle has twice. */
+import { maxOf } from "../../../../base/collections/long-lists.ts";
 
 export interface MapOfBundle {
   readonly sources: readonly string[];
@@ -19,7 +20,7 @@ export function originalNames(
   positions: ReadonlySet<number>,
 ): Map<number, string> {
   const found = new Map<number, string>();
-  const last = Math.max(-1, ...positions);
+  const last = maxOf(positions, -1);
   let [lineAt, column, name, field, value, shift] = [0, 0, 0, 0, 0, 0];
   for (let at = 0; at < mappings.length && lineAt <= last; at++) {
     const char = mappings.charCodeAt(at);

@@ -5,6 +5,7 @@
  *    turn itself has read the same variants, because no control entry is written between a turn's run and its entry.
  * 2. Variants that were replaced are kept until the actor's durable image includes all turns that have read them.
  */
+import { maxOf, minOf } from "../../../../base/collections/long-lists.ts";
 import type { Actor } from "../actor.ts";
 import type { TurnIndex } from "../turn-index.ts";
 import type { AgentFlags } from "./agent-flags.ts";
@@ -89,7 +90,7 @@ function update(actor: Actor, flags: AgentFlags, isRecorded: boolean): ActorFlag
     memberships.every(({ flag, variant }) => variantIn(own.variants, flag) === variant);
   if (!isSame) {
     const newest = replayedTurns(actor).map((turns) => turns.turn(turns.newest).turn);
-    const until = Math.max(0, ...newest) + (isRecorded ? 0 : 1);
+    const until = maxOf(newest, 0) + (isRecorded ? 0 : 1);
     own.past = [...own.past, { until, variants: own.variants }];
     forgetPast(actor);
   }
@@ -102,9 +103,7 @@ function update(actor: Actor, flags: AgentFlags, isRecorded: boolean): ActorFlag
 export function forgetPast(actor: Actor): void {
   const own = actor.flags!;
   if (own.past.length === 0) return;
-  const oldest = Math.min(
-    ...replayedTurns(actor).map((turns) => turns.turn(turns.numbers()[0]!).turn),
-  );
+  const oldest = minOf(replayedTurns(actor).map((turns) => turns.turn(turns.numbers()[0]!).turn));
   own.past = own.past.filter(({ until }) => oldest < until);
 }
 

@@ -16,7 +16,7 @@ export function updateFlags(share: AgentShare, overrides = share.flags?.override
   const declared = [share.revision, share.canary?.revision].map(
     (one) => one?.manifest.variantFlags,
   );
-  const rules = firstByName(overrides?.rules, ...declared);
+  const rules = firstByName(overrides?.rules, declared[0], declared[1]);
   if (rules.length === 0 && overrides === undefined && share.flags === undefined) return;
   const tests = rules.map((rule) => {
     const test = share.flags?.tests.find(({ name }) => name === rule.name);
