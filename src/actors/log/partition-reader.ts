@@ -74,11 +74,11 @@ export class PartitionReader {
     // Reads the end of the log first. If the log grows after that, another node is writing to it.
     this.end = await log.lastSequence(partition);
     const checkpoint = await this.newestCheckpoint();
-    if (checkpoint === undefined) return new RecoveryRange(1, 0);
+    if (checkpoint === undefined) return new RecoveryRange(1, 0, this.end);
     const { sha256, content, stateFrameNo, frameNo } = checkpoint;
     await this.ports.refreshAgents();
     this.give({ kind: "checkpoint", partition, sha256, content }, [content.buffer]);
-    return new RecoveryRange(stateFrameNo + 1, frameNo);
+    return new RecoveryRange(stateFrameNo + 1, frameNo, this.end);
   }
 
   private async newestCheckpoint(): Promise<StoredCheckpoint | undefined> {

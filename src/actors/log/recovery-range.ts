@@ -5,6 +5,7 @@
  * 1. If a frame is missing, the log was trimmed after the checkpoint was found, or the log is damaged.
  * 2. If there is a newer checkpoint, the recovery must start again, even if it has read all frames. The other node
  *    deletes the blobs of the older checkpoint.
+ * 3. Frames up to the one that has led to the checkpoint may reference newer ones. `caxton cluster recover` has given those up.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
@@ -16,16 +17,21 @@ export class RecoveryRange {
   /** Sequence of the frame that must come next. */
   next: number;
   private readonly checkpointFrameNo: number;
+  private readonly end: number;
 
-  /** `checkpointFrameNo` is the number of the frame that references the checkpoint, or 0 if there is no checkpoint. */
-  constructor(from: number, checkpointFrameNo: number) {
+  /**
+   * `checkpointFrameNo` is the number of the frame that references the checkpoint, or 0 if there is no checkpoint. `end` is the
+   * sequence of the newest frame when the checkpoint was looked for.
+   */
+  constructor(from: number, checkpointFrameNo: number, end = 0) {
     this.next = from;
+    this.end = end;
     this.checkpointFrameNo = checkpointFrameNo;
   }
 
   take({ sequence, frame }: LogRecord): RangeFinding {
     if (sequence !== this.next) return "hole";
-    this.next++;
+    if (this.next++ <= this.end) return "follows";
     const header = readFrameHeader(asBuffer(frame));
     const isValid = header.frameNo === sequence;
     return isValid && header.checkpointFrameNo > this.checkpointFrameNo ? "checkpoint" : "follows";
