@@ -1,7 +1,6 @@
 /** A trace as a timeline across actors and HTTP calls. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { maxOf, minOf } from "../../src/base/collections/long-lists.ts";
 import type { TraceMessageResponse } from "../../src/gen/caxton/v1/message.ts";
 import { call } from "../api/client.ts";
 import type { Json } from "../api/json.ts";
@@ -59,11 +58,8 @@ function Extent({ searchedFromMs, complete }: Json<TraceMessageResponse>): VNode
 
 function Timeline({ trace }: { readonly trace: Json<TraceMessageResponse> }): VNode {
   const spans = useMemo(() => spansOf(trace.events), [trace]);
-  const fromMs = minOf(spans.map(({ arrival }) => arrival.atMs));
-  const totalMs = maxOf(
-    spans.map(({ endMs }) => endMs - fromMs),
-    1,
-  );
+  const fromMs = spans.reduce((min, { arrival }) => Math.min(min, arrival.atMs), Infinity);
+  const totalMs = spans.reduce((max, { endMs }) => Math.max(max, endMs - fromMs), 1);
   const stopped = <Extent {...trace} />;
   if (spans.length === 0) {
     return (

@@ -1,7 +1,6 @@
 /** Dead letters, grouped by their agent and their error. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { pushAll } from "../../../src/base/collections/long-lists.ts";
 import type {
   DeadLetter,
   ListDeadLettersResponse,
@@ -52,7 +51,7 @@ export function DeadLetters({ count }: { readonly count: number | undefined }): 
         query: { pageSize: 1000, pageToken },
         signal,
       });
-      pushAll(letters, page.deadLetters);
+      for (const letter of page.deadLetters) letters.push(letter);
       pageToken = page.nextPageToken;
     } while (pageToken !== undefined && letters.length < max);
     const groups = [
