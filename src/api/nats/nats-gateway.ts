@@ -7,6 +7,7 @@
  * log, the kernel notifies `SendConsumers`, which trims the stream.
  */
 import { createHash } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
 import {
   jetstream,
   JetStreamApiError,
@@ -16,9 +17,9 @@ import {
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import type { OwnServerClients } from "../../base/nats/client-policy.ts";
-import { isOutage } from "../../base/nats/jetstream-errors.ts";
+import { isPassing } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -74,6 +75,7 @@ const API_TIMEOUT_MS = 2000;
 const USER_INFO_TIMEOUT_MS = 2000;
 /** Maximum number of times that a request is sent to the JetStream API while the gateway starts. */
 const REQUESTS_MAX = 15;
+const RETRY_MS = 500;
 
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
@@ -156,21 +158,32 @@ async function serveRequests(
 
 /**
  * Repeats a request until it is answered, because servers that create streams with replicas can be slow. Rejects with
- * STORAGE_UNAVAILABLE if there is no answer for long, or if the servers have no leader.
+ * STORAGE_UNAVAILABLE if that lasts.
  */
 async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
   for (let requests = 1; ; requests++) {
     try {
       return await request();
     } catch (error) {
-      const hasNoLeader = error instanceof JetStreamApiError && isOutage(error.status, error.code);
-      if (!hasNoLeader && !(error instanceof TimeoutError)) throw error;
-      if (hasNoLeader || requests === REQUESTS_MAX) {
-        const text = `The NATS servers did not answer while the gateway started: ${error.message}.`;
+      if (!(await mayPass(error))) throw error;
+      if (requests === REQUESTS_MAX) {
+        if (error instanceof CaxtonError) throw error;
+        const text = `The NATS servers did not answer while the gateway started: ${ensureError(error).message}.`;
         throw new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
       }
+      if (!(error instanceof TimeoutError)) await delay(RETRY_MS);
     }
   }
+}
+
+async function mayPass(error: unknown): Promise<boolean> {
+  // The start has just found or created each stream that it asks for.
+  const isListed = (): Promise<boolean> => Promise.resolve(true);
+  if (error instanceof JetStreamApiError) return isPassing(error.status, error.code, isListed);
+  // The library's name for a request without responders. It does not export the class.
+  const isUnanswered =
+    error instanceof TimeoutError || ensureError(error).name === "JetStreamNotEnabled";
+  return isUnanswered || hasCode(error, "STORAGE_UNAVAILABLE");
 }
 
 function consumerPorts(

@@ -11,8 +11,6 @@ export const SIZE_REQUIRED = 10113;
 export const STORE_FAILED = 10077;
 export const STREAM_NAME_IN_USE = 10058;
 export const STREAM_NOT_FOUND = 10059;
-/** All servers of the stream are down. */
-const STREAM_OFFLINE = 10118;
 const STREAMS_MAX_REACHED = 10027;
 export const SUBJECTS_OVERLAP = 10065;
 export const WRONG_LAST_SEQUENCE = 10071;
@@ -21,9 +19,26 @@ export const INSUFFICIENT_STORAGE: readonly number[] = [10023, 10047, 10002, 100
 /** HTTP-like status, not the number of an error: JetStream can't answer now, usually because it has no leader. */
 const STATUS_UNAVAILABLE = 503;
 
+/** Outages with another status: the server is not active in its cluster, has no assignment yet, or is no longer the leader; a stream is offline. */
+const OUTAGES: readonly number[] = [10006, 10007, 10009, 10118];
+
 /** Returns true if the error ends without a change of settings, when the servers run and have elected their leaders. */
 export function isOutage(status: number, number: number): boolean {
-  return status === STATUS_UNAVAILABLE || number === STREAM_OFFLINE;
+  return status === STATUS_UNAVAILABLE || OUTAGES.includes(number);
+}
+
+/**
+ * Returns true if a refused request must be repeated.
+ *
+ * "Stream not found" proves nothing in a cluster. A server also says so from the moment at which it is assigned a stream until it has
+ * made the stream's files. Only the list of streams decides, which the cluster's leader keeps. `isListed` asks for it.
+ */
+export async function isPassing(
+  status: number,
+  number: number,
+  isListed: () => Promise<boolean>,
+): Promise<boolean> {
+  return number === STREAM_NOT_FOUND ? isListed() : isOutage(status, number);
 }
 
 /** Returns true if the servers are there, but have no space for the stream. A cluster says so in its text only. */
@@ -62,7 +77,8 @@ export function streamRefused(
     return new CaxtonError("STORAGE_UNAVAILABLE", `${text} Too few NATS servers are running.`);
   }
   // Another node has just created the stream, and some of its servers don't have it yet.
-  if (number === STREAM_NOT_FOUND) return new CaxtonError("STORAGE_UNAVAILABLE", text);
+  if (number === STREAM_NOT_FOUND || number === STREAM_NAME_IN_USE)
+    return new CaxtonError("STORAGE_UNAVAILABLE", text);
   const fix =
     number === REPLICAS_NEED_CLUSTER
       ? "Check storage.nats.replicas: 3 needs a cluster of three servers."

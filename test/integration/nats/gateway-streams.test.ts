@@ -10,6 +10,7 @@ import {
   startDoorNode,
   startDoorServer,
 } from "../../support/gateway-node.ts";
+import { LATE_PREFIX, serveLateStreams } from "../../support/late-streams.ts";
 import type { NatsServer } from "../../support/nats-servers.ts";
 
 let server: NatsServer;
@@ -46,6 +47,17 @@ test("another application's stream on our subjects is refused and left alone", a
   expect(error.code).toBe("STORAGE_LAYOUT");
   expect(error.message).toContain("caxton.v1.send.*.*.*");
   expect((await jsm.streams.info("THEIRS")).config.subjects).toEqual(["caxton.v1.send.>"]);
+});
+
+test("waits for streams that a server does not have yet", async () => {
+  const refused = await serveLateStreams(connection, (nth) => nth === 2);
+  const sets = [
+    "storage.engine=jetstream",
+    `storage.nats.servers=${server.url}`,
+    `storage.nats.apiPrefix=${LATE_PREFIX}`,
+  ];
+  await (await startDoorNode({ directory: directory.path, server, sets })).stop();
+  expect(refused).toContain("STREAM.INFO.CAXTON_test_TOPICS");
 });
 
 test("a stream of our name that is not ours is refused and left alone", async () => {

@@ -1,6 +1,6 @@
 /**
  * The calls of the JetStream API that the engine needs. Each call is answered by the leader of the stream, and can be
- * repeated safely. While the stream has no leader, calls are retried for a limited time.
+ * repeated safely. While the stream has no leader, or its servers are still creating it, calls are retried for a limited time.
  *
  * docs/adr/0015-own-jetstream-client.md explains why the engine does not use the client library for these calls.
  */
@@ -10,7 +10,7 @@ import { asBuffer } from "../../../base/bytes.ts";
 import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
-  isOutage,
+  isPassing,
   MESSAGE_NOT_FOUND,
   STREAM_NOT_FOUND,
 } from "../../../base/nats/jetstream-errors.ts";
@@ -160,8 +160,8 @@ export class JetStreamApi {
     await this.#call("STREAM.LEADER.STEPDOWN", stream, { placement: { preferred } });
   }
 
-  /** Returns the names of the streams that take messages on the subject. */
-  async streamsOn(subject: string): Promise<string[]> {
+  /** Returns the names of the streams that take messages on the subject, or of all streams. */
+  async streamsOn(subject?: string): Promise<string[]> {
     const names: string[] = [];
     for (;;) {
       const request = { subject, offset: names.length };
@@ -204,6 +204,8 @@ export class JetStreamApi {
   ): Promise<T> {
     const what = stream === undefined ? verb : `${verb}.${stream}`;
     const payload = JSON.stringify(request);
+    const isListed = async (): Promise<boolean> =>
+      stream !== undefined && (await this.streamsOn()).includes(stream);
     // Ends the retries a little before the timeout of a request. So a request that waited for its whole timeout is not
     // sent again.
     const ends = performance.now() + this.link.requestTimeoutMs - RETRY_MS_MAX;
@@ -217,7 +219,8 @@ export class JetStreamApi {
         const value = parse<T>(response.data);
         if (value.error === undefined) return value;
         const { code, err_code = 0, description = "refused" } = value.error;
-        if (!isOutage(code, err_code)) throw new JetStreamRefusal(err_code, description);
+        if (!(await isPassing(code, err_code, isListed)))
+          throw new JetStreamRefusal(err_code, description);
         cause = description;
       }
       const isLastTry = performance.now() >= ends || this.link.isClosing;

@@ -22,6 +22,7 @@ function apiAnswering(answer: (request: { offset: number }) => object): JetStrea
 test.each([
   ["a stream that is offline", { code: 500, err_code: 10118 }],
   ["servers without a leader", { code: 503, err_code: 10008 }],
+  ["a server that is no longer the leader", { code: 500, err_code: 10009 }],
 ])("reports %s as unavailable", async (_, error) => {
   const api = apiAnswering(() => ({ error }));
   expect(await codeOf(api.streamInfoIfAny("LOG"))).toBe("STORAGE_UNAVAILABLE");
