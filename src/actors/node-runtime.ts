@@ -27,7 +27,7 @@ import type { DeletionMarks } from "./history/deletion-marks.ts";
 import { EventFeed } from "./history/event-feed.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
-import { LogRetention } from "./log/log-retention.ts";
+import { LogRetention, PURGE_DELAY_MS } from "./log/log-retention.ts";
 import { sendNoMinOf } from "./log/node-identity.ts";
 import { RecentOutputs } from "./outputs/recent-outputs.ts";
 import { ClockWatch } from "./pool/health/clock-watch.ts";
@@ -288,12 +288,13 @@ export class NodeRuntime {
 
   #createRetention(storage: Storage, registry: AgentRegistry): LogRetention {
     const { config, retention: settings, faultPoint = () => undefined } = this.#options;
+    const purgeDelayMs = config.cluster.peers === "" ? 0 : PURGE_DELAY_MS;
     const retention = new LogRetention({
       ...{ ...TIME, storage, faultPoint },
       policy: () => {
         const { logMs, logBytesMax: bytesMax } = settings?.() ?? config.retention;
         const keepsStates = this.pool.clusterVersion >= HISTORY_CLUSTER_VERSION;
-        return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates };
+        return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates, purgeDelayMs };
       },
       keptFrom: async (partition) =>
         Math.min(

@@ -121,6 +121,16 @@ export class KeptStarts {
     return this.#starts[0]!.replacedAtMs ?? Infinity;
   }
 
+  /** Time since which a recovery has had a newer start than the oldest whole one. */
+  get succeededAtMs(): number {
+    return (this.#starts[this.firstWhole + 1] ?? this.newest).timeMs;
+  }
+
+  /** Latest time for which a recovery needs the oldest start. Frames alone serve no recovery. */
+  get oldestNeededUntilMs(): number {
+    return this.firstWhole === 0 ? this.succeededAtMs : -Infinity;
+  }
+
   /** Adds the frames and revisions that have followed the newest start. */
   extend(logBytes: number, revisions: readonly number[]): void {
     const { newest } = this;
@@ -165,15 +175,18 @@ export class KeptStarts {
     this.#changed();
   }
 
-  /** Removes the start after the index `from` that leaves the shortest gap. Its moments can still be reached from the one before it. */
-  thin(from = 0): void {
+  /**
+   * Removes the start after the index `from` that leaves the shortest gap. Its moments can still be reached from the one before it.
+   * The starts on both sides of `sparedMs` stay: without the later one, the earlier one would be needed forever. Returns false if
+   * no start was removed.
+   */
+  thin(from = 0, sparedMs = Infinity): boolean {
     const [starts, { firstWhole }] = [this.#starts, this];
-    const gaps = starts
-      .slice(2)
-      .map(({ timeMs }, i) =>
-        i < from || i + 1 === firstWhole ? Infinity : timeMs - starts[i]!.timeMs,
-      );
-    if (gaps.length === 0) return;
+    const gaps = starts.slice(2).map(({ timeMs }, i) => {
+      const isSpared = starts[i]!.timeMs <= sparedMs && sparedMs < timeMs;
+      return i < from || i + 1 === firstWhole || isSpared ? Infinity : timeMs - starts[i]!.timeMs;
+    });
+    if (minOf(gaps) === Infinity) return false;
     const at = gaps.indexOf(minOf(gaps));
     const [before, removed] = [starts[at]!, starts[at + 1]!];
     starts.splice(at, 2, {
@@ -182,6 +195,7 @@ export class KeptStarts {
       revisions: [...new Set([...before.revisions, ...removed.revisions])],
     });
     this.#changed();
+    return true;
   }
 
   /** Marks blobs for deletion, unless a start needs them. */

@@ -7,6 +7,7 @@
  *    are deleted first.
  * 2. Records are written by compare-and-set, so a former owner deletes nothing that the next one lists.
  * 3. A log is never trimmed beyond the frame that `keptFrom` returns. The rest is tried again later.
+ * 4. A start that is at least `purgeDelayMs` old stays whatever the policy, unless the storage needs the space.
  */
 import type { Clock } from "../../base/clock.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
@@ -34,12 +35,19 @@ const THINNABLE_SHARE = 0.25;
 const BLOBS_SHARE = 0.5;
 const CHECK_MS = 5000;
 const HELD_RETRY_MS = 1000;
+/**
+ * Time by which one replica's logs, blobs and records may lag behind each other, so that `caxton cluster recover` still finds a start
+ * with all its blobs and frames. An erasure may wait for it twice, which the time in docs/erasure.md allows for.
+ */
+export const PURGE_DELAY_MS = 120_000;
 
 export interface HistoryPolicy {
   readonly keepMs: number;
   readonly bytesMax: number;
   /** False while the cluster may have nodes that would delete kept blobs. Only frames are kept then. */
   readonly keepsStates: boolean;
+  /** `PURGE_DELAY_MS` if the cluster can be recovered from one node. */
+  readonly purgeDelayMs?: number;
 }
 
 export interface LogRetentionPorts {
@@ -189,38 +197,64 @@ export class LogRetention {
     if (this.#isStopped) return;
     this.#expire();
     // History takes no more of a disk than it leaves free.
-    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, (this.#bytes + bytesFree) / 2));
+    const bytesOfDiskMax = (this.#bytes + bytesFree) / 2;
+    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, bytesOfDiskMax), this.#sparedMs);
+    this.#shrinkTo(bytesOfDiskMax, Infinity);
     do await Promise.all([...this.#histories.values()].map((history) => this.#flush(history)));
     while (this.#giveWay());
     this.#applyLater();
   });
 
+  get #keepsAny(): boolean {
+    const { keepMs, purgeDelayMs = 0 } = this.#ports.policy();
+    return keepMs > 0 || purgeDelayMs > 0;
+  }
+
+  /** Time whose newest start must stay. Infinity if purges are not delayed. */
+  get #sparedMs(): number {
+    const { purgeDelayMs = 0 } = this.#ports.policy();
+    return purgeDelayMs > 0 ? this.#ports.clock.wallMs() - purgeDelayMs : Infinity;
+  }
+
+  /** Returns the time until the oldest start is dropped. */
+  #expiresInMs(kept: KeptStarts): number {
+    const expiredMs = this.#ports.clock.wallMs() - this.#ports.policy().keepMs;
+    return Math.max(kept.replacedAtMs - expiredMs, kept.oldestNeededUntilMs - this.#sparedMs);
+  }
+
   #expire(): void {
-    const { keepMs } = this.#ports.policy();
-    const expiredMs = this.#ports.clock.wallMs() - keepMs;
     for (const kept of this.#all) {
-      if (this.#mustRelease || keepMs === 0) kept.dropOldest(Infinity);
-      while (kept.replacedAtMs <= expiredMs) kept.dropOldest();
+      if (this.#mustRelease || !this.#keepsAny) kept.dropOldest(Infinity);
+      while (this.#expiresInMs(kept) <= 0) kept.dropOldest();
       while (kept.starts.length > STARTS_MAX) kept.thin();
       while (kept.blobs.length > BLOBS_MAX) kept.dropOldest();
     }
     this.#mustRelease = false;
   }
 
-  #shrinkTo(bytesMax: number): void {
+  /** Stays above the bound if only the starts around `sparedMs` are left to drop. */
+  #shrinkTo(bytesMax: number, sparedMs: number): void {
+    const all = this.#all;
     while (this.#bytes > bytesMax) {
-      const all = this.#all;
-      const sizes = all.map(({ thinnableBytes }) => thinnableBytes);
-      if (sizes.reduce((sum, each) => sum + each, 0) > bytesMax * THINNABLE_SHARE) {
-        const densest = all[sizes.indexOf(maxOf(sizes))]!;
-        densest.thin(densest.firstWhole);
-      } else if (all.reduce((sum, { blobBytes }) => sum + blobBytes, 0) > bytesMax * BLOBS_SHARE) {
-        const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
-        const withBlobs = all.filter(({ blobBytes }) => blobBytes > 0);
-        withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a)).dropOldestState();
-      } else {
-        all.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
+      if (all.reduce((sum, each) => sum + each.thinnableBytes, 0) > bytesMax * THINNABLE_SHARE) {
+        const dense = all.filter(({ thinnableBytes }) => thinnableBytes > 0);
+        dense.sort((a, b) => b.thinnableBytes - a.thinnableBytes);
+        if (dense.some((kept) => kept.thin(kept.firstWhole, sparedMs))) continue;
       }
+      const excess = all.reduce((sum, each) => sum + each.blobBytes, 0) - bytesMax * BLOBS_SHARE;
+      const withBlobs = all.filter((kept) => kept.blobBytes > 0 && kept.succeededAtMs <= sparedMs);
+      if (excess > 0 && withBlobs.length > 0) {
+        const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
+        withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a)).dropOldestState();
+        continue;
+      }
+      // Spared blobs take no more than their share at the cost of frames.
+      if (this.#bytes - Math.max(0, excess) <= bytesMax) return;
+      const older = all.filter(
+        (kept) => kept.starts.length > 1 && kept.oldestNeededUntilMs <= sparedMs,
+      );
+      if (older.length === 0) return;
+      older.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
     }
   }
 
@@ -263,8 +297,7 @@ export class LogRetention {
     const { changes } = kept;
     if (changes === saved.changes) return "saved";
     const listed = revisionsOfStarts(kept);
-    const { keepMs, keepsStates } = this.#ports.policy();
-    const isNeeded = saved.revision > 0 || (keepMs > 0 && keepsStates);
+    const isNeeded = saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
     try {
       const revision = isNeeded
         ? await historyRecord(partition).write(storage, kept.record, saved.revision)
@@ -297,12 +330,11 @@ export class LogRetention {
 
   #applyLater(): void {
     this.#cancelTimer();
-    const { clock, scheduler } = this.#ports;
-    const expiredMs = clock.wallMs() - this.#ports.policy().keepMs;
+    const { scheduler } = this.#ports;
     const waits = [...this.#histories.values()].map(({ kept, saved, trimmedBelow }) => {
       if (trimmedBelow < kept.logFloor) return HELD_RETRY_MS;
       const isSettled = kept.starts.length === 1 && kept.changes === saved.changes;
-      return isSettled ? Infinity : Math.min(CHECK_MS, kept.replacedAtMs - expiredMs);
+      return isSettled ? Infinity : Math.min(CHECK_MS, this.#expiresInMs(kept));
     });
     const waitMs = minOf(waits);
     if (waitMs === Infinity || this.#isStopped) return;

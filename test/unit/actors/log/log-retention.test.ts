@@ -1,6 +1,10 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { historyRecord } from "../../../../src/actors/log/kept-starts.ts";
-import { LogRetention, STARTS_MAX } from "../../../../src/actors/log/log-retention.ts";
+import {
+  type HistoryPolicy,
+  LogRetention,
+  STARTS_MAX,
+} from "../../../../src/actors/log/log-retention.ts";
 import type { CheckpointReport } from "../../../../src/actors/partition/checkpoint/durable-checkpoint.ts";
 import type { PartitionRecovered } from "../../../../src/actors/worker/worker-protocol.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
@@ -12,7 +16,11 @@ import { recordsInMemory } from "../../../support/records-in-memory.ts";
 /** One partition on a storage in memory. Checkpoint `cN` follows frame N, and takes 10 bytes like each pack. */
 class Scene {
   nowMs = 0;
-  policy = { keepMs: 1e9, bytesMax: 1e9, keepsStates: true };
+  policy: { -readonly [K in keyof HistoryPolicy]: HistoryPolicy[K] } = {
+    keepMs: 1e9,
+    bytesMax: 1e9,
+    keepsStates: true,
+  };
   keptFrom = Infinity;
   bytesFree = Infinity;
   /** The log is full with this many frames. */
@@ -216,4 +224,49 @@ test("trims frames that events still needed as soon as they don't, without anoth
   expect(scene.firstFrame).toBe(5);
   scene.keptFrom = Infinity;
   await expect.poll(() => scene.firstFrame, { timeout: 10_000 }).toBe(10);
+});
+
+test.each([
+  ["no time", { keepMs: 0 }],
+  ["no bytes", { bytesMax: 0 }],
+])("keeps a start that is as old as the purge delay if the policy allows %s", async (_, policy) => {
+  Object.assign(scene.policy, { ...policy, purgeDelayMs: 100 });
+  for (const n of [10, 60, 100]) await scene.checkpoint(n, [`p${n}`]);
+  expect([(await scene.listed())![0], scene.firstFrame]).toEqual([0, 1]);
+  for (let n = 210; n <= 1000; n += 10) {
+    await scene.checkpoint(n, [`p${n}`]);
+    const [oldest] = (await scene.listed())!;
+    expect(oldest).toBeLessThanOrEqual(n - 100);
+    expect(oldest).toBeGreaterThan(n - 300);
+    expect(scene.firstFrame).toBe(oldest! + 1);
+    if (oldest === 0) continue;
+    expect([...scene.blobs]).toEqual(expect.arrayContaining([`c${oldest}`, `p${oldest}`]));
+  }
+});
+
+test.each<[string, () => unknown]>([
+  ["the disk is full", () => (scene.bytesFree = 0)],
+  ["the log is full", () => (scene.framesMax = 1)],
+])("purges without the delay if %s", async (_, fill) => {
+  scene.policy.purgeDelayMs = 100;
+  await scene.checkpoint(10, ["a"]);
+  fill();
+  for (const n of [20, 30, 40, 50]) await scene.checkpoint(n, [`p${n}`]);
+  expect(scene.blobs.has("a")).toBe(false);
+  await retention.release();
+  expect([await scene.listed(), scene.firstFrame]).toEqual([[50], 51]);
+});
+
+test("delays no purge while only frames are kept", async () => {
+  Object.assign(scene.policy, { keepMs: 20, keepsStates: false, purgeDelayMs: 100 });
+  for (let n = 10; n <= 300; n += 10) await scene.checkpoint(n);
+  expect(scene.firstFrame).toBe(281);
+});
+
+test("keeps frames within their share of the bound, although spared checkpoints exceed it", async () => {
+  Object.assign(scene.policy, { bytesMax: 40, purgeDelayMs: 100 });
+  for (let n = 50; n <= 5000; n += 50) await scene.checkpoint(n, [`a${n}`, `b${n}`, `c${n}x`]);
+  // Each checkpoint follows one byte of frames.
+  expect(5000 - scene.firstFrame).toBeGreaterThan(15 * 50);
+  expect(5000 - scene.firstFrame).toBeLessThanOrEqual(20 * 50);
 });
