@@ -1,5 +1,5 @@
 /** Starts the kernel of a node. */
-import { StorageHold } from "../storage/index.ts";
+import { LOSS_ACCEPTED_RECORD, StorageHold } from "../storage/index.ts";
 import { openAgentLog } from "./admin/agent-log.ts";
 import { AgentRegistry } from "./deploy/agent-registry.ts";
 import { NamespaceRegistry } from "./deploy/namespace-registry.ts";
@@ -9,6 +9,7 @@ import { nodeIdentity } from "./log/node-identity.ts";
 import { migrateOldData } from "./migration/migrate.ts";
 import { DeletionMarks } from "./history/deletion-marks.ts";
 import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
+import { fitStores } from "./restore/fit-stores.ts";
 
 /** Recovers the node's partitions. Resolves when the node accepts messages. */
 export async function startKernel(options: KernelOptions): Promise<RunningKernel> {
@@ -16,6 +17,8 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const { storage } = hold;
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
+  if (await storage.records.get(LOSS_ACCEPTED_RECORD))
+    await fitStores(storage, { ...identity, limits: config.limits }, options.log);
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
   await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);

@@ -1,39 +1,142 @@
 /** `caxton cluster recover`: rebuilds a cluster from the data of one node. */
+import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
+import { isoTime, planFit, type StoresFit, survivingEntries } from "../actors/index.ts";
+import { BackupWriter } from "../base/backup-format.ts";
 import { maxOf } from "../base/collections/long-lists.ts";
 import { loadConfig } from "../base/config/config.ts";
+import { CaxtonError, ensureError } from "../base/errors.ts";
 import { createLogger } from "../base/log/log.ts";
-import { prepareRecovery } from "../storage/index.ts";
+import { VERSION } from "../base/version.ts";
+import {
+  JsonRecord,
+  NODE_RECORD,
+  type NodeIdentity,
+  prepareRecovery,
+  type Stores,
+  type Survivor,
+} from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 
 interface RecoverOptions extends ConfigOptions {
   readonly dryRun?: boolean;
+  readonly backup?: string;
 }
+
+type Layout = Parameters<typeof planFit>[1];
 
 export function recoverCommand(): Command {
   const command = createProgram("caxton cluster recover")
     .description(
       "Rebuild a cluster whose majority has lost its data for good. Run this on the machine of one node that still has its data, while that node is stopped. Writes that only the lost nodes had are lost.",
     )
-    .option("--dry-run", "only show how far the data of this node reaches")
+    .option(
+      "--dry-run",
+      "only show how far the data of this node reaches, and whether all partitions can open",
+    )
+    .option(
+      "--backup <file>",
+      "only write the latest consistent state of this node to a new backup file",
+    )
     .action(recover);
   return withConfig(command, "configuration of the node; storage.directory is enough");
 }
 
-async function recover({ config: file, set = [], dryRun = false }: RecoverOptions): Promise<void> {
+async function recover({ config: file, set = [], dryRun, backup }: RecoverOptions): Promise<void> {
   const { env } = process;
   const config = loadConfig({ file, env, sets: [...set, "storage.engine=jetstream"] });
   const log = createLogger({ ...config.log, level: "warn" });
-  const { server, parts } = await prepareRecovery({ config, env, log, isDryRun: dryRun });
+  const isDryRun = dryRun === true || backup !== undefined;
+  let next = "Nothing was changed.";
+  const check = async (survivor: Survivor, storage: Stores): Promise<void> => {
+    printTimes(survivor);
+    const { value: identity } = await new JsonRecord<NodeIdentity>(NODE_RECORD).read(storage);
+    if (identity === undefined) throw refusal(`${survivor.server} lacks the cluster's identity.`);
+    const layout = { ...identity, limits: config.limits };
+    if (backup !== undefined) return writeBackup(backup, survivor.server, storage, layout);
+    const progress = (done: number): void => {
+      const text =
+        done < layout.partitions ? `Read ${done} of ${layout.partitions} partitions` : "";
+      if (process.stderr.isTTY) process.stderr.write(`\r\u001B[K${text}`);
+    };
+    reportFit(await planFit(storage, layout, progress));
+    if (isDryRun) return;
+    next = `Start ${survivor.server} now. Start all other nodes with empty directories and their old node.id, if they don't run yet.`;
+  };
+  await prepareRecovery({ config, env, log, isDryRun, check });
+  print(next);
+}
+
+function printTimes({ server, parts }: Survivor): void {
   const width = maxOf(parts.map(({ name }) => name.length));
-  const lines = [
+  print(
     `${server} has all writes up to these times. Later ones may be lost, although they were acknowledged:`,
-    ...parts.map(
-      ({ name, newest }) => `  ${name.padEnd(width)}  ${newest?.toISOString() ?? "no writes"}`,
-    ),
-    dryRun
-      ? "Nothing was changed."
-      : `Start ${server} now. Start all other nodes with empty directories and their old node.id, if they don't run yet.`,
-  ];
-  process.stdout.write(`${lines.join("\n")}\n`);
+  );
+  for (const { name, newest } of parts) {
+    print(`  ${name.padEnd(width)}  ${newest?.toISOString() ?? "no writes"}`);
+  }
+}
+
+/** Throws STORAGE_CORRUPT if a partition can't open. */
+function reportFit({ damaged, fallbacks, undeployed }: StoresFit): void {
+  if (damaged.length > 0) {
+    const lines = damaged.map(
+      ({ partition, reason }) => `Partition ${partition} can't open. ${reason}`,
+    );
+    const advice =
+      "With --backup FILE, this command saves the state from before a missing deployment.";
+    throw refusal(`${lines.join("\n")}\n${advice}`);
+  }
+  for (const { partition } of fallbacks) {
+    print(
+      `Partition ${partition} lacks its newest checkpoint, and replays its log from an older one. That loses nothing.`,
+    );
+  }
+  for (const agent of undeployed) {
+    print(`The newest deployment of ${agent} is incomplete, and is undone. Deploy it again.`);
+  }
+}
+
+function refusal(reason: string): CaxtonError {
+  const text = `${reason}\nNothing was changed. Recover from another node, or restore a backup.`;
+  return new CaxtonError("STORAGE_CORRUPT", text);
+}
+
+async function writeBackup(
+  path: string,
+  nodeId: string,
+  storage: Stores,
+  layout: Layout,
+): Promise<void> {
+  let atMs = 0;
+  async function* parts(): AsyncGenerator<Buffer> {
+    const writer = new BackupWriter();
+    const entries = survivingEntries(storage, layout, ({ partitions, reachedMs }) => {
+      atMs = Math.min(reachedMs, maxOf([0, ...partitions.map(({ end }) => end.wallMs)]));
+    });
+    let isBegun = false;
+    for await (const { head, body } of entries) {
+      const { partitions } = layout;
+      if (!isBegun)
+        yield writer.begin({ kind: "begin", nodeId, version: VERSION, atMs, partitions });
+      isBegun = true;
+      yield writer.entry(head, body);
+    }
+    yield writer.end();
+  }
+  await writeFile(path, "", { flag: "wx", mode: 0o600 }).catch((cause: unknown) => {
+    const text = `--backup needs a new file: ${ensureError(cause).message}.`;
+    throw new CaxtonError("INVALID_ARGUMENT", text, { cause });
+  });
+  try {
+    await writeFile(path, parts(), { flush: true });
+  } catch (error) {
+    await rm(path);
+    throw error;
+  }
+  print(`${path} has the state of ${isoTime(atMs)}. Restore it with 'caxton backup restore'.`);
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
 }

@@ -16,7 +16,7 @@ export {
 } from "./jetstream/open-jetstream-storage.ts";
 export { decodeJson, encodeJson, JsonRecord } from "./json-record.ts";
 export { keepCopy } from "./keep-copy.ts";
-export { prepareRecovery } from "./jetstream/membership/recovery.ts";
+export { prepareRecovery, type Survivor } from "./jetstream/membership/recovery.ts";
 export { LineFiles } from "./line-files.ts";
 export { copyStorage, partitionsOf } from "./copy-storage.ts";
 export { LOSS_ACCEPTED_RECORD, NODE_RECORD, RECOVERED_RECORD } from "./port.ts";
@@ -37,4 +37,5 @@ export type {
   NodeIdentity,
   Storage,
   StoredRecord,
+  Stores,
 } from "./port.ts";

@@ -301,6 +301,8 @@ export interface Storage {
   close(): Promise<void>;
 }
 
+export type Stores = Pick<Storage, "log" | "blobs" | "records">;
+
 /** Protection of acknowledged writes against a power loss. */
 export interface Durability {
   /**

@@ -36,7 +36,7 @@ export type { AgentRecord };
 export const AGENT_PREFIX = "agents/";
 export const REVISION_PREFIX = "environments/";
 export const NEWEST_ID_KEY = "newest-revision";
-const DEPLOYING_PREFIX = "deploying/";
+export const DEPLOYING_PREFIX = "deploying/";
 
 interface StoredAgent {
   readonly value: AgentRecord;

@@ -6,9 +6,12 @@ import { checkpointOf } from "../../storage/frame-entries.ts";
 import type { CheckpointFields } from "../../storage/frame-codec.ts";
 import type { Blobs, Log } from "../../storage/index.ts";
 
-export interface StoredCheckpoint extends CheckpointFields {
+export interface LoggedCheckpoint extends CheckpointFields {
   /** Number of the frame that references the checkpoint. */
   readonly frameNo: number;
+}
+
+export interface StoredCheckpoint extends LoggedCheckpoint {
   readonly content: Uint8Array<ArrayBuffer>;
 }
 
@@ -22,7 +25,25 @@ export async function newestCheckpoint(
   partition: number,
   lastSequence: number,
 ): Promise<StoredCheckpoint | undefined> {
-  const last = await newestValidFrame(log, partition, lastSequence);
+  const checkpoint = await checkpointAsOf(log, partition, lastSequence);
+  if (checkpoint === undefined) return undefined;
+  const content = await blobs.get(checkpoint.sha256);
+  if (content === undefined) {
+    throw new CaxtonError(
+      "STORAGE_CORRUPT",
+      `The checkpoint of partition ${String(partition)} is missing: blob ${checkpoint.sha256}.`,
+    );
+  }
+  return { ...checkpoint, content: content as Uint8Array<ArrayBuffer> };
+}
+
+/** Returns the checkpoint that was the newest after a frame. Undefined if there was none, or if the log lacks the frame. */
+export async function checkpointAsOf(
+  log: Log,
+  partition: number,
+  sequence: number,
+): Promise<LoggedCheckpoint | undefined> {
+  const last = await newestValidFrame(log, partition, sequence);
   if (last === undefined) return undefined;
   const { checkpointFrameNo } = readFrameHeader(last);
   if (checkpointFrameNo === 0) return undefined;
@@ -32,21 +53,14 @@ export async function newestCheckpoint(
     const where = `partition ${String(partition)}, frame ${String(checkpointFrameNo)}`;
     throw new CaxtonError("STORAGE_CORRUPT", `The log names no checkpoint at ${where}.`);
   }
-  const content = await blobs.get(checkpoint.sha256);
-  if (content === undefined) {
-    throw new CaxtonError(
-      "STORAGE_CORRUPT",
-      `The checkpoint of partition ${String(partition)} is missing: blob ${checkpoint.sha256}.`,
-    );
-  }
-  return { ...checkpoint, frameNo: checkpointFrameNo, content: content as Uint8Array<ArrayBuffer> };
+  return { ...checkpoint, frameNo: checkpointFrameNo };
 }
 
 /**
  * Returns the newest frame that is valid. An epoch frame is not valid if its frame number differs from its sequence,
  * because the owner that wrote the frame had not read the whole log.
  */
-async function newestValidFrame(
+export async function newestValidFrame(
   log: Log,
   partition: number,
   lastSequence: number,
@@ -57,7 +71,11 @@ async function newestValidFrame(
   }
 }
 
-async function frameAt(log: Log, partition: number, sequence: number): Promise<Buffer | undefined> {
+export async function frameAt(
+  log: Log,
+  partition: number,
+  sequence: number,
+): Promise<Buffer | undefined> {
   if (sequence === 0) return undefined;
   for await (const record of log.scan(partition, sequence)) {
     if (record.sequence !== sequence) return undefined;

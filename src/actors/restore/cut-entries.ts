@@ -77,9 +77,10 @@ async function* startEntries(
   }
 }
 
-async function revisionsOfCut(
+/** Returns the revisions that the partitions and the agents need, and those that replays may need if they still exist. */
+export async function revisionsOfCut(
   source: PastSource,
-  { partitions }: Cut,
+  { partitions }: Pick<Cut, "partitions">,
   ofAgents: readonly number[],
 ): Promise<RevisionRecord[]> {
   const needed = new Set([

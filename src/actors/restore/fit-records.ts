@@ -52,7 +52,7 @@ export function fitRecords(
 }
 
 /** Moves positions back to the ends of the logs, because the restored server writes other frames after them. */
-function withinLogs(key: string, value: Uint8Array, ends: readonly number[]): Uint8Array {
+export function withinLogs(key: string, value: Uint8Array, ends: readonly number[]): Uint8Array {
   const end = ends[Number(EVENT_CURSOR.exec(key)?.[1])];
   if (end !== undefined) {
     return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });

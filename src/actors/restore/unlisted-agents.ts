@@ -22,7 +22,7 @@ const LANGUAGES: Readonly<Record<GuestKind, string>> = {
 /** Returns one more listing for `fitRecords`, which adds what the logs say of status, flags and version. */
 export async function unlistedAgents(
   source: PastSource,
-  { partitions }: Cut,
+  { partitions }: Pick<Cut, "partitions">,
   listings: readonly RecordValues[],
 ): Promise<RecordValues> {
   const logged = new Map(partitions.flatMap(({ end }) => [...end.dependencies.agents]));

@@ -16,6 +16,7 @@ import { refuseOtherName } from "../nats-server/replaced-server.ts";
 import { askRunningServers } from "../nats-server/running-servers.ts";
 import { isOutside, majorityOf, nextStage, type ServerStage } from "../nats-server/server-stage.ts";
 import { refuseFewerPeers } from "./shrinking.ts";
+import { removeStreamCopies } from "./stream-copies.ts";
 
 export interface JoinOptions {
   readonly membership: Membership;
@@ -36,6 +37,7 @@ export async function joinCluster(options: JoinOptions): Promise<ManagedNatsServ
   const { directory, log } = server;
   let { cluster } = membership;
   const wasRecovering = cluster.stage === "recovering";
+  await removeStreamCopies(directory);
   if (cluster.stage === "member") {
     refuseFewerPeers(directory, cluster.peers.length);
     const owner = { directory, serverName: cluster.serverName, cluster: target.cluster };

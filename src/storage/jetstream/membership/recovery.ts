@@ -1,6 +1,6 @@
 /**
- * Rebuilds a cluster from the data of one node, after a majority has lost theirs. `prepareRecovery` only records the
- * operator's decision. The nodes do the rest when they start: see server-stage.ts.
+ * Rebuilds a cluster from the data of one node, after a majority has lost theirs. `prepareRecovery` only checks the
+ * data and records the operator's decision. The nodes do the rest when they start: see server-stage.ts.
  */
 import { randomBytes } from "node:crypto";
 import type { Config } from "../../../base/config/config-schema.ts";
@@ -8,9 +8,9 @@ import { CaxtonError, hasCode, invalidConfig } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { subjectsOf } from "../../../base/nats/subjects.ts";
 import { lockDirectory } from "../../embedded/directory-lock.ts";
-import { LOSS_ACCEPTED_RECORD, RECOVERED_RECORD } from "../../port.ts";
+import { LOSS_ACCEPTED_RECORD, RECOVERED_RECORD, type Stores } from "../../port.ts";
 import { WriteGate } from "../../write-gate.ts";
-import type { JetStreamApi } from "../client/jetstream-api.ts";
+import type { JetStreamApi, StreamConfig } from "../client/jetstream-api.ts";
 import { PARTITIONS_KEY } from "../layout.ts";
 import { JetStreamRecords } from "../records/record-store.ts";
 import { markRecovering, nameOfMember } from "../nats-server/cluster-mark.ts";
@@ -20,6 +20,7 @@ import { freePort } from "../nats-server/free-port.ts";
 import type { ServerCluster } from "../nats-server/managed-config.ts";
 import { refuseForeignFiles } from "../nats-server/foreign-files.ts";
 import { ManagedNatsServer } from "../nats-server/managed-server.ts";
+import { withStreamCopies } from "./stream-copies.ts";
 import { systemRequests } from "./system-account.ts";
 
 export interface RecoveryOptions {
@@ -28,6 +29,14 @@ export interface RecoveryOptions {
   readonly log: Logger;
   /** True to report only. */
   readonly isDryRun: boolean;
+  /** Called with a view of the node's data, which it must not write to. If it rejects, nothing is changed. */
+  readonly check: (found: Survivor, storage: Stores) => Promise<void>;
+}
+
+export interface Survivor {
+  /** Name of the node's nats-server. */
+  readonly server: string;
+  readonly parts: readonly SurvivingPart[];
 }
 
 /** The part of the data that one stream holds. The node lacks all that the cluster has stored there after `newest`. */
@@ -39,7 +48,7 @@ export interface SurvivingPart {
 
 interface LocalStream {
   readonly name: string;
-  readonly config: { readonly metadata?: Readonly<Record<string, string>> };
+  readonly config: StreamConfig;
   readonly state: { readonly last_seq: number; readonly last_ts: string };
 }
 
@@ -50,23 +59,24 @@ interface ServerReport {
 }
 
 /**
- * Makes the node's data the source of all other servers at its next start. Returns the server's name and how far its data
- * reaches. Rejects with STORAGE_LOCKED while the node runs, and with INVALID_CONFIG if the data is not enough.
+ * Makes the node's data the source of all other servers at its next start.
+ * Rejects with STORAGE_LOCKED while the node runs, and with INVALID_CONFIG if the data is not enough.
  */
-export async function prepareRecovery(
-  options: RecoveryOptions,
-): Promise<{ server: string; parts: SurvivingPart[] }> {
+export async function prepareRecovery(options: RecoveryOptions): Promise<void> {
   const { directory, nats } = options.config.storage;
   const server = nameOfMember(directory);
   const unlock = lockStopped(directory);
   try {
-    const parts = partsOf(await readStreams(server, options), nats.cluster, directory);
+    const streams = await readStreams(server, options);
+    const { parts, ...layout } = partsOf(streams, nats.cluster, directory);
+    await withStreamCopies({ ...options, ...layout }, (storage) =>
+      options.check({ server, parts }, storage),
+    );
     if (!options.isDryRun) {
       // The node's own copy of the record stream may lack the id.
       forgetDiskId(directory);
       markRecovering(directory);
     }
-    return { server, parts };
   } finally {
     unlock();
   }
@@ -129,7 +139,7 @@ function partsOf(
   streams: readonly LocalStream[],
   cluster: string,
   directory: string,
-): SurvivingPart[] {
+): { parts: SurvivingPart[]; partitions: number; streams: StreamConfig[] } {
   const { recordStream, blobStream, logStreams } = subjectsOf(cluster, true);
   const found = new Map(streams.map((stream) => [stream.name, stream]));
   const partitions = Number(found.get(recordStream)?.config.metadata?.[PARTITIONS_KEY] ?? 0);
@@ -146,9 +156,11 @@ function partsOf(
       hint: "Recover from another node, or restore a backup. With four nodes or more than five, each keeps only a part of the data.",
     });
   }
+  const own = [...names.keys()].map((stream) => found.get(stream)!.config);
   for (const stream of found.keys()) if (!names.has(stream)) names.set(stream, `stream ${stream}`);
-  return [...names].map(([stream, name]) => {
+  const parts = [...names].map(([stream, name]) => {
     const { last_seq, last_ts } = found.get(stream)!.state;
     return { name, newest: last_seq === 0 ? undefined : new Date(last_ts) };
   });
+  return { parts, partitions, streams: own };
 }

@@ -1,0 +1,184 @@
+/**
+ * Makes the logs, blobs and records of a recovered cluster fit together. No frame is given up.
+ *
+ * `caxton cluster recover` only plans this. Each node plans again and writes before it opens a partition, because the servers may
+ * have applied a few more writes by then. Other nodes may be working meanwhile. So each write is conditional on what was read
+ * before the blobs were looked for, and data that fits is not written to.
+ */
+import type { Logger } from "../../base/log/log.ts";
+import { FRAME_HEADER_BYTES, FrameWriter, readFrameHeader } from "../../storage/frame-codec.ts";
+import type { Log, StoredRecord, Stores } from "../../storage/index.ts";
+import {
+  type AgentRecord,
+  fullName,
+  readAgent,
+  readRevision,
+  revisionsOf,
+  writeAgent,
+  writeRevision,
+} from "../deploy/agent-records.ts";
+import {
+  AGENT_PREFIX,
+  DEPLOYING_PREFIX,
+  REVISION_PREFIX,
+  revisionKey,
+} from "../deploy/agent-registry.ts";
+import { checkpointAsOf, frameAt, newestValidFrame } from "../log/newest-checkpoint.ts";
+import type { PastSource } from "../past/source.ts";
+import { revisionsOfCut } from "./cut-entries.ts";
+import type { CutPartition } from "./find-cut.ts";
+import { fitRecords, withinLogs } from "./fit-records.ts";
+import { isDamage } from "./partition-ends.ts";
+import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
+import { unlistedAgents } from "./unlisted-agents.ts";
+
+/** A partition whose newest checkpoint can't be used. It replays its frames up to `lastFrameNo` from an older one. */
+interface Fallback {
+  readonly partition: number;
+  readonly lastFrameNo: number;
+  /** 0 for the empty state. */
+  readonly checkpointFrameNo: number;
+}
+
+interface RecordChange {
+  readonly key: string;
+  /** Undefined to delete the record. */
+  readonly value: Uint8Array | undefined;
+  /** Revision of the record that was read. */
+  readonly revision: number;
+}
+
+export interface StoresFit {
+  /** Partitions that can't open. If there are any, no records are planned. */
+  readonly damaged: readonly { readonly partition: number; readonly reason: string }[];
+  readonly fallbacks: readonly Fallback[];
+  readonly records: readonly RecordChange[];
+  /** Agents that lose a deployment, because a part of it is missing. No partition has begun to run it. */
+  readonly undeployed: readonly string[];
+}
+
+/** Writes nothing. `progress` is called with the number of partitions that were read. */
+export async function planFit(
+  stores: Stores,
+  layout: StoresLayout,
+  progress?: (done: number) => void,
+): Promise<StoresFit> {
+  const stored = await stores.records.list("");
+  const data = new SurvivingData(stores, layout);
+  const damaged: StoresFit["damaged"][number][] = [];
+  const [partitions, fallbacks]: [CutPartition[], Fallback[]] = [[], []];
+  for (let partition = 0; partition < layout.partitions; partition++) {
+    try {
+      // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be given up.
+      const lastFrameNo = await stores.log.lastSequence(partition);
+      const recovered = await data.recover(partition, lastFrameNo);
+      const { checkpointFrameNo } = recovered;
+      const newest = await checkpointAsOf(stores.log, partition, lastFrameNo);
+      if ((newest?.frameNo ?? 0) !== checkpointFrameNo)
+        fallbacks.push({ partition, lastFrameNo, checkpointFrameNo });
+      partitions.push(recovered);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      damaged.push({ partition, reason: error.message });
+    }
+    progress?.(partition + 1);
+  }
+  if (damaged.length > 0) return { damaged, fallbacks, records: [], undeployed: [] };
+  return { damaged, fallbacks, ...(await planRecords(data.source, partitions, stored)) };
+}
+
+/** Called by each node of a recovered cluster, before it reads the agents. */
+export async function fitStores(stores: Stores, layout: StoresLayout, log: Logger): Promise<void> {
+  const { damaged, fallbacks, records, undeployed } = await planFit(stores, layout);
+  // Does not stop the start: a partition that really is damaged refuses to open.
+  for (const facts of damaged) log.error(facts, "found no complete start of a partition");
+  for (const fallback of fallbacks) {
+    if (await fallBack(stores.log, fallback)) log.warn(fallback, "chose an older checkpoint");
+  }
+  for (const { key, value, revision } of records) {
+    await (value ? stores.records.put(key, value, revision) : stores.records.delete(key, revision));
+  }
+  if (undeployed.length > 0) log.warn({ agents: undeployed }, "undid incomplete deployments");
+}
+
+/**
+ * Appends an empty frame whose header references the older checkpoint, so that all readers of the log find that one. Returns false if
+ * another frame has taken its place, which only a node writes that has fitted the stores.
+ */
+async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
+  const { partition, lastFrameNo, checkpointFrameNo } = fallback;
+  const valid = await newestValidFrame(log, partition, lastFrameNo);
+  const last = await frameAt(log, partition, lastFrameNo);
+  if (valid === undefined || last === undefined) return false;
+  const [before, { epoch }] = [readFrameHeader(valid), readFrameHeader(last)];
+  const { frame } = new FrameWriter(FRAME_HEADER_BYTES).seal({
+    ...before,
+    ...{ flags: 0, epoch, frameNo: lastFrameNo + 1 },
+    ...{ previousCrc: before.payloadCrc, checkpointFrameNo },
+  });
+  while ((await log.lastSequence(partition)) === lastFrameNo) {
+    const outcome = await log.append(partition, lastFrameNo, frame, epoch, "all");
+    if (outcome.kind !== "unknown") return outcome.kind === "acked";
+  }
+  return false;
+}
+
+/** Returns the changes in an order in which no agent's record ever references a revision without a record. */
+async function planRecords(
+  source: PastSource,
+  partitions: readonly CutPartition[],
+  stored: readonly StoredRecord[],
+): Promise<Pick<StoresFit, "records" | "undeployed">> {
+  const values = new Map(stored.map(({ key, value }) => [key, value]));
+  const under = (prefix: string): Uint8Array[] =>
+    stored.flatMap(({ key, value }) => (key.startsWith(prefix) ? [value] : []));
+  const whole = new Set<number>();
+  const incomplete: number[] = [];
+  for (const { id } of under(REVISION_PREFIX).map(readRevision)) {
+    if (await source.revision(id)) whole.add(id);
+    else incomplete.push(id);
+  }
+  const wanted = new Map<string, Uint8Array | undefined>();
+  // Nodes load no retired revisions, and an older start may need one.
+  for (const revision of await revisionsOfCut(source, { partitions }, [])) {
+    if (!whole.has(revision.id)) wanted.set(revisionKey(revision.id), writeRevision(revision));
+    whole.add(revision.id);
+  }
+  const listings = [values, await unlistedAgents(source, { partitions }, [values])];
+  const logged = new Map(fitRecords(partitions, listings).agents.map((a) => [fullName(a), a]));
+  const undeployed: string[] = [];
+  for (const record of under(AGENT_PREFIX).map(readAgent)) {
+    const name = fullName(record);
+    const fitted = logged.get(name);
+    logged.delete(name);
+    const isIncomplete = revisionsOf(record).some((id) => !whole.has(id));
+    // The nodes finish a change that only the record has.
+    if (!isIncomplete && (record.generation ?? 0) >= (fitted?.generation ?? 0)) continue;
+    if (isIncomplete) undeployed.push(name);
+    wanted.set(AGENT_PREFIX + name, fitted && writeAgent(withRevisionsOf(whole, fitted)));
+  }
+  for (const [name, fitted] of logged) {
+    // Without this mark, the records are ahead of the logs and the agent was deleted.
+    if (values.has(DEPLOYING_PREFIX + fitted.revision))
+      wanted.set(AGENT_PREFIX + name, writeAgent(fitted));
+  }
+  for (const id of incomplete) wanted.set(revisionKey(id), undefined);
+  const ends = partitions.map(({ end }) => end.frameNo);
+  for (const [key, value] of values) {
+    const within = withinLogs(key, value, ends);
+    if (Buffer.compare(within, value) !== 0) wanted.set(key, within);
+  }
+  const revisions = new Map(stored.map(({ key, revision }) => [key, revision]));
+  const records = [...wanted].map(([key, value]) => ({
+    ...{ key, value },
+    revision: revisions.get(key) ?? 0,
+  }));
+  return { records, undeployed };
+}
+
+function withRevisionsOf(whole: ReadonlySet<number>, record: AgentRecord): AgentRecord {
+  return {
+    ...record,
+    earlier: record.earlier?.filter(({ revision }) => whole.has(revision)) ?? [],
+  };
+}

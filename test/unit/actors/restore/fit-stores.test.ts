@@ -1,0 +1,241 @@
+/** A node starts on a log, blobs and records of different moments, as the only survivor of a cluster may have them. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pino } from "pino";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { readAgent } from "../../../../src/actors/deploy/agent-records.ts";
+import { planFit, startKernel, survivingEntries } from "../../../../src/actors/index.ts";
+import { checkpointAsOf } from "../../../../src/actors/log/newest-checkpoint.ts";
+import { fitStores } from "../../../../src/actors/restore/fit-stores.ts";
+import type { BackupEntry } from "../../../../src/base/backup-format.ts";
+import { loadConfig } from "../../../../src/base/config/config.ts";
+import {
+  decodeJson,
+  encodeJson,
+  LOSS_ACCEPTED_RECORD,
+  NODE_RECORD,
+  type NodeIdentity,
+  openEmbeddedStorage,
+  restoreBackup,
+  type Storage,
+} from "../../../../src/storage/index.ts";
+import { AgentKernel } from "../../../support/agent-kernel.ts";
+import { until } from "../../../support/until.ts";
+import { fixtureModule } from "../../../support/wire.ts";
+
+const SETS = ["workers.count=1", "partitions.count=1"];
+const log = pino({ enabled: false });
+
+interface Moment {
+  readonly frames: BackupEntry[];
+  readonly blobs: Map<string, Uint8Array>;
+  readonly records: Map<string, Uint8Array>;
+  readonly checkpoint: string;
+}
+
+/** The adder `a/x` has counted to 1, 2 and 3. Then `b` was deployed, `a` was deployed again, and `b` was deleted. */
+let one: Moment, two: Moment, three: Moment, withB: Moment, newA: Moment, withoutB: Moment;
+
+beforeAll(async () => {
+  const node = await AgentKernel.start([...SETS, "snapshots.intervalMs=100"]);
+  const { storage } = node;
+  const after = async (work: Promise<unknown>): Promise<Moment> => {
+    await work;
+    const done = await storage.log.lastSequence(0);
+    const newest = async () => checkpointAsOf(storage.log, 0, await storage.log.lastSequence(0));
+    await until(async () => ((await newest())?.stateFrameNo ?? 0) >= done - 1);
+    const frames: BackupEntry[] = [];
+    for await (const { sequence, frame } of storage.log.scan(0, 1)) {
+      frames.push({ head: { kind: "frame", partition: 0, sequence }, body: frame });
+    }
+    const { sha256: checkpoint } = (await checkpointAsOf(storage.log, 0, frames.length))!;
+    const blobs = new Map<string, Uint8Array>();
+    for (const hash of await storage.blobs.list())
+      blobs.set(hash, (await storage.blobs.get(hash))!);
+    const records = new Map((await storage.records.list("")).map(({ key, value }) => [key, value]));
+    return { frames, blobs, records, checkpoint };
+  };
+  await node.deploy("a", fixtureModule("adder"));
+  one = await after(node.ask("a/x", "1"));
+  two = await after(node.ask("a/x", "1"));
+  three = await after(node.ask("a/x", "1"));
+  // An empty custom section makes it another blob.
+  const other = Buffer.concat([fixtureModule("adder"), Buffer.from([0, 2, 1, 98])]);
+  withB = await after(node.deploy("b", other).then(() => node.ask("b/x", "1")));
+  newA = await after(node.deploy("a", fixtureModule("adder"), { attemptsMax: 2 }));
+  withoutB = await after(node.kernel.agents.delete("default", "b"));
+  await node.stop();
+});
+
+function without<T>(map: ReadonlyMap<string, T>, isLeftOut: (key: string) => boolean) {
+  return new Map([...map].filter(([key]) => !isLeftOut(key)));
+}
+
+async function nodeWith(entries: AsyncIterable<BackupEntry>) {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-fit-"));
+  const config = loadConfig({ sets: [...SETS, `storage.directory=${directory}`] });
+  const storage: Storage = await openEmbeddedStorage(config.storage);
+  let kernel: Awaited<ReturnType<typeof startKernel>> | undefined;
+  onTestFinished(async () => {
+    await kernel?.stop();
+    await storage.close();
+    rmSync(directory, { recursive: true });
+  });
+  const request = { partitions: 1, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
+  await restoreBackup(entries, storage, request);
+  const identity = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
+  const layout = { ...identity, limits: config.limits };
+  const restart = async () => {
+    await kernel?.stop();
+    return (kernel = await startKernel({ storage, config, log }));
+  };
+  /** Starts the node, and returns the next total of each agent's adder. */
+  const totals = async (): Promise<Record<string, number>> => {
+    const { messages } = await restart();
+    const found: Record<string, number> = {};
+    for (const { key } of await storage.records.list("agents/")) {
+      const receiver = `${key.slice("agents/".length)}/x`;
+      const ask = { receiver, content: Buffer.from("1"), contentType: "text/plain" };
+      const { reply } = await messages.ask({ ...ask, timeoutMs: 30_000 });
+      found[key.split("/")[2]!] = parseInt(Buffer.from(reply.content).toString(), 10);
+    }
+    return found;
+  };
+  return { storage, layout, totals, plan: () => planFit(storage, layout) };
+}
+
+async function survivor({ frames, blobs, records }: Omit<Moment, "checkpoint">) {
+  async function* entries(): AsyncGenerator<BackupEntry> {
+    for (const [sha256, body] of blobs) yield { head: { kind: "blob", sha256 }, body };
+    yield* frames;
+    for (const [key, body] of records) yield { head: { kind: "record", key }, body };
+  }
+  const node = await nodeWith(entries());
+  await node.storage.records.put(LOSS_ACCEPTED_RECORD, Buffer.from("test"), null);
+  return node;
+}
+
+const isNewPack = (hash: string): boolean => !two.blobs.has(hash) && hash !== three.checkpoint;
+
+test("writes nothing to stores that fit", async () => {
+  const node = await survivor(newA);
+  expect(await node.plan()).toEqual({ damaged: [], fallbacks: [], records: [], undeployed: [] });
+});
+
+test.each<[string, () => Partial<Moment>]>([
+  ["the blobs are behind the log", () => ({ blobs: one.blobs })],
+  ["the blobs and the records are behind the log", () => ({ ...one, frames: three.frames })],
+  [
+    "the checkpoint is missing",
+    () => ({ blobs: without(three.blobs, (h) => h === three.checkpoint) }),
+  ],
+  ["an image pack is missing", () => ({ blobs: without(three.blobs, isNewPack) })],
+  [
+    "only the agent's blobs are there",
+    () => {
+      const revisions = [...one.records].filter(([key]) => key.startsWith("environments/"));
+      const text = revisions.map(([, value]) => Buffer.from(value).toString()).join();
+      return { blobs: without(three.blobs, (hash) => !text.includes(hash)) };
+    },
+  ],
+])("replays all frames from an older start if %s", async (_, lag) => {
+  const node = await survivor({ ...three, ...lag() });
+  expect(await node.plan()).toMatchObject({ damaged: [], fallbacks: [{ partition: 0 }] });
+  expect(await node.totals()).toEqual({ a: 4 });
+  // The first start has deleted the blobs that it does not need.
+  await node.storage.records.delete(LOSS_ACCEPTED_RECORD, null);
+  expect(await node.totals()).toEqual({ a: 5 });
+});
+
+test("falls back once if several nodes start together", async () => {
+  const { storage, layout, plan } = await survivor({ ...three, blobs: one.blobs });
+  await Promise.all([1, 2, 3].map(() => fitStores(storage, layout, log)));
+  expect(await storage.log.lastSequence(0)).toBe(three.frames.length + 1);
+  expect((await plan()).fallbacks).toEqual([]);
+});
+
+test("keeps a checkpoint that another node writes meanwhile", async () => {
+  const { storage, layout } = await survivor(three);
+  const lastSequence = vi.spyOn(storage.log, "lastSequence");
+  lastSequence.mockResolvedValueOnce(two.frames.length);
+  await fitStores(storage, layout, log);
+  expect(await storage.log.lastSequence(0)).toBe(three.frames.length);
+});
+
+test("opens a log whose checkpoint was thinned out of the blobs that are ahead of it", async () => {
+  const blobs = without(three.blobs, (hash) => hash === two.checkpoint);
+  expect(await (await survivor({ ...three, blobs, frames: two.frames })).totals()).toEqual({
+    a: 3,
+  });
+});
+
+test("names a partition whose log is trimmed beyond all checkpoints that are there", async () => {
+  const frames = three.frames.slice(two.frames.length - 1);
+  const { damaged } = await (await survivor({ ...three, frames, blobs: one.blobs })).plan();
+  expect(damaged).toEqual([
+    { partition: 0, reason: `The checkpoint ${three.checkpoint} is missing.` },
+  ]);
+});
+
+test.each<[string, () => Partial<Moment>]>([
+  ["record", () => ({ records: three.records })],
+  ["code", () => ({ blobs: three.blobs })],
+])(
+  "names a partition that runs a revision without its %s, and saves the state before it",
+  async (_, lag) => {
+    const { storage, layout, plan } = await survivor({ ...withB, ...lag() });
+    expect((await plan()).damaged).toMatchObject([
+      { partition: 0, reason: expect.stringMatching(/revision 2/i) },
+    ]);
+    const restored = await nodeWith(survivingEntries(storage, layout, () => undefined));
+    expect(await restored.totals()).toEqual({ a: 4 });
+  },
+);
+
+test("finishes a deployment that only the log lacks", async () => {
+  expect(await (await survivor({ ...withB, frames: three.frames })).totals()).toEqual({
+    a: 4,
+    b: 1,
+  });
+});
+
+test("undoes a deployment that only the records have", async () => {
+  const node = await survivor({ ...three, records: newA.records });
+  expect((await node.plan()).undeployed).toEqual(["default/b"]);
+  expect(await node.totals()).toEqual({ a: 4 });
+});
+
+test("keeps the actors of an agent whose record has not arrived", async () => {
+  const node = await survivor({
+    ...withB,
+    records: without(withB.records, (key) => key === "agents/default/b"),
+  });
+  await node.storage.records.put("deploying/2", Buffer.from("default/b"), null);
+  expect(await node.totals()).toEqual({ a: 4, b: 2 });
+});
+
+test("gives an agent's record the version that the log has", async () => {
+  const key = "agents/default/a";
+  const node = await survivor({
+    ...newA,
+    records: new Map(newA.records).set(key, withB.records.get(key)!),
+  });
+  expect(await node.totals()).toEqual({ a: 4, b: 2 });
+  expect(readAgent((await node.storage.records.get(key))!.value).revision).toBe(3);
+});
+
+test("finishes a deletion that the log lacks, although it has retired a revision", async () => {
+  const key = "environments/0000000002";
+  const records = without(withoutB.records, (each) => each === key);
+  records.set("retired/0000000002", withB.records.get(key)!);
+  expect(await (await survivor({ ...newA, records })).totals()).toEqual({ a: 4 });
+});
+
+test("moves the position of a consumer of events back to the end of the log", async () => {
+  const records = new Map(three.records).set("events/nats/0", encodeJson({ frame: 1000 }));
+  const { storage, layout } = await survivor({ ...three, records });
+  await fitStores(storage, layout, log);
+  const { value } = (await storage.records.get("events/nats/0"))!;
+  expect(decodeJson(value)).toEqual({ frame: three.frames.length });
+});
