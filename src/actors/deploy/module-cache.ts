@@ -3,6 +3,7 @@ import { invariant } from "../../base/assert.ts";
 import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
+import { withStrictGrowth } from "../wasm/rewrite/memory-limit.ts";
 import type { RevisionRecord } from "./agent-records.ts";
 
 type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
@@ -65,7 +66,7 @@ export class ModuleCache {
       const stored = await this.#blob(sha256);
       const bytes = shared(stored);
       // Compiles the module on other threads, because a large module takes seconds.
-      compiled = { module: await WebAssembly.compile(Uint8Array.from(stored)), bytes };
+      compiled = { module: await WebAssembly.compile(withStrictGrowth(stored)), bytes };
       this.#compiled.set(sha256, compiled);
     }
     return compiled;

@@ -5,6 +5,7 @@ import { lineageAfter } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
+import { HostFailure } from "../partition/turns/host-failures.ts";
 import type { RehearsedActor } from "../partition/turns/rehearsals.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentRegistry, NewVersion } from "./agent-registry.ts";
@@ -97,7 +98,12 @@ export class Succession {
     const results = partitions.ids.map((partition) =>
       partitions.query<RehearsedActor[]>({ kind: "rehearse", partition, revision, actorsMax }),
     );
-    return (await Promise.all(results)).flat();
+    const rehearsed = (await Promise.all(results)).flat();
+    for (const { outcome } of rehearsed) {
+      if (outcome.kind === "failed" && outcome.isOfHost === true)
+        throw new HostFailure(outcome.reason);
+    }
+    return rehearsed;
   }
 
   #checkWays(

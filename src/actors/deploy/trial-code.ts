@@ -8,6 +8,7 @@ import { type AgentManifest, compileManifest, SCRIPT_CALL_DEPTH_MAX } from "../a
 import type { DeployRequest } from "../contract/kernel.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
+import { withStrictGrowth } from "../wasm/rewrite/memory-limit.ts";
 import { fullName } from "./agent-records.ts";
 import type { NewVersion } from "./agent-registry.ts";
 import { BuildProcesses } from "./pipeline/build-processes.ts";
@@ -76,7 +77,7 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
   };
   const module: LoadedModule = {
     ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },
-    module: await WebAssembly.compile(Uint8Array.from(bytes)),
+    module: await WebAssembly.compile(withStrictGrowth(bytes)),
     globals: info.mutableGlobals.map(({ exportName }) => exportName),
     template: code.template && decodeDelta(code.template, moduleSha256),
   };

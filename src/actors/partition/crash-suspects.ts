@@ -253,6 +253,16 @@ export class CrashSuspects {
   }
 
   /**
+   * Called when the host has failed for the actor, but has not crashed. Takes back the actor's crash markers, and lets the
+   * next suspected message run, because the actor may have to wait for long.
+   */
+  postponed(actor: Actor): void {
+    const holdsLock = this.trying?.actor === actor && this.cleared.has(this.trying.message);
+    for (const [message, owner] of this.cleared) if (owner === actor) this.withdraw(message);
+    if (holdsLock) this.tryNext();
+  }
+
+  /**
    * Called after a control entry, which may have suspended or quarantined actors. Takes back the crash markers of
    * messages that can't run now, and releases the lock if it is held for one of these messages.
    */

@@ -283,6 +283,10 @@ export class PartitionProcessor {
       this.turns.wake(actor);
       return;
     }
+    if (result.kind === "postponed") {
+      this.turns.hostFailures.postpone(actor, result.reason);
+      return;
+    }
     const owner = this.state.actorByAddress(actor.address);
     if (owner?.restorePoint?.saved !== actor) {
       this.quarantine(actor, result.code, result.reason);

@@ -93,7 +93,7 @@ export class PastMemory {
     batch.start(nowMs);
     batch.plan(actor, pending, actor.handlers.get(pending.rootSeq), seed, counter);
     actor.guardedTurns = 1;
-    executor.run(batch);
+    executor.runAlone(batch);
     actor.dropDrafts();
     if (executor.rollBack(actor)) this.#built!.live = actor.live;
     return {
@@ -162,7 +162,7 @@ export class PastMemory {
       if (needed !== revision) await code.load((revision = needed!));
       executor.batch.logs.length = 0;
       const result = built.entries.run(turn, entry, pieces[2 * i + 1]!);
-      if (result.kind !== "ok") {
+      if (result.kind === "failed") {
         throw new CaxtonError(result.code, `${built.actor.address}: ${result.reason}.`);
       }
     }

@@ -102,8 +102,11 @@ export class ActorMemories {
       instance.initialize(BigInt(revision.manifest.limits.fuelPerMessage));
     } else if (templates?.accepts(loaded) === true) {
       const donor = this.live.pool.takeDonor(loaded);
-      templates.share(instance, donor);
       this.live.dropped(donor?.countedBytes ?? 0);
+      if (templates.share(instance, donor)) return instance;
+      const copy = this.instantiate(revision, pages);
+      copy.advance(loaded.template);
+      return copy;
     } else instance.advance(loaded.template);
     return instance;
   }
@@ -158,7 +161,15 @@ export class ActorMemories {
       return false;
     }
     if (instance.memoryBytes === undo.memoryBytes) instance.receive({ rest: undo });
-    else this.replace(actor, actor.revision, undo);
+    else {
+      try {
+        this.replace(actor, actor.revision, undo);
+      } catch {
+        // The system has refused another instance. The replay waits until it gets one.
+        this.live.drop(actor);
+        return false;
+      }
+    }
     // The next copy needs no new buffer.
     (actor.live as WasmInstance).undo = undo;
     return true;
@@ -211,7 +222,13 @@ export class ActorMemories {
     const key = templateKeyOf(revision);
     instance.lentFuel = 0;
     if (!instance.isLent) return instance.encodeChanges(this.encoder, key);
-    const before = this.withChanges(revision, instance.undo!);
+    let before: WasmInstance;
+    try {
+      before = this.withChanges(revision, instance.undo!);
+    } catch {
+      // The system has refused another instance. The log keeps the actor's turns until a later image.
+      return undefined;
+    }
     const image = before.encodeChanges(this.encoder, key);
     this.live.pool.give(before);
     return image;

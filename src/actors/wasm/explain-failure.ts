@@ -2,14 +2,42 @@
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
+import { HostFailure } from "../partition/turns/host-failures.ts";
 import type { TurnFailure } from "../partition/turns/turn-batch.ts";
 import { WasmInstance } from "./instance.ts";
 import type { GuestMemory } from "./host/turn-context.ts";
+import { GROWTH_REFUSED_DEPTH } from "./rewrite/appended-functions.ts";
+
+/** Codes that describe the node or its storage. All other codes are results of checks of what a guest has done. */
+const OF_HOST: ReadonlySet<ErrorCode> = new Set<ErrorCode>(["INTERNAL", "STORAGE_CORRUPT"]);
+
+/**
+ * Throws a HostFailure unless the guest has caused `thrown`: by a trap, by a call that the host has refused, or by filling
+ * the stack. `memory` is the instance that has run, if there is one.
+ */
+export function requireGuestFailure(thrown: unknown, memory: GuestMemory | undefined): void {
+  if (thrown instanceof WebAssembly.RuntimeError) {
+    // A call into the guest after the trap may have moved the depth a little.
+    const isRefused = memory instanceof WasmInstance && memory.depth() < GROWTH_REFUSED_DEPTH / 2;
+    if (isRefused) throw new HostFailure(new RangeError("the system has refused to grow a memory"));
+    return;
+  }
+  const isOfGuest =
+    thrown instanceof CaxtonError
+      ? !(thrown instanceof HostFailure) && !OF_HOST.has(thrown.code)
+      : isStackOverflow(thrown);
+  if (!isOfGuest) throw new HostFailure(thrown);
+}
+
+/** V8 gives this error no class or code of its own. */
+function isStackOverflow(thrown: unknown): boolean {
+  return thrown instanceof RangeError && /call stack/.test(thrown.message);
+}
 
 /**
  * Returns the failure of a turn that ended with the error `thrown`. `memory` belongs to the turn's instance. The fuel
  * and the call depth of this instance must not have changed since the turn ended. `lastWords` is
- * what the program has said about a trap.
+ * what the program has said about a trap. Throws a HostFailure if the failure is not the guest's.
  */
 export function explainFailure(
   thrown: unknown,
@@ -17,6 +45,7 @@ export function explainFailure(
   memory: GuestMemory,
   lastWords: string,
 ): TurnFailure {
+  requireGuestFailure(thrown, memory);
   if (thrown instanceof CaxtonError) return { code: thrown.code, reason: thrown.message };
   const error = ensureError(thrown);
   if (memory instanceof WasmInstance && error instanceof WebAssembly.RuntimeError) {
@@ -26,10 +55,7 @@ export function explainFailure(
     }
     if (memory.depth() > limits.callDepthMax) return tooDeep(limits.callDepthMax);
   }
-  if (error instanceof RangeError && /call stack/.test(error.message)) {
-    return tooDeep(limits.callDepthMax);
-  }
-  if (error instanceof RangeError) return { code: "OVERLOADED", reason: error.message };
+  if (isStackOverflow(error)) return tooDeep(limits.callDepthMax);
   return { code: "AGENT_TRAPPED", reason: error.message + lastWords };
 }
 

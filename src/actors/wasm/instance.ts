@@ -198,7 +198,8 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     const written = memoryBytes > movableBytes ? this.writtenPages() : [];
     const grown = written.filter((page) => page >= movableBytes);
     const rest = deltaOfPages(this.bytes, grown, this.globalValues());
-    return { moved: shared.moveOut(memoryBytes), rest };
+    const moved = shared.moveOut(memoryBytes);
+    return moved === undefined ? { rest: this.changes() } : { moved, rest };
   }
 
   /** Like `send`, but only for the pages that `receive` has moved here, and with the size that the memory had then. */

@@ -187,7 +187,12 @@ export class LiveInstances {
   }
 
   private bytesOfNew(loaded: LoadedModule): number {
-    return this.expectedBytes.get(loaded) ?? instanceBytes(loaded);
+    try {
+      return this.expectedBytes.get(loaded) ?? instanceBytes(loaded);
+    } catch {
+      // The first measurement needs an instance. If the system refuses it, the actor's own is refused too, and reported.
+      return loaded.template?.memoryBytes ?? 0;
+    }
   }
 
   /**

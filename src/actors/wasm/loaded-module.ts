@@ -6,7 +6,7 @@ import type { GuestKind } from "./guest-adapters.ts";
 import { writeDelta } from "./memory-delta.ts";
 import type { MemoryDelta, MemoryImage } from "./memory-delta.ts";
 import type { Library } from "./python/library.ts";
-import { withMemoryLimit } from "./rewrite/memory-limit.ts";
+import { withMemoryLimit, withStrictGrowth } from "./rewrite/memory-limit.ts";
 import { HOST_EXPORT } from "./rewrite/host-exports.ts";
 
 export interface LoadedModule {
@@ -41,7 +41,7 @@ export function largerModule(
   const byPages = larger.get(loaded) ?? new Map<number, WebAssembly.Module>();
   const module =
     byPages.get(pagesMax) ??
-    new WebAssembly.Module(withMemoryLimit(loaded.bytes!, before, pagesMax));
+    new WebAssembly.Module(withStrictGrowth(withMemoryLimit(loaded.bytes!, before, pagesMax)));
   larger.set(loaded, byPages.set(pagesMax, module));
   return module;
 }

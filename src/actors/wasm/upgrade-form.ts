@@ -5,6 +5,7 @@
 import * as z from "zod";
 import type { VariableChanges } from "../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../contract/upgrades.ts";
+import { trap } from "./host/turn-context.ts";
 
 /** First byte of a state with instructions. States of `exportState` in TypeScript and Python begin with another one. */
 const WITH_INSTRUCTIONS = 2;
@@ -27,6 +28,7 @@ export function withInstructions(
 /** Returns the argument for the runtime's import function, and the bytes that it reads in parts. */
 export function splitInstructions(state: Buffer): { request: Buffer; carried: Buffer } | undefined {
   if (state[0] !== WITH_INSTRUCTIONS) return undefined;
+  if (state.length < HEADER_BYTES) trap("UPGRADE_FAILED", "the exported state is cut off");
   const end = HEADER_BYTES + state.readUInt32LE(1);
   const request = Buffer.concat([state.subarray(0, 1), state.subarray(HEADER_BYTES, end)]);
   return { request, carried: state.subarray(end) };
@@ -54,7 +56,11 @@ const reportSchema = z.object({
 });
 
 export function parseReport(json: Buffer): VariablesReport {
-  return reportSchema.parse(JSON.parse(json.toString()));
+  try {
+    return reportSchema.parse(JSON.parse(json.toString()));
+  } catch {
+    return trap("UPGRADE_FAILED", "its report of the variables is not valid");
+  }
 }
 
 /** Returns the names of the migrations in the answer to DESCRIBE. */

@@ -15,7 +15,7 @@ import type {
   UpgradeFailure,
   UpgradeRequest,
 } from "../partition/turns/turn-batch.ts";
-import { explainFailure } from "./explain-failure.ts";
+import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
 import { HostTrap, type TurnContext } from "./host/turn-context.ts";
 import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
 import { templateImage } from "./loaded-module.ts";
@@ -193,9 +193,11 @@ export class Upgrader {
     }
   }
 
-  /** Converts an error that `export` or `import` has just thrown. */
+  /** Converts an error that `export` or `import` has just thrown. Throws a HostFailure if the host has failed. */
   failure(thrown: unknown, isInExport: boolean): UpgradeFailure {
     const { revision, memory, lastWords } = this.turn;
+    // An instance can be refused before the turn has a revision.
+    requireGuestFailure(thrown, memory);
     const { code, reason } = explainFailure(thrown, revision.manifest.limits, memory, lastWords);
     const text = code === "FUEL_EXHAUSTED" ? `it used all of its ${this.fuel} fuel` : reason;
     const side = isInExport ? "the old version's export" : "the new version's import";

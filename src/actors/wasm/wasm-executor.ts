@@ -13,6 +13,7 @@ import type { Scheduler } from "../../base/scheduler.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
+import { HostFailure, orHostFailure } from "../partition/turns/host-failures.ts";
 import { PendingMessage } from "../partition/state/pending-message.ts";
 import {
   cancelHandlers,
@@ -49,6 +50,7 @@ import { HostTrap, TurnContext } from "./host/turn-context.ts";
 import type { WasmInstance } from "./instance.ts";
 import type { LoadedModule } from "./loaded-module.ts";
 import type { SharedTemplates } from "./sharing/shared-templates.ts";
+import { type LongTurnOutcome, withoutResult } from "./long-turns/job.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
 import { describeLoss } from "./upgrade-form.ts";
 import { Upgrader } from "./upgrader.ts";
@@ -155,6 +157,12 @@ export class WasmExecutor implements TurnExecutor {
     this.mapTraces(batch);
   }
 
+  /** Runs a batch of one turn that no partition could postpone. Throws a HostFailure instead. */
+  runAlone(batch: TurnBatch): void {
+    this.run(batch);
+    if (batch.postponed.has(0)) throw new HostFailure(batch.postponed.get(0));
+  }
+
   /** Maps stack traces to the author's files. Runs after the turns, because reading a source map takes time. */
   private mapTraces({ actors, failures, logs }: TurnBatch): void {
     for (const [i, failure] of failures) {
@@ -235,6 +243,7 @@ export class WasmExecutor implements TurnExecutor {
     turn.turnIndex = i;
     const logLines = batch.logs.length;
     const fuel = this.batchFuel(actor, revision);
+    let hasBegun = false;
     try {
       const instance = this.memories.instanceOf(actor, revision);
       if (instance.lentFuel >= LENT_FUEL_MAX && actor.guardedTurns === 0)
@@ -245,6 +254,7 @@ export class WasmExecutor implements TurnExecutor {
       if (actor.guardedTurns > 0 || instance.undo !== undefined) {
         this.memories.guard(actor, instance, revision);
       }
+      hasBegun = true;
       const open = this.call(instance, message, counter, fuel);
       batch.ringTo[i] = batch.ring.cursor;
       counter.nextSendNo = turn.sendNo;
@@ -252,7 +262,14 @@ export class WasmExecutor implements TurnExecutor {
       batch.status[i] = open ? TURN_LEFT_OPEN : TURN_DONE;
       if (open) actor.stoppedInBatch = batch.number;
     } catch (thrown) {
-      const failure = this.explain(actor, thrown);
+      const failure = orHostFailure(() => this.explain(actor, thrown));
+      if (failure instanceof HostFailure) {
+        batch.logs.length = logLines;
+        batch.postpone(i, failure.reason);
+        // A durable actor gets its memory back by a replay, and frees it for others meanwhile.
+        if (hasBegun || !actor.agent.isEphemeral) this.liveInstances.drop(actor);
+        return;
+      }
       if (failure.code === "FUEL_EXHAUSTED" && fuel < revision.manifest.limits.fuelPerMessage) {
         batch.logs.length = logLines;
         batch.stopLong(i);
@@ -266,14 +283,27 @@ export class WasmExecutor implements TurnExecutor {
   runLong(turn: LongTurn, ended: (result: LongTurnResult) => void): boolean {
     // The memory of actors that can only be replayed can't be copied to another thread.
     if (this.longTurnThread === undefined || turn.revision.replayOnly) return false;
-    const [instance, memory] = this.memories.lend(turn.actor, turn.revision);
-    this.longTurnThread.run(turn, instance.loaded, memory, (outcome) => {
-      const hasFailed = outcome.failure !== undefined;
-      this.memories.returned(instance, outcome.memory, hasFailed);
-      ended({ ...outcome, memory: hasFailed ? undefined : instance });
-      this.host.schedulePump();
+    const thread = this.longTurnThread;
+    inHost(() => {
+      const [instance, memory] = this.memories.lend(turn.actor, turn.revision);
+      thread.run(turn, instance.loaded, memory, (outcome) => {
+        ended(this.takeBack(instance, outcome));
+        this.host.schedulePump();
+      });
     });
     return true;
+  }
+
+  /** If the host has failed, the instance stays lent. So the actor gets another one, with its memory from before the turn. */
+  private takeBack(instance: WasmInstance, outcome: LongTurnOutcome): LongTurnResult {
+    if (outcome.hostFailure !== undefined) return outcome;
+    const hasFailed = outcome.failure !== undefined;
+    try {
+      this.memories.returned(instance, outcome.memory, hasFailed);
+    } catch (thrown) {
+      return withoutResult(thrown);
+    }
+    return { ...outcome, memory: hasFailed ? undefined : instance };
   }
 
   private takeImage(actor: Actor, instance: WasmInstance): void {
@@ -324,7 +354,8 @@ export class WasmExecutor implements TurnExecutor {
       idPrefix,
     });
     if (base === undefined) return;
-    this.memories.load(actor, this.host.revision(base.revision), base.memory);
+    const revision = this.host.revision(base.revision);
+    inHost(() => this.memories.load(actor, revision, base.memory));
   }
 
   replay(actor: Actor, replayed: ReplayTurn): ReplayResult {
@@ -375,8 +406,10 @@ export class WasmExecutor implements TurnExecutor {
   upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome {
     this.turn.replayState = undefined;
     // The image becomes the actor's restore point, or restores its memory after a failure.
-    this.host.leaving(actor);
-    this.memories.recall(actor);
+    inHost(() => {
+      this.host.leaving(actor);
+      this.memories.recall(actor);
+    });
     let state: Buffer | undefined;
     try {
       state = this.upgrader.export(actor, request, false);
@@ -391,7 +424,7 @@ export class WasmExecutor implements TurnExecutor {
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
     this.turn.replayState = undefined;
-    this.memories.recall(actor);
+    inHost(() => this.memories.recall(actor));
     const { memoryBytes } = actor.live!;
     let state: Buffer | undefined;
     try {
@@ -462,6 +495,15 @@ export class WasmExecutor implements TurnExecutor {
   relieve(): void {
     this.memories.dropUnused();
     this.liveInstances.relieve();
+  }
+}
+
+/** Runs work that calls no guest code, so that any failure is the host's. */
+function inHost(work: () => void): void {
+  try {
+    work();
+  } catch (thrown) {
+    throw new HostFailure(thrown);
   }
 }
 

@@ -9,6 +9,7 @@ import type { Actor, ActorImage, LiveMemory } from "../partition/state/actor.ts"
 import { decodeActorImage } from "../partition/checkpoint/actor-image.ts";
 import { endQuarantinedReplay } from "../partition/checkpoint/quarantined-images.ts";
 import { logPosition, sequenceOf } from "../partition/state/turn-index.ts";
+import { HostFailure, orHostFailure } from "../partition/turns/host-failures.ts";
 import { EntryReplay, nextChunk } from "./entry-replay.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
@@ -192,8 +193,19 @@ export class Replayer {
 
   private replay(job: RunningJob, base: ReplayBase | undefined, numbers: Float64Array): void {
     const { actor, processor } = job;
-    this.ports.executor.startReplay(actor, processor.state.idPrefix, base);
-    this.readChunk(job, numbers, 0);
+    const result = this.attempt(job, () => {
+      this.ports.executor.startReplay(actor, processor.state.idPrefix, base);
+      return OK;
+    });
+    if (result.kind === "ok") this.readChunk(job, numbers, 0);
+    else this.finish(job, result);
+  }
+
+  private attempt({ actor }: RunningJob, work: () => ReplayResult): ReplayResult {
+    const result = orHostFailure(work);
+    if (!(result instanceof HostFailure)) return result;
+    this.ports.executor.drop(actor);
+    return { kind: "postponed", reason: result.reason };
   }
 
   /**
@@ -249,7 +261,9 @@ export class Replayer {
     while (chunk.at < pieces.length) {
       const { sequence, offset } = chunk.ranges[chunk.at]!;
       const position = logPosition(sequence, offset);
-      const result = job.entries.run(position, pieces[chunk.at]!, pieces[chunk.at + 1]!);
+      const result = this.attempt(job, () =>
+        job.entries.run(position, pieces[chunk.at]!, pieces[chunk.at + 1]!),
+      );
       if (result.kind !== "ok") {
         this.finish(job, result);
         return;

@@ -177,8 +177,8 @@ export class ShardOutput {
   }
 
   /** Logs an error of an actor that does not come from one of its turns. */
-  logError(address: string, text: string, nowMs: number): void {
-    this.postLines([{ address, level: LOG_ERROR, text, rolledBack: false }], nowMs);
+  logError(address: string, text: string, nowMs: number, level: number = LOG_ERROR): void {
+    this.postLines([{ address, level, text, rolledBack: false }], nowMs);
   }
 
   private postLines(lines: readonly PostedLogLine[], nowMs: number): void {

@@ -169,8 +169,8 @@ export class Shard {
       upgraded: () => ports.post({ kind: "upgraded" }, []),
       escalate: (agent, reason) => ports.post({ kind: "escalate", agent, reason }, []),
       callerRefused: (sender, receiver) => refusals.add(sender, receiver),
-      logError: (actor, text) => {
-        output.logError(actor, text, ports.clock.monotonicMs());
+      logError: (actor, text, level) => {
+        output.logError(actor, text, ports.clock.monotonicMs(), level);
       },
     };
   }

@@ -5,6 +5,7 @@
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { ensureError } from "../../../base/errors.ts";
+import { HostFailure } from "../../partition/turns/host-failures.ts";
 import { build, type BuildRequest } from "./build.ts";
 import type { BuildAnswer } from "./build-processes.ts";
 
@@ -18,7 +19,8 @@ async function answer(request: BuildRequest): Promise<void> {
     },
     (error: unknown): BuildAnswer => {
       // A RangeError means that the process is out of memory and can't continue.
-      if (error instanceof RangeError) process.abort();
+      const cause = error instanceof HostFailure ? error.cause : error;
+      if (cause instanceof RangeError) process.abort();
       return { kind: "failed", error: ensureError(error).stack ?? String(error) };
     },
   );

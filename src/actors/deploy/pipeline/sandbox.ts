@@ -6,10 +6,12 @@ import { createHash } from "node:crypto";
 import { setFlagsFromString } from "node:v8";
 import { ensureError } from "../../../base/errors.ts";
 import { PAGE_BYTES } from "../../../base/size-advice.ts";
+import { requireGuestFailure } from "../../wasm/explain-failure.ts";
 import { START_FUEL } from "../../wasm/host/guest-adapter.ts";
 import { WasmInstance } from "../../wasm/instance.ts";
 import { deltaOf } from "../../wasm/memory-delta.ts";
 import type { MemoryDelta } from "../../wasm/memory-delta.ts";
+import { withStrictGrowth } from "../../wasm/rewrite/memory-limit.ts";
 import { DESCRIBE, parseDescription } from "../../wasm/upgrade-form.ts";
 import { sandboxHost } from "./sandbox-imports.ts";
 import type { SandboxHost } from "./sandbox-imports.ts";
@@ -152,6 +154,9 @@ class Sandbox {
     try {
       return work();
     } catch (error) {
+      const isInvalid =
+        error instanceof WebAssembly.CompileError || error instanceof WebAssembly.LinkError;
+      if (!isInvalid) requireGuestFailure(error, this.instance);
       throw new StepFailed({ step: name, ...this.explain(name, ensureError(error)) });
     }
   }
@@ -202,7 +207,7 @@ function compileModule({ bytes, program }: SandboxRequest): WebAssembly.Module {
   if (known !== undefined) return known;
   if (program === undefined) setFlagsFromString("--no-wasm-lazy-compilation");
   try {
-    const module = new WebAssembly.Module(bytes);
+    const module = new WebAssembly.Module(withStrictGrowth(bytes));
     if (program !== undefined) compiled.set(bytes, module);
     return module;
   } finally {

@@ -23,7 +23,7 @@ export function endQuarantinedReplay(
 ): void {
   const { phase } = actor;
   if (phase.kind !== "quarantined" || phase.replay !== "running") return;
-  actor.phase = { ...phase, replay: result.kind === "ok" ? undefined : "failed" };
+  actor.phase = { ...phase, replay: result.kind === "failed" ? "failed" : undefined };
   if (result.kind === "ok") images.take(actor);
   executor.drop(actor);
 }

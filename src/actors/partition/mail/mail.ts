@@ -41,7 +41,7 @@ export interface MailPorts {
   /** Called when an agent has refused a message because of its sender. Both names have the form `namespace/name`. */
   callerRefused(sender: string, receiver: string): void;
   /** Writes an error about an actor to the log of its agent. */
-  logError(actor: string, text: string): void;
+  logError(actor: string, text: string, level?: number): void;
 }
 
 /** Parts of the partition's processor that `Mail` uses. */

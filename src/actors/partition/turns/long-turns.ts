@@ -11,6 +11,7 @@
 import { type Actor, type ActorPhase, IDLE, type LiveMemory, READY } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { chargeFuel } from "../state/quota-use.ts";
+import { HostFailure, orHostFailure } from "./host-failures.ts";
 import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 import type { AgentFlags } from "../state/flags/agent-flags.ts";
@@ -54,11 +55,17 @@ export class LongTurns {
       sendNo: state.nextSendNo,
     };
     const before = { phase, openHandlers: handlers.size, flags: actor.agent.flags };
-    const isStarted = executor.runLong(turn, (result) => {
-      charge(result.tookMs);
-      chargeFuel(actor.agent, result.fuel);
-      this.ended.set(actor, { ...turn, ...before, live, result });
-    });
+    const isStarted = orHostFailure(() =>
+      executor.runLong(turn, (result) => {
+        charge(result.tookMs);
+        chargeFuel(actor.agent, result.fuel);
+        this.ended.set(actor, { ...turn, ...before, live, result });
+      }),
+    );
+    if (isStarted instanceof HostFailure) {
+      this.host.turns.hostFailures.postpone(actor, isStarted.reason);
+      return true;
+    }
     if (!isStarted) return false;
     // A new actor gets its memory when the turn starts.
     const { live } = actor;
@@ -74,7 +81,8 @@ export class LongTurns {
     const dropped: Actor[] = [];
     for (const [actor, turn] of this.ended) {
       if (batch.isFull) break;
-      if (isCurrent(turn)) {
+      const { hostFailure } = turn.result;
+      if (hostFailure === undefined && isCurrent(turn)) {
         const handler = actor.handlers.get(turn.message.rootSeq);
         batch.plan(actor, turn.message, handler, turn.seed, counter, turn);
         continue;
@@ -82,7 +90,8 @@ export class LongTurns {
       this.ended.delete(actor);
       if (actor.phase !== turn.phase) continue;
       actor.phase = IDLE;
-      dropped.push(actor);
+      if (hostFailure === undefined) dropped.push(actor);
+      else this.host.turns.hostFailures.postpone(actor, hostFailure);
     }
     return dropped;
   }

@@ -4,6 +4,7 @@
  */
 import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
 import type { Actor } from "../state/actor.ts";
+import { HostFailure, orHostFailure } from "./host-failures.ts";
 import type { RehearsalOutcome } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
@@ -51,12 +52,12 @@ export class Rehearsals {
       rehearsal.done(results);
       return true;
     }
-    const { turns, upgrades, ports } = this.host;
+    const { turns } = this.host;
     if (needsUpgrade(actor, revision)) {
       if (actor.phase.kind === "idle" && actor.live === undefined) turns.requestReplay(actor);
       if (actor.phase.kind === "recovering" || actor.unwritten > 0) return false;
-      if (actor.live !== undefined) {
-        const outcome = ports.executor.rehearse(actor, upgrades.requestFor(revision));
+      const outcome = this.rehearse(actor, revision);
+      if (outcome !== undefined) {
         const { address, isBusy, failedUpgrade } = actor;
         results.push({ address, isBusy, hasFailedBefore: failedUpgrade !== undefined, outcome });
         // Other actors would probably use up all their fuel too, and turns wait meanwhile.
@@ -65,6 +66,16 @@ export class Rehearsals {
     }
     left.pop();
     return true;
+  }
+
+  /** Returns undefined if the actor can't be tried now. */
+  private rehearse(actor: Actor, revision: AgentRevision): RehearsalOutcome | undefined {
+    if (actor.live === undefined) return undefined;
+    const { upgrades, ports } = this.host;
+    const request = upgrades.requestFor(revision);
+    const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
+    if (!(outcome instanceof HostFailure)) return outcome;
+    return { kind: "failed", code: outcome.code, reason: outcome.reason, isOfHost: true };
   }
 }
 

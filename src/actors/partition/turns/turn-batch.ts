@@ -27,6 +27,8 @@ export const TURN_SKIPPED = 3;
  * that the actor had before.
  */
 const TURN_TOO_LONG = 4;
+/** The host has failed during the turn (see host-failures.ts). The actor has lost its live memory. */
+const TURN_POSTPONED = 5;
 
 /**
  * Fuel that a turn may use in a batch, because all other turns wait meanwhile. It is used up in 2 to 10 ms. Fuel does not
@@ -86,6 +88,8 @@ export interface LongTurn {
 export interface LongTurnResult {
   /** Undefined if the turn succeeded. */
   readonly failure: TurnFailure | undefined;
+  /** Set if the host has failed. The turn has no result then. */
+  readonly hostFailure?: string;
   readonly open: boolean;
   /** Effects in the format of the ring buffer. */
   readonly effects: Buffer;
@@ -127,6 +131,8 @@ export class TurnBatch {
   readonly fuel = new Float64Array(BATCH_TURNS_MAX);
   /** Failures by the index of the failed turn. */
   readonly failures = new Map<number, TurnFailure>();
+  /** Reasons by the index of the postponed turn. */
+  readonly postponed = new Map<number, string>();
   readonly logs: LogLine[] = [];
 
   /**
@@ -160,6 +166,7 @@ export class TurnBatch {
     this.ran = 0;
     this.ring.cursor = 0;
     if (this.failures.size > 0) this.failures.clear();
+    if (this.postponed.size > 0) this.postponed.clear();
     this.logs.length = 0;
   }
 
@@ -227,6 +234,13 @@ export class TurnBatch {
     this.status[i] = TURN_TOO_LONG;
   }
 
+  /** Marks a turn in which the host has failed, and removes its effects. */
+  postpone(i: number, reason: string): void {
+    this.removeEffects(i);
+    this.status[i] = TURN_POSTPONED;
+    this.postponed.set(i, reason);
+  }
+
   /** Marks a turn as failed and removes its effects. */
   fail(i: number, failure: TurnFailure): void {
     this.removeEffects(i);
@@ -276,6 +290,8 @@ export interface UpgradeFailure {
   readonly reason: string;
   /** Whether the old code has failed, and not the new one. */
   readonly isInExport?: boolean;
+  /** Set by a rehearsal in which neither code has failed, but the host. */
+  readonly isOfHost?: boolean;
 }
 
 export type UpgradeOutcome = { readonly kind: "done"; readonly state: Buffer } | UpgradeFailure;
@@ -291,13 +307,18 @@ export type ReplayResult =
       /** Effects of the turn, if the actor has requests that are not complete. Valid until the next replay of a turn. */
       readonly effects?: Buffer;
     }
+  /** The host has failed. Executors throw a HostFailure instead. */
+  | { readonly kind: "postponed"; readonly reason: string }
   | {
       readonly kind: "failed";
       readonly code: "REPLAY_DIVERGED" | "SNAPSHOT_DAMAGED";
       readonly reason: string;
     };
 
-/** Runs guest code: WebAssembly in the server, scripted agents in the simulation. */
+/**
+ * Runs guest code: WebAssembly in the server, scripted agents in the simulation. If the host fails, `run` postpones the turn,
+ * and the methods for long turns, replays and upgrades throw a HostFailure.
+ */
 export interface TurnExecutor {
   run(batch: TurnBatch): void;
   /**

@@ -7,6 +7,7 @@ import type { AgentShare } from "../state/agent-share.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
+import type { HostFailures } from "./host-failures.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
 
@@ -33,7 +34,10 @@ export interface TurnHost extends MailHost {
   readonly mail: Mail;
   readonly pressure: BackPressure;
   readonly upgrades: Upgrades;
-  readonly turns: MailHost["turns"] & { requestReplay(actor: Actor): void };
+  readonly turns: MailHost["turns"] & {
+    readonly hostFailures: HostFailures;
+    requestReplay(actor: Actor): void;
+  };
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {
     turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void;
@@ -68,4 +72,5 @@ export interface CrashGuard {
   mayRun(message: PendingMessage): boolean;
   isCleared(actor: Actor, message: PendingMessage): boolean;
   hasResult(message: PendingMessage): void;
+  postponed(actor: Actor): void;
 }

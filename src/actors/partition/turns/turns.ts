@@ -24,6 +24,7 @@ import type { Actor, Handler } from "../state/actor.ts";
 import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
@@ -73,6 +74,7 @@ interface FinishedTurn {
 const NO_REQUESTS: ReadonlyMap<number, Buffer> = new Map();
 
 export class Turns {
+  readonly hostFailures: HostFailures;
   private readonly host: TurnHost;
   private readonly state: PartitionState;
   private readonly frames: FramePipeline;
@@ -93,6 +95,7 @@ export class Turns {
     this.mail = host.mail;
     this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
     this.growth = new StoredGrowth(host.ports.executor);
+    this.hostFailures = new HostFailures(host);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
   }
@@ -238,7 +241,10 @@ export class Turns {
     const { wallMs } = this.host.ports.moment();
     for (let i = from; i < ran; i++) {
       if (batch.isTooLong(i)) this.startAgain(batch, i);
-      if (!batch.hasResult(i)) continue;
+      if (!batch.hasResult(i)) {
+        if (batch.postponed.has(i)) this.settlePostponed(batch, i);
+        continue;
+      }
       this.growth.check(batch, i);
       const status = batch.status[i];
       if (batch.long[i] !== undefined) this.longTurns.applied(batch.actors[i]!);
@@ -423,6 +429,13 @@ export class Turns {
   }
 
   // --- Failures -----------------------------------------------------------------------------------------
+
+  private settlePostponed(batch: TurnBatch, i: number): void {
+    const actor = batch.actors[i]!;
+    actor.settledInBatch = batch.number;
+    if (actor.live === undefined) this.lostMemory(actor);
+    this.hostFailures.postpone(actor, batch.postponed.get(i)!);
+  }
 
   private settleFailed(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;

@@ -16,6 +16,7 @@ import { shortReason } from "../state/availability.ts";
 import { mustRestore } from "../state/restore-point.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import { HostFailure, orHostFailure } from "./host-failures.ts";
 import { ALL_HANDLERS, failHandlers } from "./open-handlers.ts";
 import type { HandlerFailure } from "./open-handlers.ts";
 import type { UpgradeRequest } from "./turn-batch.ts";
@@ -83,7 +84,11 @@ export class Upgrades {
     const { ports, frames } = this.host;
     const { target, addressBytes } = actor;
     const request = this.requestFor(target);
-    const outcome = ports.executor.upgrade(actor, request);
+    const outcome = orHostFailure(() => ports.executor.upgrade(actor, request));
+    if (outcome instanceof HostFailure) {
+      this.host.turns.hostFailures.postpone(actor, outcome.reason);
+      return;
+    }
     if (outcome.kind === "failed") {
       this.fail(actor, request, outcome.reason);
       return;

@@ -75,7 +75,7 @@ export class StandIn {
     actor.guardedTurns = 1;
     batch.start(input.nowMs);
     batch.plan(actor, message, handler, input.seed, counter);
-    executor.run(batch);
+    executor.runAlone(batch);
     this.#nextSendNo = counter.nextSendNo;
     this.fuel = batch.fuel[0]!;
     const failure = batch.failures.get(0);

@@ -4,6 +4,7 @@ import { Actor, Handler, type RootMessage } from "../../partition/state/actor.ts
 import { AgentShare } from "../../partition/state/agent-share.ts";
 import { PendingMessage } from "../../partition/state/pending-message.ts";
 import { TurnLog } from "../../partition/state/turn-index.ts";
+import { HostFailure } from "../../partition/turns/host-failures.ts";
 import { TURN_LEFT_OPEN } from "../../partition/turns/turn-batch.ts";
 import type { LongTurn, LongTurnResult, TurnBatch } from "../../partition/turns/turn-batch.ts";
 import type { TravellingMemory } from "../instance.ts";
@@ -87,6 +88,17 @@ export function outcomeOf(batch: TurnBatch): Omit<LongTurnResult, "memory"> {
     fuel: batch.fuel[0]!,
     tookMs: batch.tookMs[0]!,
     logs: batch.logs.map(({ level, text }) => ({ level, text })),
+  };
+}
+
+/** Returns the outcome of a turn for which the host has failed. */
+export function withoutResult(thrown: unknown): LongTurnOutcome {
+  const nothing = { open: false, effects: NO_BYTES, fuel: 0, tookMs: 0, logs: [] };
+  return {
+    ...nothing,
+    hostFailure: new HostFailure(thrown).reason,
+    failure: undefined,
+    memory: undefined,
   };
 }
 

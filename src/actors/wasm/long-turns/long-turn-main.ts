@@ -79,7 +79,8 @@ function run(request: LongTurnRequest): LongTurnOutcome {
   instance.receive(request.memory);
   const actor = planAlone(batch, job);
   actor.live = instance;
-  executor.run(batch);
+  // A failure of the host ends the thread, and the worker starts another one.
+  executor.runAlone(batch);
   executor.drop(actor);
   const outcome = outcomeOf(batch);
   if (outcome.failure !== undefined) {

@@ -1,7 +1,6 @@
 /**
  * The worker's side of the thread that runs long turns (see ../../partition/turns/long-turns.ts). The thread starts with
- * the first such turn. If it crashes, the worker crashes too, and the server finds the message that caused the crash in
- * the same way as for turns in a batch.
+ * the first such turn. If it crashes, its turn ends as a failure of the host, and the next turn starts another thread.
  */
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
@@ -12,7 +11,7 @@ import type { TravellingMemory } from "../instance.ts";
 import type { LiveInstanceBounds } from "../live-instances.ts";
 import type { LoadedModule } from "../loaded-module.ts";
 import { GUEST_STACK_MEGABYTES } from "../rewrite/bounds.ts";
-import { type LongTurnOutcome, type LongTurnRequest, jobOf } from "./job.ts";
+import { type LongTurnOutcome, type LongTurnRequest, jobOf, withoutResult } from "./job.ts";
 
 /** Number of modules that a thread keeps, so that agents can alternate. */
 const MODULES_MAX = 8;
@@ -53,15 +52,16 @@ export class LongTurnThread {
       (this.#further ??= new LongTurnThread(this.#start)).run(turn, module, memory, ended);
       return;
     }
-    this.#ended = ended;
+    const thread = (this.#thread ??= this.#startThread());
     const key = templateKeyOf(turn.revision);
     const known = this.#modules.indexOf(key);
     const moduleSlot = known < 0 ? this.#modulesSent++ % MODULES_MAX : known;
-    this.#modules[moduleSlot] = key;
     // The worker maps stack traces to the author's files, so the thread needs no source map.
     const sent = known < 0 ? { ...module, sourceMap: undefined } : undefined;
     const request: LongTurnRequest = { job: jobOf(turn), memory, moduleSlot, module: sent };
-    (this.#thread ??= this.#startThread()).postMessage(request);
+    thread.postMessage(request);
+    this.#modules[moduleSlot] = key;
+    this.#ended = ended;
   }
 
   #startThread(): Worker {
@@ -71,13 +71,19 @@ export class LongTurnThread {
       resourceLimits: { stackSizeMb: GUEST_STACK_MEGABYTES },
     });
     thread.on("message", (outcome: LongTurnOutcome) => {
-      const ended = this.#ended!;
-      this.#ended = undefined;
-      ended({ ...outcome, effects: asBuffer(outcome.effects) });
+      if (thread === this.#thread) this.#end({ ...outcome, effects: asBuffer(outcome.effects) });
     });
     thread.on("error", (error) => {
-      throw error;
+      this.#thread = undefined;
+      this.#modules.length = 0;
+      this.#end(withoutResult(error));
     });
     return thread;
+  }
+
+  #end(outcome: LongTurnOutcome): void {
+    const ended = this.#ended;
+    this.#ended = undefined;
+    ended?.(outcome);
   }
 }

@@ -57,7 +57,7 @@ function hostFunctions(turn: TurnContext, caxton: CaxtonImports): HostFunctions 
     promiseState: ({ calls }, [promise]) => calls.qjs_new_number(calls.qjs_promise_state(promise!)),
     promiseResult: ({ calls }, [promise]) => calls.qjs_promise_result(promise!),
     evaluate: (guest, [code]) => {
-      const packed = Buffer.from(guest.textOf(code!)!, "base64");
+      const packed = Buffer.from(requiredText(guest, code!), "base64");
       const bytecode = inflateRawSync(packed, { maxOutputLength: BYTECODE_BYTES_MAX });
       turn.charge(bytecode.length * HOST_FUEL.standardByte);
       // A collection would take a large part of a small upgrade's time.
@@ -197,9 +197,14 @@ function surroundings(turn: TurnContext, caxton: CaxtonImports) {
   } satisfies Partial<HostFunctions>;
 }
 
+/** A value has no text if it is undefined, if its `toString` throws, or if the program has filled its memory. */
+function requiredText(guest: QuickJsGuest, value: number): string {
+  return guest.textOf(value) ?? trap("HOST_CALL_INVALID", "an argument can't be converted to text");
+}
+
 function standardFunctions(turn: TurnContext) {
   const textOf = (guest: QuickJsGuest, value: number): string => {
-    const text = guest.textOf(value)!;
+    const text = requiredText(guest, value);
     turn.charge(HOST_FUEL.call + text.length * HOST_FUEL.standardByte);
     return text;
   };

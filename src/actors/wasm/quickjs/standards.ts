@@ -3,7 +3,8 @@
  * actors. Functions whose results may change with the version of Node.js don't belong here, because a replay would get
  * other results.
  */
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
+import { trap } from "../host/turn-context.ts";
 
 /** Returns the parts of a URL in the order that sdk/agent/runtime/web/url.ts expects. */
 function partsOf(url: URL): string {
@@ -20,11 +21,17 @@ export function parseUrl(url: string, base: string): string | undefined {
 }
 
 export function changeUrl(href: string, part: string, value: string): string {
-  const url = new URL(href);
+  const url = URL.parse(href) ?? trap("HOST_CALL_INVALID", "the URL to change is not valid");
   Reflect.set(url, part, value);
   return partsOf(url);
 }
 
 export function digest(algorithm: string, data: Uint8Array): Uint8Array {
-  return createHash(algorithm.replace("-", "")).update(data).digest();
+  let hash: Hash;
+  try {
+    hash = createHash(algorithm.replace("-", ""));
+  } catch {
+    return trap("HOST_CALL_INVALID", "the algorithm of the digest is unknown");
+  }
+  return hash.update(data).digest();
 }

@@ -22,6 +22,12 @@ const BYTES_PER_FUEL_SHIFT = 3;
 const FUEL_PER_PAGE_SHIFT = 13;
 const FUEL_PER_GROW = 1_000;
 
+/** The call depth after a trap because the system has refused to grow a memory. No guest can reach this value. */
+export const GROWTH_REFUSED_DEPTH = -(2 ** 30);
+
+const MINUS_ONE = 0x7f;
+/** Index of the local of `growMemory`. */
+const PREVIOUS_PAGES = 1;
 const NO_LOCALS = [0];
 const ONE_LOCAL_I32 = [1, 1, 0x7f];
 const UNARY: FunctionType = { params: ["i32"], results: ["i32"] };
@@ -66,20 +72,41 @@ function meter(fuel: number, shift: number, unitsMax: number): AppendedFunction 
  * call, so that it can try large sizes.
  */
 export function growMemory(fuel: number): AppendedFunction {
-  const PREVIOUS_PAGES = 1;
-  const MINUS_ONE = 0x7f;
   const body = write((writer) => {
-    writeAll(writer, ONE_LOCAL_I32);
-    const constant = write((inner) => inner.s32(FUEL_PER_GROW));
-    writeSpend(writer, fuel, [OP.i64Const, ...constant]);
-    writeAll(writer, [OP.localGet, 0, OP.memoryGrow, 0, OP.localSet, PREVIOUS_PAGES]);
-    writeAll(writer, [OP.localGet, PREVIOUS_PAGES, OP.i32Const, MINUS_ONE, OP.i32Eq]);
-    writeAll(writer, [OP.if, VOID_BLOCK, OP.i32Const, MINUS_ONE, OP.return, OP.end]);
+    writer.copy(growthAttempt(fuel));
+    writeAll(writer, [OP.i32Const, MINUS_ONE, OP.return, OP.end]);
     const pages = [OP.localGet, 0, OP.i64ExtendI32U];
     writeSpend(writer, fuel, [...pages, OP.i64Const, FUEL_PER_PAGE_SHIFT, OP.i64Shl]);
     writeAll(writer, [OP.localGet, PREVIOUS_PAGES, OP.end]);
   });
   return { type: UNARY, body };
+}
+
+/**
+ * Returns the start of `growMemory`, up to the first instruction of its branch for a failure. `withStrictGrowth` finds the
+ * function in stored modules by these bytes, so they must never change.
+ */
+export function growthAttempt(fuel: number): Uint8Array {
+  return write((writer) => {
+    writeAll(writer, ONE_LOCAL_I32);
+    const constant = write((inner) => inner.s32(FUEL_PER_GROW));
+    writeSpend(writer, fuel, [OP.i64Const, ...constant]);
+    writeAll(writer, [OP.localGet, 0, OP.memoryGrow, 0, OP.localSet, PREVIOUS_PAGES]);
+    writeAll(writer, [OP.localGet, PREVIOUS_PAGES, OP.i32Const, MINUS_ONE, OP.i32Eq]);
+    writeAll(writer, [OP.if, VOID_BLOCK]);
+  });
+}
+
+/** Returns code to follow `growthAttempt`. It traps if the refused pages are within the memory's maximum, and costs no fuel. */
+export function refusalCheck(depth: number, pagesMax: number): Uint8Array {
+  return write((writer) => {
+    writeAll(writer, [OP.localGet, 0, OP.i32Const]);
+    writer.s32(pagesMax);
+    writeAll(writer, [OP.memorySize, 0, OP.i32Sub, OP.i32LeU, OP.if, VOID_BLOCK, OP.i32Const]);
+    writer.s32(GROWTH_REFUSED_DEPTH);
+    writeGlobal(writer, OP.globalSet, depth);
+    writeAll(writer, [OP.unreachable, OP.end]);
+  });
 }
 
 /**

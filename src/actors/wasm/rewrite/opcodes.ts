@@ -21,6 +21,7 @@ export const OP = {
   globalGet: 0x23,
   globalSet: 0x24,
   tableSet: 0x26,
+  memorySize: 0x3f,
   memoryGrow: 0x40,
   i32Const: 0x41,
   i64Const: 0x42,

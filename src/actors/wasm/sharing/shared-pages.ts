@@ -35,7 +35,12 @@ export class SharedPages {
     const address = calls.addressOf(memory);
     const tailAt = address + BigInt(templateBytes);
     const tailBytes = memory.length - templateBytes;
-    calls.moveIn(template, templateBytes, address);
+    try {
+      calls.moveIn(template, templateBytes, address);
+    } catch (error) {
+      if (tail !== undefined) calls.unmap(tail, bytes - templateBytes);
+      throw error;
+    }
     if (tail !== undefined) calls.moveIn(tail, bytes - templateBytes, tailAt, tailBytes);
     else if (tailBytes > 0) calls.mapZeros(tailAt, tailBytes);
     return new SharedPages(address, templateBytes, memory.length);
@@ -51,13 +56,23 @@ export class SharedPages {
     return systemCalls().ownPages(this.#address, memoryBytes, DELTA_PAGE_BYTES);
   }
 
-  /** Takes the movable pages out of the memory, and frees the others. The memory is then equal to the template. */
-  moveOut(memoryBytes: number): MovedPages {
+  /**
+   * Takes the movable pages out of the memory, and frees the others. The memory is then equal to the template. Returns
+   * undefined, and leaves the memory as it was, if the system refuses.
+   */
+  moveOut(memoryBytes: number): MovedPages | undefined {
     const calls = systemCalls();
     const [templateBytes, bytes] = [this.#templateBytes, this.movableBytes];
     const tailAt = this.#address + BigInt(templateBytes);
-    const template = calls.moveOut(this.#address, templateBytes);
-    const tail = bytes > templateBytes ? calls.moveOut(tailAt, bytes - templateBytes) : undefined;
+    let template: bigint | undefined;
+    let tail: bigint | undefined;
+    try {
+      template = calls.moveOut(this.#address, templateBytes);
+      if (bytes > templateBytes) tail = calls.moveOut(tailAt, bytes - templateBytes);
+    } catch {
+      if (template !== undefined) calls.moveIn(template, templateBytes, this.#address);
+      return undefined;
+    }
     if (memoryBytes > bytes) calls.discard(this.#address + BigInt(bytes), memoryBytes - bytes);
     return { template, templateBytes, tail, bytes };
   }

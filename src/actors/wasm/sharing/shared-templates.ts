@@ -51,16 +51,22 @@ export class SharedTemplates {
 
   /**
    * Gives a new instance the state of its template. The module must be accepted. `donor` is an instance from the pool that
-   * is not used again. Its pages are equal to the template's, and spare the new instance most page faults.
+   * is not used again. Its pages are equal to the template's, and spare the new instance most page faults. Returns false if
+   * the system refuses. The instance must not be used then.
    */
-  share(instance: WasmInstance, donor?: WasmInstance): void {
+  share(instance: WasmInstance, donor?: WasmInstance): boolean {
     const { loaded } = instance;
     const { memoryBytes, globals } = loaded.template!;
-    const mappings = this.#mappings.get(loaded) ?? this.#map(loaded);
-    const source = donor?.isShared ? donor.bytes : mappings.subarray(memoryBytes);
-    instance.share(memoryBytes, globals, (memory) => mapFrom(source, memory));
+    try {
+      const mappings = this.#mappings.get(loaded) ?? this.#map(loaded);
+      const source = donor?.isShared ? donor.bytes : mappings.subarray(memoryBytes);
+      instance.share(memoryBytes, globals, (memory) => mapFrom(source, memory));
+    } catch {
+      return false;
+    }
     this.#left--;
     this.#instances.register(instance);
+    return true;
   }
 
   /** Releases the templates of all other modules. They are mapped again when needed. Returns false if there are none. */
@@ -116,7 +122,9 @@ export function sharedInstancesMax(liveActorsMax: number): number {
   const [one, other] = [reserve(content.length), reserve(content.length)];
   const first = mapFrom(mapTwice(content).subarray(content.length), one);
   one[PAGE_BYTES] = one[0]! + 1;
-  const own = SharedPages.of(other, first.moveOut(one.length)).own(other.length);
+  const moved = first.moveOut(one.length);
+  invariant(moved !== undefined, "the system moves pages");
+  const own = SharedPages.of(other, moved).own(other.length);
   const isMoved = other[PAGE_BYTES] === 2 && one.equals(content);
   const isReported = own[0] === PAGE_BYTES && own.length <= PAGE_BYTES / DELTA_PAGE_BYTES;
   invariant(isMoved && isReported, "the system moves and reports written pages");

@@ -35,6 +35,7 @@ const SIGNATURES = {
   memfd_create: { arguments: ["string", "u32"], return: "i32" },
   mmap: { arguments: ["pointer", "u64", "i32", "i32", "i32", "i64"], return: "pointer" },
   mremap: { arguments: ["pointer", "u64", "u64", "i32", "pointer"], return: "pointer" },
+  munmap: { arguments: ["pointer", "u64"], return: "i32" },
   madvise: { arguments: ["pointer", "u64", "i32"], return: "i32" },
 } as const;
 
@@ -44,6 +45,7 @@ interface Libc {
   memfd_create(name: string, flags: number): number;
   mmap(at: bigint, bytes: bigint, access: number, flags: number, fd: number, from: bigint): bigint;
   mremap(from: bigint, bytes: bigint, newBytes: bigint, flags: number, to: bigint): bigint;
+  munmap(at: bigint, bytes: bigint): number;
   madvise(at: bigint, bytes: bigint, advice: number): number;
 }
 
@@ -106,10 +108,17 @@ export class SystemCalls {
     return checked("mremap", this.#libc.mremap(from, size, size, flags, to ?? 0n));
   }
 
-  /** Moves a mapping from a free address that `moveOut` has returned. Zeros extend it to `newBytes`. */
+  /** Moves a mapping from a free address that `moveOut` has returned. Zeros extend it to `newBytes`. A refusal frees it. */
   moveIn(from: bigint, bytes: number, to: bigint, newBytes = bytes): void {
     const flags = MREMAP_MAYMOVE | MREMAP_FIXED;
-    checked("mremap", this.#libc.mremap(from, BigInt(bytes), BigInt(newBytes), flags, to));
+    const moved = this.#libc.mremap(from, BigInt(bytes), BigInt(newBytes), flags, to);
+    if (moved === MAP_FAILED) this.unmap(from, bytes);
+    checked("mremap", moved);
+  }
+
+  /** Frees a mapping at a free address that `moveOut` has returned. */
+  unmap(at: bigint, bytes: number): void {
+    this.#libc.munmap(at, BigInt(bytes));
   }
 
   /** Frees the pages that were written to. */

@@ -60,6 +60,16 @@ function suspend(): void {
   crashSuspects.review();
 }
 
+test("a postponed actor loses its crash marker, and lets the next suspected message run", () => {
+  message = pending(8, 1);
+  const other = { ...actor } as unknown as Actor;
+  isCleared();
+  crashSuspects.isCleared(other, pending(9, 1));
+  expect(commit()).toEqual(["8 2"]);
+  crashSuspects.postponed(actor as unknown as Actor);
+  expect(commit()).toEqual(["8 1", "9 2"]);
+});
+
 describe("a message that may have ended the process", () => {
   test("runs behind an intent, which is withdrawn when it may not run", () => {
     expect(isCleared()).toBe(false);

@@ -1,6 +1,6 @@
 /** Random turns, failures, evictions and turns on another thread, beside plain buffers. */
 import { readFileSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { AgentRevision } from "../../../../src/actors/agent/agent-revision.ts";
 import { EffectRing } from "../../../../src/actors/message/effects.ts";
 import { type Actor, IDLE } from "../../../../src/actors/partition/state/actor.ts";
@@ -232,3 +232,43 @@ if (isLinux) {
     });
   });
 }
+
+if (isLinux)
+  test("memories are copied while the system refuses to share or move pages", () => {
+    const { memories, newActor, fresh } = worker(1000);
+    const actor = newActor();
+    const random = new SeededRandom(1);
+    const shared = memories.instanceOf(actor, revision);
+    grow(shared, 1);
+    const model = turn(shared, Buffer.concat([fresh(), Buffer.alloc(PAGE_BYTES)]), random);
+    // The way to another thread and back gives the memory a second mapping.
+    memories.returned(shared, memories.lend(actor, revision)[1], false);
+    memories.keep(shared);
+    const calls = systemCalls();
+    const moveOut = calls.moveOut.bind(calls);
+    const refused = vi
+      .spyOn(calls, "moveOut")
+      .mockImplementationOnce(moveOut)
+      .mockImplementation(() => {
+        throw new Error("the system has refused mremap");
+      });
+    onTestFinished(() => refused.mockRestore());
+    const copy = memories.instanceOf.bind(memories, newActor(), revision);
+    const sent = shared.send();
+    expect([sent.moved, shared.bytes.equals(model)]).toEqual([undefined, true]);
+    expect([copy().isShared, copy().bytes.equals(fresh())]).toEqual([false, true]);
+    copy().receive(sent);
+    expect(copy().bytes.equals(model)).toBe(true);
+  });
+
+test("no image is taken of a lent memory while the system refuses instances", () => {
+  const { memories, newActor } = worker(0);
+  const actor = newActor();
+  memories.lend(actor, revision);
+  const refused = vi.spyOn(memories, "instantiate").mockImplementation(() => {
+    throw new RangeError("WebAssembly.Instance(): Out of memory");
+  });
+  expect(memories.image(actor)).toBeUndefined();
+  refused.mockRestore();
+  expect(memories.image(actor)).toBeDefined();
+});

@@ -1,0 +1,64 @@
+/**
+ * Postpones the work of actors for which the node itself has failed, for example because the system has refused memory.
+ *
+ * Owns the delays. They are not durable.
+ * 1. Nothing about the failure is logged, and it counts as no attempt. The message stays in its mailbox.
+ * 2. Only this actor waits, so a guest that always provokes such a failure delays no other actor.
+ */
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import { LOG_WARN } from "../../contract/watch.ts";
+import type { Actor } from "../state/actor.ts";
+import type { TurnHost } from "./turn-host.ts";
+
+const DELAY_MS_MIN = 100;
+const DELAY_MS_MAX = 10_000;
+
+/** The node could not run guest code. It says nothing about the guest, and must never be stored as a result. */
+export class HostFailure extends CaxtonError {
+  readonly reason: string;
+
+  constructor(cause: unknown) {
+    const reason = cause instanceof HostFailure ? cause.reason : textOf(cause);
+    const text = `The node could not run the agent's code: ${reason}`;
+    super("OVERLOADED", text, { cause, retryAfterMs: 1000 });
+    this.reason = reason;
+  }
+}
+
+function textOf(cause: unknown): string {
+  return typeof cause === "string" ? cause : ensureError(cause).message;
+}
+
+/** Returns the result of `work`, or the failure of the host that has ended it. */
+export function orHostFailure<T>(work: () => T): T | HostFailure {
+  try {
+    return work();
+  } catch (thrown) {
+    if (thrown instanceof HostFailure) return thrown;
+    throw thrown;
+  }
+}
+
+export class HostFailures {
+  readonly #host: TurnHost;
+  readonly #newest = new WeakMap<Actor, { delayMs: number; retryAtMs: number }>();
+
+  constructor(host: TurnHost) {
+    this.#host = host;
+  }
+
+  postpone(actor: Actor, reason: string): void {
+    const host = this.#host;
+    const nowMs = host.clock.servedMs();
+    const before = this.#newest.get(actor);
+    const isRepeated = before !== undefined && nowMs < before.retryAtMs + DELAY_MS_MAX;
+    const delayMs = isRepeated ? Math.min(2 * before.delayMs, DELAY_MS_MAX) : DELAY_MS_MIN;
+    const retryAtMs = nowMs + delayMs;
+    this.#newest.set(actor, { delayMs, retryAtMs });
+    actor.phase = { kind: "backoff", retryAtMs };
+    host.backOff(actor, retryAtMs);
+    host.crashSuspects.postponed(actor);
+    const text = `postponed the actor by ${delayMs} ms, because the node has failed: ${reason}`;
+    host.ports.logError(actor.address, text, LOG_WARN);
+  }
+}
