@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { crc32 } from "node:zlib";
 import { CaxtonError, ensureError } from "./errors.ts";
+import { copyableBlob, updateHash } from "./large-bytes.ts";
 
 const MAGIC = "caxton-backup ";
 const FORMAT_VERSION = 1;
@@ -48,7 +49,7 @@ export class BackupWriter {
   }
 
   entry(head: BackupHead, body: Uint8Array): Buffer {
-    return this.#add(encodeEntry(head, body));
+    return this.#add(encodeEntry(head, copyableBlob(body)));
   }
 
   end(): Buffer {
@@ -58,7 +59,7 @@ export class BackupWriter {
 
   #add(bytes: Buffer): Buffer {
     this.#entries++;
-    this.#hash.update(bytes);
+    updateHash(this.#hash, bytes);
     return bytes;
   }
 }
@@ -137,7 +138,7 @@ export async function* readBackup(chunks: AsyncIterable<Buffer>): AsyncGenerator
     if (crc32(body) !== crc.readUInt32LE(0)) throw invalid(at, "an entry is damaged");
     const head = JSON.parse(headText.toString()) as BackupHead;
     if (head.kind !== "end") {
-      for (const part of [fixed, headText, body, crc]) hash.update(part);
+      for (const part of [fixed, headText, body, crc]) updateHash(hash, part);
       yield { head, body };
       continue;
     }

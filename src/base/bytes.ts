@@ -1,6 +1,6 @@
 /** Returns bytes as a Buffer that shares their memory. A Buffer arrives in another thread as a plain Uint8Array. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+export function asBuffer(bytes: Uint8Array, length: number = bytes.byteLength): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, length);
 }
 
 /** Copies `length` bytes. For frames, which are in shared memory, `target.set` can take ten times as long. */

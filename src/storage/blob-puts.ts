@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import { CaxtonError } from "../base/errors.ts";
+import { updateHash } from "../base/large-bytes.ts";
 import type { WriteGate } from "./write-gate.ts";
 
 /** Number of bytes that are hashed at once. This takes about a millisecond, during which no request is served. */
@@ -51,7 +52,7 @@ async function hashGradually(content: Uint8Array): Promise<string> {
 }
 
 export function hashOf(content: Uint8Array): string {
-  return createHash("sha256").update(content).digest("hex");
+  return updateHash(createHash("sha256"), content).digest("hex");
 }
 
 export function checkHash(sha256: string): void {

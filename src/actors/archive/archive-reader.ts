@@ -3,6 +3,7 @@
  * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
  */
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { PART_BYTES } from "../../base/large-bytes.ts";
 import { decodeJson, type LogRecord, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
 import { readRevision, type RevisionRecord } from "../deploy/agent-records.ts";
 import type { HistoryStart, PastSource } from "../past/source.ts";
@@ -36,7 +37,11 @@ export class ArchiveReader implements PastSource {
     get: async (sha256) => {
       const blob = await this.#blob(sha256);
       if (blob === undefined) return undefined;
-      const blocks = blob.blockCount === 0 ? [] : await blob.blocks(0, blob.blockCount - 1);
+      let blocks: Buffer[] = [];
+      while (blocks.length < blob.blockCount) {
+        const end = Math.min(blob.blockCount, blocks.length + PART_BYTES / BLOB_BLOCK_BYTES);
+        blocks = blocks.concat(await blob.blocks(blocks.length, end - 1));
+      }
       // Callers may transfer the buffer, so it must not be part of a pool.
       const content = new Uint8Array(blocks.reduce((sum, { length }) => sum + length, 0));
       blocks.forEach((block, i) => content.set(block, i * BLOB_BLOCK_BYTES));

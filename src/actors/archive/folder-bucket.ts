@@ -4,6 +4,7 @@ import * as fs from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { systemClock } from "../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { PART_BYTES } from "../../base/large-bytes.ts";
 import type { Bucket } from "./bucket.ts";
 import { isArchiveName, PARTIAL_FOLDER, stamp } from "./layout.ts";
 
@@ -113,10 +114,12 @@ export class FolderBucket implements Bucket {
 
 async function writeSynced(path: string, content: readonly Uint8Array[]): Promise<void> {
   await using file = await fs.open(path, "w", 0o600);
-  const { bytesWritten } = await file.writev(content);
-  // A full disk ends `writev` early without an error. Writing the rest reports it.
-  if (bytesWritten < content.reduce((sum, { length }) => sum + length, 0)) {
-    await file.writeFile(Buffer.concat(content).subarray(bytesWritten));
+  const bytes = content.reduce((sum, { length }) => sum + length, 0);
+  if (bytes > PART_BYTES) await fs.writeFile(file, content);
+  else {
+    const { bytesWritten } = await file.writev(content);
+    // A full disk ends `writev` early without an error. Writing the rest reports it.
+    if (bytesWritten < bytes) await file.writeFile(Buffer.concat(content).subarray(bytesWritten));
   }
   await file.sync();
 }

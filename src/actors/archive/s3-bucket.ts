@@ -1,6 +1,7 @@
 /** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
+import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import {
   DeleteObjectCommand,
@@ -14,6 +15,7 @@ import { systemClock } from "../../base/clock.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { PART_BYTES } from "../../base/large-bytes.ts";
 import type { Bucket } from "./bucket.ts";
 import { isArchiveName } from "./layout.ts";
 
@@ -50,7 +52,10 @@ export class S3Bucket implements Bucket {
   }
 
   async put(name: string, content: readonly Uint8Array[]): Promise<void> {
-    const input = { ...this.#place(name), Body: Buffer.concat(content) };
+    const ContentLength = content.reduce((sum, { length }) => sum + length, 0);
+    // The client would hash a buffer in one call, which has a limit.
+    const Body = ContentLength > PART_BYTES ? Readable.from(content) : Buffer.concat(content);
+    const input = { ...this.#place(name), Body, ContentLength };
     await this.#client.send(new PutObjectCommand(input)).catch(this.#failed);
   }
 

@@ -1,4 +1,5 @@
 /** Offers a `PastSource` of the main thread to the inspector's thread. */
+import { copyableBlob } from "../../base/large-bytes.ts";
 import type { FrameRange, LogRecord } from "../../storage/index.ts";
 import type { PastSource } from "../past/source.ts";
 import type { ThreadCalls, ThreadFunctions } from "./thread-calls.ts";
@@ -22,7 +23,7 @@ export function servedSource(source: PastSource): ThreadFunctions {
     scan: (partition: number, from: number) => grouped(source.log.scan(partition, from)),
     readRanges: async (partition: number, ranges: readonly FrameRange[]) =>
       (await source.log.readRanges(partition, ranges)).map(own),
-    blob: (sha256: string) => source.blobs.get(sha256),
+    blob: async (sha256: string) => copyableBlob(await source.blobs.get(sha256)),
     blobRange: async (sha256: string, offset: number, length: number) => {
       const bytes = await source.blobs.readRange(sha256, offset, length);
       return bytes && own(bytes);

@@ -77,7 +77,9 @@ export class PartitionReader {
     if (checkpoint === undefined) return new RecoveryRange(1, 0, this.end);
     const { sha256, content, stateFrameNo, frameNo } = checkpoint;
     await this.ports.refreshAgents();
-    this.give({ kind: "checkpoint", partition, sha256, content }, [content.buffer]);
+    this.give({ kind: "checkpoint", partition, sha256, content, bytes: content.length }, [
+      content.buffer,
+    ]);
     return new RecoveryRange(stateFrameNo + 1, frameNo, this.end);
   }
 

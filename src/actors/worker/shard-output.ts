@@ -244,7 +244,7 @@ export class ShardOutput {
     const requestId = this.stores.add({ length, stored });
     const { buffer } = content;
     const transfer = buffer instanceof ArrayBuffer ? [buffer] : [];
-    this.post({ kind: "store", requestId, content }, transfer);
+    this.post({ kind: "store", requestId, content, bytes: length }, transfer);
   }
 
   /** Returns the size of the stored blob. Its memory can be collected now. */

@@ -343,7 +343,7 @@ export class Shard {
     if (recovery === undefined) return;
     try {
       if (message.kind === "checkpoint") {
-        recovery.begin(message.sha256, asBuffer(message.content));
+        recovery.begin(message.sha256, asBuffer(message.content, message.bytes));
       } else if (message.kind === "frames") this.apply(recovery, message);
       else this.finishRecovery(recovery, message.clocksAheadMs);
     } catch (error) {

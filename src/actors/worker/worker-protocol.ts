@@ -137,6 +137,8 @@ interface LoadCheckpoint {
   readonly partition: number;
   readonly sha256: string;
   readonly content: Uint8Array;
+  /** The length of `content`. A view of 4 GiB or more arrives shorter, although its whole buffer is transferred. */
+  readonly bytes?: number;
 }
 
 /** Frames of the log after the checkpoint, in order. */
@@ -467,6 +469,8 @@ interface StoreBlob {
   readonly kind: "store";
   readonly requestId: number;
   readonly content: Uint8Array;
+  /** See `LoadCheckpoint.bytes`. */
+  readonly bytes: number;
 }
 
 /** Requests a part of a blob. The main thread answers with `fetched`. */

@@ -69,6 +69,13 @@ export const STORAGE_ERRORS = define({
     text: "The nodes of the cluster have removed data while the backup was reading it.",
     hint: "Try again. Nodes keep their data for a backup, unless their log is three quarters full or they run an earlier release.",
   },
+  CHECKPOINT_TOO_LARGE: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "A partition has 4 GiB of state or more, which backups, the archive and the history can't copy.",
+    hint: "Delete actors or key-value state until each partition has less, or copy the data of the stopped server.",
+  },
   RESTORE_TIME_UNAVAILABLE: {
     grpc: "FAILED_PRECONDITION",
     http: 409,

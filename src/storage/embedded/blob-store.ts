@@ -47,6 +47,7 @@ export class EmbeddedBlobs implements Blobs {
     try {
       content = await readFileIfPresent(this.#files, path);
     } catch (cause) {
+      checkResources(cause);
       throw new CaxtonError("STORAGE_CORRUPT", `${path} can't be read.`, { cause });
     }
     if (content !== undefined && hashOf(content) !== sha256) {
@@ -60,7 +61,8 @@ export class EmbeddedBlobs implements Blobs {
     try {
       const bytes = await this.#open.read(this.#path(sha256), content, offset);
       return bytes === length ? content : undefined;
-    } catch {
+    } catch (cause) {
+      checkResources(cause);
       return undefined;
     }
   }
@@ -122,6 +124,16 @@ export class EmbeddedBlobs implements Blobs {
     checkHash(sha256);
     return `${this.#directory}/${sha256.slice(0, 2)}/${sha256}`;
   }
+}
+
+/** Throws an error that may be retried if a read has failed for lack of file descriptors or memory. The blob is not damaged. */
+function checkResources(cause: unknown): void {
+  // V8 gives a failed allocation no code.
+  const code = errorCodeOf(cause) ?? (cause instanceof RangeError ? "ENOMEM" : "");
+  if (!["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"].includes(code)) return;
+  throw new CaxtonError("STORAGE_UNAVAILABLE", `The system has refused to read a blob: ${code}.`, {
+    cause,
+  });
 }
 
 export async function removeUnfinishedBlobs(files: FileSystem, directory: string): Promise<void> {

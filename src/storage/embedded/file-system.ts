@@ -6,6 +6,7 @@ import fs from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { PART_BYTES } from "../../base/large-bytes.ts";
 
 export type OpenFlags = "r" | "r+" | "wx" | "w" | "durable" | "direct";
 
@@ -140,7 +141,8 @@ export async function makeDirectory(path: string): Promise<void> {
 
 function readOnce(fd: number, into: Uint8Array, offset: number, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    fs.read(fd, into, offset, into.length - offset, position, (error, bytes) => {
+    const length = Math.min(into.length - offset, PART_BYTES);
+    fs.read(fd, into, offset, length, position, (error, bytes) => {
       if (error) reject(error);
       else resolve(bytes);
     });

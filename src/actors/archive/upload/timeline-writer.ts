@@ -6,6 +6,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { asBuffer } from "../../../base/bytes.ts";
+import { copyableBlob } from "../../../base/large-bytes.ts";
 import { crcOfFrame } from "../../../storage/frame-codec.ts";
 import type { Blobs, LogRecord } from "../../../storage/index.ts";
 import {
@@ -74,7 +75,7 @@ export class TimelineWriter {
     const present = await thread.call("presentBlobs", [this.timeline, reused]);
     const missing: string[] = [];
     for (const sha256 of new Set(blobs).difference(new Set(present))) {
-      const content = await storage.blobs.get(sha256);
+      const content = copyableBlob(await storage.blobs.get(sha256));
       if (content === undefined) missing.push(sha256);
       else this.#count(await thread.call("writeBlob", [this.timeline, sha256, content]));
     }

@@ -8,6 +8,7 @@
  *    workers store during the start are kept.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import { asBuffer } from "../../../base/bytes.ts";
 import { hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { referencesOfHistory } from "../../log/kept-starts.ts";
@@ -59,10 +60,10 @@ export class WorkerBlobs {
     switch (request.kind) {
       case "store": {
         this.ports.faultPoint("blob.before-store");
-        const sha256 = await this.store(request.content);
+        const sha256 = await this.store(asBuffer(request.content, request.bytes));
         this.ports.faultPoint("blob.after-store");
-        this.ports.watcher.stored(request.content.length);
-        this.ports.dropped(request.content.length);
+        this.ports.watcher.stored(request.bytes);
+        this.ports.dropped(request.bytes);
         return { kind: "stored", requestId: request.requestId, sha256 };
       }
       case "fetch": {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { WorkerBlobs } from "../../../../src/actors/pool/workers/worker-blobs.ts";
 import { ShardOutput } from "../../../../src/actors/worker/shard-output.ts";
 
 test("no image is taken while the blobs that are being stored use much memory", () => {
@@ -15,4 +16,24 @@ test("no image is taken while the blobs that are being stored use much memory", 
   output.stored(requests[0]!, "first");
   expect(output.canStore).toBe(true);
   expect(hashes).toEqual(["first"]);
+});
+
+test("a blob of more than 4 GiB reaches the storage whole", async () => {
+  // Nothing writes to the buffer, so it takes no memory.
+  const content = Buffer.from(new ArrayBuffer(2 ** 32 + 5));
+  const lengths: number[] = [];
+  const storage = {
+    blobs: { put: async ({ length }: Uint8Array) => String(lengths.push(length)) },
+  };
+  const nothing = () => undefined;
+  const ports = { watcher: { stored: nothing }, faultPoint: nothing, dropped: nothing };
+  const blobs = new WorkerBlobs(storage as never, {} as never, {} as never, ports as never);
+  await new Promise((served) => {
+    const output = new ShardOutput((message, transfer) => {
+      if (message.kind === "store")
+        served(blobs.serve(structuredClone(message, { transfer: [...transfer] })));
+    }, 1000);
+    output.store(content, nothing);
+  });
+  expect(lengths).toEqual([2 ** 32 + 5]);
 });
