@@ -100,6 +100,19 @@ tests:
               description: A takeover by this node would take longer. Look for 'could not follow a partition' in its log, and check its load and its connection to NATS.
       - { eval_time: 30m, alertname: CaxtonPartitionsWithoutOwner }
       - { eval_time: 30m, alertname: CaxtonStandbysMissing }
+  - name: a standby finds a diverged state
+    interval: 1m
+    input_series:
+      - { series: 'caxton_state_divergences_total{job="caxton", instance="a"}', values: 0x4 1x90 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: CaxtonStateDiverged }
+      - eval_time: 6m
+        alertname: CaxtonStateDiverged
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton, instance: a }
+            exp_annotations:
+              summary: A standby on a has recovered a state that differs from the owner's
+              description: A restart or takeover may change data. The log line 'found a diverged state' names the partition. Make a backup, and report the line as a bug.
   - name: one node is left, and another one does not get through its start
     interval: 1m
     input_series:

@@ -45,6 +45,12 @@ groups:
         annotations:
           summary: A standby on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind
           description: A takeover by this node would take longer. Look for 'could not follow a partition' in its log, and check its load and its connection to NATS.
+      - alert: CaxtonStateDiverged
+        expr: increase(caxton_state_divergences_total[1h]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: A standby on {{ $labels.instance }} has recovered a state that differs from the owner's
+          description: A restart or takeover may change data. The log line 'found a diverged state' names the partition. Make a backup, and report the line as a bug.
       # Compares the nodes that see each other with those that answer Prometheus. CaxtonDown reports the others.
       - alert: CaxtonNodeUnreachable
         expr: min by (job) (caxton_cluster_nodes > 0) < count by (job) (caxton_cluster_nodes > 0)

@@ -277,6 +277,10 @@ export class LocalKernel implements RunningKernel {
       case "upgraded":
         faultPoint?.("upgrade.after-import");
         return watcher?.upgraded();
+      case "diverged":
+        this.#options.log.error({ reason: message.reason }, "found a diverged state");
+        this.node.divergence = message.reason;
+        return watcher?.diverged();
       case "logs":
         this.agentLogs.append(message.lines);
         return;

@@ -18,7 +18,7 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
   if (await storage.records.get(LOSS_ACCEPTED_RECORD))
-    await fitStores(storage, { ...identity, limits: config.limits }, options.log);
+    await fitStores(storage, identity, options.log);
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
   await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);

@@ -9,12 +9,13 @@
  * 5: responses that stream, WebSockets, and the keys of manifests for browsers; libraries of agents in Python
  * 6: history that is kept, the inputs of failed turns, forks, reverts and deletions of actors, the archive, and the pause
  * 7: batches of calls between nodes; host calls for vectors
+ * 8: checkpoint 11; settings and digests of the state in the log
  */
 import { CaxtonError } from "./errors.ts";
 
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 7;
+export const CLUSTER_VERSION = 8;
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {
@@ -34,6 +35,9 @@ export const HISTORY_CLUSTER_VERSION = 6;
 
 /** The cluster version from which all nodes know batches of calls, series of message ids, and the host calls for vectors. */
 export const SPEED_CLUSTER_VERSION = 7;
+
+/** The cluster version from which the log has the settings that shape state, and digests. Owners log all evictions of dead letters. */
+export const LOGGED_LIMITS_CLUSTER_VERSION = 8;
 
 /** Throws CLUSTER_VERSION_TOO_OLD if the cluster does not allow a feature yet. `feature` begins the error's text. */
 export function requireClusterVersion(feature: string, needed: number, present: number): void {

@@ -20,7 +20,7 @@ function sharedOf({ cluster, storage, limits }: SharingConfig): Settings {
     "cluster.mode": cluster.mode,
     "cluster.standbys": cluster.standbys,
     "storage.nats.durability": storage.nats.durability,
-    // A node could not run agents whose turns may have larger effects, nor accept larger messages of other partitions.
+    // Any node may deploy an agent that another one runs, and nodes of earlier releases take no more than their own limits.
     "limits.effectsBytesMax": limits.effectsBytesMax,
     "limits.frameBytesMax": limits.frameBytesMax,
   };

@@ -50,9 +50,8 @@ async function recover({ config: file, set = [], dryRun, backup }: RecoverOption
   let next = "Nothing was changed.";
   const check = async (survivor: Survivor, storage: Stores): Promise<void> => {
     printTimes(survivor);
-    const { value: identity } = await new JsonRecord<NodeIdentity>(NODE_RECORD).read(storage);
-    if (identity === undefined) throw refusal(`${survivor.server} lacks the cluster's identity.`);
-    const layout = { ...identity, limits: config.limits };
+    const { value: layout } = await new JsonRecord<NodeIdentity>(NODE_RECORD).read(storage);
+    if (layout === undefined) throw refusal(`${survivor.server} lacks the cluster's identity.`);
     if (backup !== undefined) return writeBackup(backup, survivor.server, storage, layout);
     const progress = (done: number): void => {
       const text =

@@ -148,14 +148,14 @@ async function fileOrigin(file: string): Promise<Origin> {
 }
 
 async function archiveOrigin(
-  { backup, limits }: Config,
+  { backup }: Config,
   { from, timeline, toTime }: RestoreOptions,
   note: (text: string) => void,
 ): Promise<Origin> {
   const progress = (done: number, of: number): void =>
     note(`Searched ${done} of ${of} partitions for the cut`);
   const archive = await openArchive({ ...backup, url: from! });
-  const moment = await ArchiveRestore.open(archive, { timeline, toMs: toTime, limits, progress });
+  const moment = await ArchiveRestore.open(archive, { timeline, toMs: toTime, progress });
   return {
     partitions: moment.timeline.partitions,
     notBeforeMs: moment.notBeforeMs,

@@ -11,7 +11,6 @@ import { expireArchive } from "../../src/actors/archive/expiry.ts";
 import { TimelineIndex } from "../../src/actors/archive/timeline-index.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/index.ts";
-import { loadConfig } from "../../src/base/config/config.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { decodeJson, encodeJson, NODE_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
@@ -39,7 +38,6 @@ async function restoredMs(archive: Archive, toMs?: number, timeline?: string): P
   const wish = {
     timeline,
     toMs,
-    limits: loadConfig({}).limits,
     progress: () => undefined,
   };
   const restore = await ArchiveRestore.open(archive, wish);

@@ -6,7 +6,6 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
-import { loadConfig } from "../../src/base/config/config.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
@@ -420,7 +419,7 @@ test("restores an agent whose record was not uploaded before a restart", async (
   await node.restart();
   putBack();
   await caughtUp(archive);
-  const wish = { timeline: undefined, toMs, limits: loadConfig({}).limits, progress: () => {} };
+  const wish = { timeline: undefined, toMs, progress: () => {} };
   const heads: unknown[] = [];
   for await (const { head } of (await ArchiveRestore.open(archive, wish)).entries())
     heads.push(head);

@@ -218,3 +218,16 @@ test("refuses rollouts, rollbacks, pins and flags below cluster version 3", asyn
     await expect(call()).rejects.toMatchObject({ code: "CLUSTER_VERSION_TOO_OLD" });
   }
 });
+
+test("refuses to make ephemeral actors durable, unless they may start empty", async () => {
+  const add = async () => (await client.ask("default/fleeting/a", "5")).text;
+  await deployAdder("fleeting", "{durability: ephemeral}");
+  await add();
+  await expect(deployAdder("fleeting", "{}")).rejects.toMatchObject({
+    code: "MEMORY_STATE_WOULD_BE_LOST",
+    findings: [{ at: "spec.durability" }],
+  });
+  expect(await add()).toBe("10 2");
+  await deployAdder("fleeting", "{}", { resetMemory: true });
+  expect(await add()).toBe("5 1");
+});

@@ -98,7 +98,7 @@ export class Checks {
   // --- During the run -----------------------------------------------------------------------------------
 
   committed(processor: PartitionProcessor): void {
-    const { limits } = processor.state;
+    const { limits } = processor.ports;
     const openedAt = firstCommits.get(processor) ?? processor.frames.committedFrameNo;
     firstCommits.set(processor, openedAt);
     // A recovery may have more ids, but none is accepted beyond the limit.
@@ -152,7 +152,9 @@ export class Checks {
   end(processors: readonly PartitionProcessor[], clients: Clients, sends: SendStream): void {
     for (const processor of processors) {
       this.compare(processor, "state compared live");
-      const { evicted } = processor.state.deadLetters;
+      const { deadLetters } = processor.state;
+      promise(!deadLetters.exceeds(processor.ports.limits), () => "too many dead letters");
+      const { evicted } = deadLetters;
       if (evicted > 0) this.ports.coverage.hit("dead letter evicted", evicted);
     }
     const untaken = this.ledger.untaken();

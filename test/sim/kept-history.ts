@@ -4,7 +4,6 @@ import { historyRecord } from "../../src/actors/log/kept-starts.ts";
 import { packsOfCheckpoint } from "../../src/actors/partition/checkpoint/checkpoint-packs.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
-import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { SimLog } from "./sim-log.ts";
@@ -29,12 +28,12 @@ export async function checkKeptHistory(
   for (const [index, { sha256, stateFrameNo, logFloor }] of starts.entries()) {
     const lacks = (what: string) => () => `start ${stateFrameNo} of partition ${id} lacks ${what}`;
     const named = new Set(starts.slice(index).flatMap(({ revisions }) => revisions));
-    const state = new PartitionState({ id, partitions, incarnation }, live.limits);
-    const recovery = new PartitionRecovery(state, (revision) => {
+    const recovery = new PartitionRecovery({ id, partitions, incarnation }, (revision) => {
       const isKept = named.has(revision) || live.revisions.ids.includes(revision);
       promise(isKept || log.hasLostTail, lacks(`revision ${revision}`));
       return ports.revision(revision);
     });
+    recovery.onDivergence = (reason) => promise(false, () => reason);
     if (sha256 !== undefined) {
       const content = log.blobs.get(sha256, "leader");
       promise(content !== undefined, lacks("its checkpoint"));
@@ -49,7 +48,7 @@ export async function checkKeptHistory(
       if (sequence > stateFrameNo) recovery.apply(sequence, Buffer.from(frame));
     }
     recovery.finish();
-    const found = difference(live, state);
+    const found = difference(live, recovery.state);
     promise(found === undefined, () => `from start ${stateFrameNo} of partition ${id}: ${found}`);
     if (index < starts.length - 1) coverage.hit("recovery from an older start");
   }

@@ -498,7 +498,7 @@ export class Ledger {
         coverage.hit("dead letter retried");
         return;
       case "dead-letter-drop":
-        coverage.hit("dead letter dropped");
+        if (control.isEvicted !== true) coverage.hit("dead letter dropped");
         return;
       case "stream-wait":
         coverage.hit("streamed message waits");
@@ -506,19 +506,7 @@ export class Ledger {
       case "schedule-run":
         this.scheduleRun(control);
         return;
-      case "cluster-version":
-      case "namespaces":
-      case "unpin":
-      case "flags":
-      case "flag-usage":
-      case "skip-lost":
-      case "dead-letters-drop":
-      case "http-leaving":
-      case "clock-set":
-      case "schedule-trigger":
-      case "schedule-pause":
-      case "stream-begin":
-      case "stream-done":
+      default:
     }
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { RevisionRecord } from "../../src/actors/deploy/agent-records.ts";
 import { newestCheckpoint } from "../../src/actors/log/newest-checkpoint.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
-import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { sequenceOf } from "../../src/actors/partition/state/turn-index.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import type { HistoryStart, PastSource } from "../../src/actors/past/source.ts";
@@ -90,14 +90,13 @@ function archiveOf(run: Run, lengths: readonly number[], random: SeededRandom): 
 }
 
 async function restore(run: Run, source: PastSource, toMs: number) {
-  const { partitions, limits } = run.swarm;
+  const { partitions } = run.swarm;
   const logs = run.logs.map((): LogRecord[] => []);
   const blobs = new Map<string, Uint8Array>();
   const ports = {
     source,
     code: new PastCode(source),
     partitions,
-    limits,
     incarnation: INCARNATION,
   };
   let cut: Cut | undefined;
@@ -112,8 +111,9 @@ async function restore(run: Run, source: PastSource, toMs: number) {
   const stored = { get: (sha256: string) => Promise.resolve(blobs.get(sha256)) } as Blobs;
   const states: PartitionState[] = [];
   for (const [id, log] of logs.entries()) {
-    const state = new PartitionState({ id, partitions, incarnation: INCARNATION }, limits);
-    const recovery = new PartitionRecovery(state, run.revision);
+    const identity = { id, partitions, incarnation: INCARNATION };
+    const recovery = new PartitionRecovery(identity, run.revision);
+    const { state } = recovery;
     const start = await newestCheckpoint(logOf(logs), stored, id, log.at(-1)?.sequence ?? 0);
     if (start !== undefined) recovery.begin(start.sha256, asBuffer(start.content));
     for (const { sequence, frame } of log) {

@@ -5,7 +5,7 @@
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
-import { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
 import { promise } from "./failure.ts";
@@ -36,9 +36,10 @@ export class Shadow {
     revision: (id: number) => AgentRevision,
   ) {
     const { partitions, limits } = swarm;
-    const state = new PartitionState({ id, partitions, incarnation }, limits);
+    this.recovery = new PartitionRecovery({ id, partitions, incarnation }, revision);
+    this.recovery.onDivergence = (reason) => promise(false, () => reason);
+    const { state } = this.recovery;
     this.state = state;
-    this.recovery = new PartitionRecovery(state, revision);
     const deadLetter = state.deadLetter.bind(state);
     state.deadLetter = (message, ...rest) => {
       const { bytes, offset, crashMarkers } = message;
@@ -69,8 +70,6 @@ export class Shadow {
 
   private checkBounds(): void {
     const { state } = this;
-    const { limits } = state;
-    promise(state.deadLetters.size <= limits.deadLettersMax, () => "too many dead letters");
     for (const actor of state.actors) {
       const { manifest } = actor.agent.revision;
       const letters = [...actor.inbox].filter(isLetter);

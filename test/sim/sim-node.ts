@@ -29,6 +29,7 @@ import { isLost, SimRequests, type SimRequestsPorts } from "./sim-requests.ts";
 import { SimStorage, type SimStoragePorts } from "./sim-storage.ts";
 import { SimWorker, type SimWorkerPorts } from "./sim-worker.ts";
 import { Standstill } from "./standstill.ts";
+import { drawStart } from "./swarm.ts";
 
 export interface SimNodePorts
   extends SimWorkerPorts, SimStoragePorts, Pick<SimRequestsPorts, "leaving"> {
@@ -128,7 +129,8 @@ export class SimNode implements Writer {
   private createPool(): WorkerPool {
     const { ports, clock, scheduler, log, requests } = this;
     const { swarm, incarnation } = ports;
-    const { partitions, workers, limits, snapshots } = swarm;
+    const { partitions, snapshots } = swarm;
+    const { workers, limits } = drawStart(swarm, `${this.id} ${this.bornAtMs}`);
     const { storage } = this.storage;
     const retention = new LogRetention({
       storage,
@@ -298,7 +300,8 @@ export class SimNode implements Writer {
     this.ports.crashed(this);
   }
 
-  killWorker(index: number): void {
+  killWorker(number: number): void {
+    const index = number % this.threads.length;
     const { coverage } = this.ports;
     const { pool } = this;
     coverage.hit("worker killed");
@@ -389,6 +392,7 @@ export class SimNode implements Writer {
     else if (message.kind === "http-request" || message.kind === "http-ended") {
       this.httpRequests.received(message);
     } else if (message.kind === "escalate") this.ports.escalate(message.agent, message.reason);
+    else if (message.kind === "diverged") throw new Error(message.reason);
   }
 
   // --- For the checks -----------------------------------------------------------------------------------

@@ -64,6 +64,7 @@ function dumpState(state: PartitionState): Record<string, unknown> {
       hex(letter.envelope),
     ]),
     clusterVersion: state.clusterVersion,
+    settings: state.settings ?? "none",
     namespaces: [state.namespaceGeneration, ...state.namespaces],
     evicted: state.deadLetters.evicted,
     cursors: sorted([...state.cursors]),
@@ -139,6 +140,8 @@ function turnsDiffer(actor: Actor, logged: Actor): string | undefined {
   if (indexed.join() !== expected.join()) {
     return `turns ${indexed.join()} are indexed, the log has ${expected.join()}`;
   }
+  // An image replaces the base, but the log does not have images.
+  if (actor.image !== undefined) return actor.baseState && "a base state is kept beside an image";
   return stateText(actor.baseState) === stateText(logged.baseState)
     ? undefined
     : "base state differs";
@@ -185,8 +188,8 @@ export function difference(
     return `${part} differ:\n  live ...${of_live.slice(from, at + 160)}\n  log  ...${of_log.slice(from, at + 160)}`;
   }
   for (const { key, keptFromMs } of clientIds(live)) {
-    const mayBeForgotten =
-      keptFromMs + live.limits.dedupWindowMs <= logged.time.elapsedMs - logged.time.pausedMs;
+    const windowMs = live.settings?.dedupWindowMs ?? Infinity;
+    const mayBeForgotten = keptFromMs + windowMs <= logged.time.elapsedMs - logged.time.pausedMs;
     if (logged.clients.get(key) === undefined && !mayBeForgotten && lapsed?.has(key) !== true) {
       return `client id ${key} is not in the log`;
     }

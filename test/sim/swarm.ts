@@ -199,6 +199,34 @@ export function drawSwarm(seed: number): Swarm {
   return isAlone ? swarm : asCluster(swarm);
 }
 
+/**
+ * Returns the limits and the number of workers for one start of a node. Half of the starts have those of the run. The window for
+ * duplicates is never shorter than that of the run, on which the clients rely.
+ */
+export function drawStart(swarm: Swarm, name: string): Pick<Swarm, "limits" | "workers"> {
+  const random = fork(swarm.seed, `start ${name}`);
+  if (random.chance(0.5)) return swarm;
+  const { limits } = swarm;
+  // The nodes of a cluster must agree on these. Agents keep the limit of their deployment.
+  const sizes = pick(random, [
+    {},
+    { effectsBytesMax: 512, frameBytesMax: 4608 },
+    { frameBytesMax: 65_536 },
+  ]);
+  return {
+    workers: 1 + random.below(Math.min(4, swarm.partitions)),
+    limits: {
+      ...limits,
+      ...(swarm.nodes === 1 && sizes),
+      deadLettersMax: pick(random, [1, 3, 10_000]),
+      deadLetterBytesMax: pick(random, [2000, 1_048_576]),
+      clientIdsMax: pick(random, [limits.clientIdsMax, 2 * limits.clientIdsMax, 100_000]),
+      dedupWindowMs: pick(random, [1, 3]) * limits.dedupWindowMs,
+      outboxBytesMax: pick(random, [4096, 1_048_576]),
+    },
+  };
+}
+
 function drawHistory(random: SeededRandom): HistoryPolicy {
   const keepMs = pick(random, [0, 0, 300, 86_400_000]);
   return { keepMs, bytesMax: pick(random, [20_000, Infinity]), keepsStates: true };

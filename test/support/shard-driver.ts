@@ -88,7 +88,9 @@ export class ShardDriver {
   /** Trims of the log, with the blobs that were deleted. */
   readonly trims: Extract<FromWorker, { kind: "trim" }>[] = [];
   private readonly partitions: number;
-  private readonly limits: NodeLimits;
+  /** A change takes effect with the next restart. Agents keep the limits that they were deployed with. */
+  limits: NodeLimits;
+  private readonly deployedLimits: NodeLimits;
   private readonly snapshots: SnapshotConfig;
   /** Agents in the order of their revision numbers, which begin at 1. */
   private announced: DrivenAgent[];
@@ -119,6 +121,7 @@ export class ShardDriver {
     this.partitions = partitions;
     this.snapshots = { ...loadConfig({}).snapshots, ...snapshots };
     this.limits = { ...loadConfig({}).limits, ...limits };
+    this.deployedLimits = this.limits;
     this.log.set(0, []);
     this.start();
     agents.forEach(({ name }, i) => {
@@ -219,7 +222,7 @@ export class ShardDriver {
     const { name, wasm, spec, carriesTrace = true } = agent;
     const metadata = JSON.stringify(splitAgent(fullName(name)));
     const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: ${metadata}\nspec: {${spec ?? ""}}`;
-    const manifest = compileManifest(text, this.limits);
+    const manifest = compileManifest(text, this.deployedLimits);
     const module = wasm instanceof Uint8Array ? rewritten(wasm, manifest) : wasm;
     const { replayOnly = false } = module;
     // Agents with the same code and the same limits share a module.

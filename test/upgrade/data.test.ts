@@ -2,12 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ListDeadLettersRequest } from "../../src/gen/caxton/v1/dead_letter.ts";
 import { startNatsServer } from "../support/nats-servers.ts";
 import { LAUNCHER } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
-import { command, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
+import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
 import {
   CHECKPOINT_4,
   launcherOf,
@@ -15,6 +14,7 @@ import {
   OLDEST,
   PREVIOUS,
   RELEASES,
+  WITHOUT_BATCHES,
   WITHOUT_HISTORY,
   WITHOUT_STREAMS,
 } from "./versions.ts";
@@ -30,7 +30,12 @@ const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
 /** Releases with the same formats as the next one. Other files of this folder run them. */
-const SAME_FORMATS: readonly string[] = [MISREAD_COMMENTS, WITHOUT_STREAMS, WITHOUT_HISTORY];
+const SAME_FORMATS: readonly string[] = [
+  MISREAD_COMMENTS,
+  WITHOUT_STREAMS,
+  WITHOUT_HISTORY,
+  WITHOUT_BATCHES,
+];
 
 /** The releases between the first and the last one get one signal for each engine, so that a format adds only two cases. */
 const CASES = [
@@ -55,11 +60,6 @@ const adders = (wire: Wire): Promise<string[]> =>
   Promise.all(KEYS.map((key) => wire.askText(`default/adder/${key}`, "2")));
 const ticksOf = async (wire: Wire): Promise<number> =>
   Number(await wire.askText("default/keeper/clock", "ticks"));
-
-async function deadLettersOf(wire: Wire) {
-  const list = wire.deadLetters.listDeadLetters.bind(wire.deadLetters);
-  return (await wire.call(list, ListDeadLettersRequest.create())).deadLetters;
-}
 
 /** Stores variables, state, sleeping and waiting handlers, a timer, a dead letter and message ids. */
 async function fill(wire: Wire, launcher: string) {

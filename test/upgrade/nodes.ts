@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
+import { ListDeadLettersRequest } from "../../src/gen/caxton/v1/dead_letter.ts";
 import { type ServerOptions, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { Wire } from "../support/wire.ts";
 
@@ -27,6 +28,11 @@ export async function startNode(options: ServerOptions): Promise<Node> {
     await server.kill("SIGTERM");
   });
   return { server, wire };
+}
+
+export async function deadLettersOf(wire: Wire) {
+  const list = wire.deadLetters.listDeadLetters.bind(wire.deadLetters);
+  return (await wire.call(list, ListDeadLettersRequest.create())).deadLetters;
 }
 
 /** Runs the command line of a version. Resolves with its output, and rejects if it fails. */

@@ -18,9 +18,11 @@ export const WITHOUT_ROLES = "82791748";
 export const WITHOUT_STREAMS = "899fa0c8";
 /** The last release without history and the archive. */
 export const WITHOUT_HISTORY = "7ffc499d";
-/** The last release: frames of version 5, checkpoints of version 10, cluster version 6. Its nodes work in one cluster with nodes of this version. */
-export const PREVIOUS = "118b8a33";
-export const PREVIOUS_CLUSTER_VERSION = 6;
+/** The last release: frames of version 5, checkpoints of version 10, cluster version 7. Its nodes work in one cluster with nodes of this version. */
+export const PREVIOUS = "34f44d5d";
+export const PREVIOUS_CLUSTER_VERSION = 7;
+/** The last release that evicted dead letters without a log entry. */
+export const UNLOGGED_EVICTIONS = "34f44d5d";
 /** The last release without batches of messages. */
 export const WITHOUT_BATCHES = "118b8a33";
 /** The first commit with the archive, failed turns that can be run again, and reverts (cluster version 6). */
@@ -33,6 +35,7 @@ export const RELEASES = [
   WITHOUT_ROLES,
   WITHOUT_STREAMS,
   WITHOUT_HISTORY,
+  WITHOUT_BATCHES,
   PREVIOUS,
 ] as const;
 

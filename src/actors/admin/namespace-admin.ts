@@ -151,7 +151,7 @@ export class NamespaceAdmin extends PeriodicCheck implements NamespaceOperations
   #control(): NamespacesControl {
     const { generation, all } = this.#ports.namespaces;
     const rules = all.map(({ name, callers, quota }) => [name, { callers, quota }] as const);
-    // limits.frameBytesMax may have been lowered. A partition would wait for ever for a frame with enough space.
+    // The storage's limit for a frame may have been lowered.
     this.#checkSize(rules);
     return { kind: "namespaces", generation, rules };
   }

@@ -57,6 +57,8 @@ export interface NodeAdminOptions {
 
 export class NodeAdmin implements NodeOperations {
   readonly processWatch = new ProcessWatch();
+  /** The newest difference that a standby has found between its state and the owner's. A warning until the node restarts. */
+  divergence: string | undefined;
   private readonly config: Config;
   private readonly storage: Storage;
   private readonly pool: WorkerPool;
@@ -147,7 +149,7 @@ export class NodeAdmin implements NodeOperations {
       startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
-      warnings: [this.nodeRates?.alert, paused, this.erasure?.warning].filter(
+      warnings: [this.nodeRates?.alert, paused, this.erasure?.warning, this.divergence].filter(
         (text) => text !== undefined,
       ),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),

@@ -17,6 +17,8 @@ export interface KernelWatcher {
   checkpointed(): void;
   /** Called when a worker thread has crashed and was replaced. */
   workerReplaced(): void;
+  /** Called when the state of a standby differs from the digest that the owner has logged. */
+  diverged(): void;
   /** Called when the wall clock has jumped. */
   clockJumped(): void;
   /** Called when log lines of agents could not be written to their files. */
@@ -33,6 +35,7 @@ export const NO_WATCHER: KernelWatcher = {
   stored: () => undefined,
   checkpointed: () => undefined,
   workerReplaced: () => undefined,
+  diverged: () => undefined,
   clockJumped: () => undefined,
   logLinesLost: () => undefined,
   httpCallEnded: () => undefined,

@@ -79,6 +79,7 @@ export class Succession {
    * new code fails. Resolves with undefined if no actor needs an upgrade or keeps its memory.
    */
   async check(next: AgentRevision): Promise<UpgradePreview | undefined> {
+    this.#checkDurability(next);
     const counts = [...this.#actorsByRevision()];
     const groups = counts.map(([id, actors]) => ({ from: this.#registry.revision(id), actors }));
     const upgraded = groups.filter(({ from }) => !hasSameMemory(from, next));
@@ -89,6 +90,17 @@ export class Succession {
     const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
     const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
     return { ...judgeRehearsal(rehearsed, next), keepsMemory };
+  }
+
+  #checkDurability({ agent, manifest }: AgentRevision): void {
+    const { revision, shares } = this.#before;
+    const count = shares.reduce((sum, { actors }) => sum + actors, 0);
+    const wasEphemeral = revision?.manifest.durability === "ephemeral";
+    if (!wasEphemeral || manifest.durability === "ephemeral" || count === 0) return;
+    const text = `The memory and key-value state of ${actorCount(count)} of ${agent} would be lost: no log has them.`;
+    const hint = "Deploy with --reset-memory, so that these actors start empty.";
+    const findings = [{ at: "spec.durability", message: "was ephemeral", hint }];
+    throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, { findings });
   }
 
   async #rehearse({ id: revision }: AgentRevision): Promise<RehearsedActor[]> {

@@ -118,11 +118,14 @@ export class PartitionReader {
       // damaged, and the worker's recovery reports this.
       const isContended =
         finding === "hole" ? (await log.lastSequence(partition)) !== end : finding !== "follows";
-      if (isContended) throw new PartitionContended(partition);
+      // A standby also applies the frame of the new checkpoint, because it has the digest of the owner's state.
+      const hasDigest = isStandby && finding === "checkpoint";
+      if (isContended && !hasDigest) throw new PartitionContended(partition);
       frames.push({ sequence, frame });
       bytes += frame.length;
       hasRevisions ||= namesRevision(asBuffer(frame));
-      if (bytes > BATCH_BYTES) await flush();
+      if (bytes > BATCH_BYTES || hasDigest) await flush();
+      if (hasDigest) throw new PartitionContended(partition);
     }
     await flush();
   }

@@ -8,6 +8,7 @@
  *    equal effects have equal bytes, and the digest can read whole words.
  */
 import { invariant } from "../../base/assert.ts";
+import { EFFECTS_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 
 export const EFFECT_SEND = 1;
 export const EFFECT_ASK = 2;
@@ -79,7 +80,8 @@ export class EffectRing {
   private readonly words: Int32Array;
   cursor = 0;
 
-  constructor(capacity: number) {
+  /** The default takes any turn: an agent keeps the limit of its deployment when the node's limits.effectsBytesMax is lowered. */
+  constructor(capacity: number = EFFECTS_BYTES_MAX) {
     const buffer = new ArrayBuffer(padded(capacity));
     this.bytes = Buffer.from(buffer);
     this.view = new DataView(buffer);

@@ -2,8 +2,9 @@
  * Applies control entries of the log, such as deployments and quarantines, to a partition's state. Both live processing
  * and recovery use these functions.
  */
-import { checkClusterVersion } from "../../base/cluster-version.ts";
+import { checkClusterVersion, LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
+import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
@@ -15,11 +16,15 @@ import { clientMessageOf } from "./state/client-message.ts";
 import { applyDeletion } from "./apply-delete.ts";
 import { changeVersion, deploy } from "./apply-deploy.ts";
 import { changeSchedule } from "./apply-schedule.ts";
-import { type ControlFollowUp, emptyFollowUp, resetActor } from "./control-follow-up.ts";
+import {
+  type ControlFollowUp,
+  emptyFollowUp,
+  removeActors,
+  resetActor,
+} from "./control-follow-up.ts";
 import { dropRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
-import type { PendingMessage } from "./state/pending-message.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
@@ -65,9 +70,6 @@ export function applyControl(
     case "schedule-pause":
       follow.scheduled = changeSchedule(state, control);
       break;
-    case "namespaces":
-      state.setNamespaces(control);
-      break;
     case "dead-letter-retry":
     case "dead-letter-drop":
       takeDeadLetter(state, control, follow);
@@ -76,6 +78,7 @@ export function applyControl(
       state.recordDeparture(control.ask, control.isUndone !== true);
       break;
     case "clock-set":
+    case "digest":
       break;
     case "stream-begin":
     case "stream-wait":
@@ -83,7 +86,9 @@ export function applyControl(
       changeStream(state, control);
       break;
     case "cluster-version":
-      state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
+    case "settings":
+    case "namespaces":
+      changeRules(state, control);
       break;
     case "skip-lost":
       skipLost(state, control);
@@ -99,6 +104,15 @@ function unknownControl({ id }: PartitionState, control: never): CaxtonError {
   const { kind } = control as Control;
   const text = `Partition ${id} has a control entry of the kind "${kind}", which this release does not know.`;
   return new CaxtonError("STORAGE_FORMAT_NEWER", text);
+}
+
+function changeRules(
+  state: PartitionState,
+  control: Extract<Control, { kind: "cluster-version" | "settings" | "namespaces" }>,
+): void {
+  if (control.kind === "settings") state.setSettings(control.settings);
+  else if (control.kind === "namespaces") state.setNamespaces(control);
+  else state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
 }
 
 function changeStream(
@@ -131,11 +145,16 @@ function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost
 
 function takeDeadLetter(
   state: PartitionState,
-  { kind, seq }: Extract<Control, { kind: `dead-letter-${string}` }>,
+  control: Extract<Control, { kind: `dead-letter-${string}` }>,
   follow: ControlFollowUp,
 ): void {
+  const { kind, seq } = control;
+  if ("isEvicted" in control) state.deadLetters.evict(seq);
   const record = state.deadLetters.remove(seq);
-  if (record === undefined || kind === "dead-letter-drop") return;
+  if (kind === "dead-letter-drop") return;
+  // Earlier releases also logged a retry that had come twice.
+  if (record === undefined && state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+  invariant(record !== undefined, `the retried dead letter ${seq} exists`);
   const { envelope, logPosition } = record;
   if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {
     state.clients.reopen(clientMessageOf(envelope, 0, state), state.servedMs);
@@ -176,31 +195,7 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {
   const share = state.agents.get(name);
   if (share === undefined) return;
-  const code = "AGENT_NOT_FOUND";
-  const reason = "the agent was deleted";
-  const letters: { readonly sender: string; readonly message: PendingMessage }[] = [];
-  for (const actor of share.actors) {
-    const sender = actor.address;
-    dropRestorePoint(actor);
-    const handlers = [...actor.handlers.values()];
-    pushAll(
-      letters,
-      state.removeActor(actor).map((message) => ({ sender, message })),
-    );
-    for (const { root, replied } of handlers) {
-      if (replied) continue;
-      state.completeClient(root, { kind: "failure", code, reason });
-      follow.failures.push({ sender, root, code, reason });
-    }
-    follow.dropped.push(actor);
-  }
-  // Sorts the messages by their numbers, so that live processing and recovery evict the same dead letters. The order of
-  // the actors can be different after a restart.
-  letters.sort((a, b) => a.message.seq - b.message.seq);
-  for (const { sender, message } of letters) {
-    state.deadLetter(message, message.attempts, state.time.lastNowMs, code, reason);
-    follow.failures.push({ sender, root: rootOf(message), code, reason });
-  }
+  removeActors(state, share, { code: "AGENT_NOT_FOUND", reason: "the agent was deleted" }, follow);
   state.clients.forgetAgent(name);
   state.agents.delete(name);
 }

@@ -1,8 +1,9 @@
 /** Applies the control entries that decide which revision each actor of an agent runs. */
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import { deployedSchedules } from "./apply-schedule.ts";
 import type { Control } from "./control.ts";
-import { type ControlFollowUp, resetActor } from "./control-follow-up.ts";
+import { type ControlFollowUp, removeActors, resetActor } from "./control-follow-up.ts";
 import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -30,6 +31,9 @@ export function deploy(
   const revision = revisionOf(control.revision);
   const known = state.agents.get(name);
   const share = known ?? new AgentShare(name, revision);
+  if (share.isEphemeral && revision.manifest.durability === "durable") {
+    becomeDurable(state, share, follow);
+  }
   const isNew = control.generation === undefined || revision.id !== share.revision.id;
   const before = Array.from(share.actors, (actor) => [actor, share.assignedTo(actor)] as const);
   share.schedules = deployedSchedules(known, revision.manifest.schedules, atMs);
@@ -56,6 +60,15 @@ export function deploy(
     if (assigned.id !== id) reassign(actor, assigned, follow);
     moveToTarget(state, actor, follow);
   }
+}
+
+/** The log has nothing of the ephemeral actors, so their later turns could not be replayed. They start empty instead. */
+function becomeDurable(state: PartitionState, share: AgentShare, follow: ControlFollowUp): void {
+  if (state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+  const reason = "a deployment made the agent durable, and its actors start empty";
+  removeActors(state, share, { code: "AGENT_FAILED", reason }, follow);
+  share.messagesHandled = 0;
+  share.messagesFailed = 0;
 }
 
 /** Called when the agent has another version for the actor than before. */

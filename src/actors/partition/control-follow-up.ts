@@ -1,5 +1,9 @@
-import type { Actor, RootMessage } from "./state/actor.ts";
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { type Actor, type RootMessage, rootOf } from "./state/actor.ts";
+import type { AgentShare } from "./state/agent-share.ts";
 import type { Delivery, PartitionState } from "./state/partition-state.ts";
+import type { PendingMessage } from "./state/pending-message.ts";
+import { dropRestorePoint } from "./state/restore-point.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
 
 /**
@@ -50,4 +54,36 @@ export function resetActor(
   state.resetMemory(actor);
   follow.dropped.push(actor);
   follow.wake.push(actor);
+}
+
+/** Removes all actors of an agent. Their messages become dead letters, and their open handlers fail. */
+export function removeActors(
+  state: PartitionState,
+  share: AgentShare,
+  { code, reason }: { readonly code: string; readonly reason: string },
+  follow: ControlFollowUp,
+): void {
+  const letters: { readonly sender: string; readonly message: PendingMessage }[] = [];
+  for (const actor of share.actors) {
+    const sender = actor.address;
+    dropRestorePoint(actor);
+    const handlers = [...actor.handlers.values()];
+    for (const message of state.removeActor(actor)) letters.push({ sender, message });
+    for (const { root, replied } of handlers) {
+      if (replied) continue;
+      state.completeClient(root, { kind: "failure", code, reason });
+      follow.failures.push({ sender, root, code, reason });
+    }
+    follow.dropped.push(actor);
+  }
+  // Sorts the messages by their numbers, so that the oldest are evicted first.
+  letters.sort((a, b) => a.message.seq - b.message.seq);
+  const isOld = state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION;
+  for (const { sender, message } of letters) {
+    // A recovery does not know which messages an ephemeral actor has. Earlier releases kept those that it knows.
+    const isKept = !share.isEphemeral || (isOld && message.logPosition >= 0);
+    if (isKept) state.deadLetter(message, message.attempts, state.time.lastNowMs, code, reason);
+    else state.completeClient(rootOf(message), { kind: "failure", code, reason });
+    follow.failures.push({ sender, root: rootOf(message), code, reason });
+  }
 }

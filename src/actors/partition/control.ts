@@ -1,6 +1,8 @@
 import { HISTORY_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
+import type { StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
+import type { StateSettings } from "./state/state-settings.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
 
 /** Rare changes of a partition's state, such as deployments and quarantines. Each change is a log entry in JSON. */
@@ -23,6 +25,10 @@ export type Control =
     }
   /** Allows the formats of this cluster version in all later entries and checkpoints. */
   | { readonly kind: "cluster-version"; readonly version: number }
+  /** Written when an owner has other settings than the log. This kind and the next need cluster version 8. */
+  | { readonly kind: "settings"; readonly settings: StateSettings }
+  /** Has the digest of the owner's state at this entry. Precedes the entry of each checkpoint, and changes no state. */
+  | { readonly kind: "digest"; readonly digest: StateDigest }
   | SkipLost
   | NamespacesControl
   | { readonly kind: "remove"; readonly agent: string }
@@ -93,7 +99,8 @@ export type Control =
       readonly atMs: number;
     }
   | { readonly kind: "dead-letter-retry"; readonly seq: number }
-  | { readonly kind: "dead-letter-drop"; readonly seq: number }
+  /** `isEvicted` says that the letter has exceeded the owner's limits. Releases that lack this field count it as dropped. */
+  | { readonly kind: "dead-letter-drop"; readonly seq: number; readonly isEvicted?: true }
   /** Drops the dead letters of a deleted agent. Needs cluster version 6. */
   | { readonly kind: "dead-letters-drop"; readonly deletedAgent: string }
   /**

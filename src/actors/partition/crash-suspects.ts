@@ -92,7 +92,11 @@ export class CrashSuspects {
       if (actor.agent.isEphemeral) continue;
       for (const message of [...actor.inbox, ...actor.answers]) message.isCrashSuspect = true;
       const next = actor.next();
-      if (next === undefined || next.crashMarkers < state.limits.crashesPerMessageMax) continue;
+      if (
+        next === undefined ||
+        next.crashMarkers < this.processor.ports.limits.crashesPerMessageMax
+      )
+        continue;
       const reason = `the process ended ${String(next.crashMarkers)} times while it was tried`;
       next.isCrashSuspect = false;
       this.processor.turns.abandon(actor, next, "PROCESS_CRASH", reason);
@@ -161,7 +165,7 @@ export class CrashSuspects {
   /** Returns the message, and the messages behind it that may get their first crash markers together with it. */
   private together(actor: Actor, message: PendingMessage): readonly PendingMessage[] {
     // With a limit of one crash, a message that did not cause the crash would be abandoned too.
-    const isAlone = this.processor.state.limits.crashesPerMessageMax === 1;
+    const isAlone = this.processor.ports.limits.crashesPerMessageMax === 1;
     if (isAlone || actor.inbox.first !== message) return [message];
     const found: PendingMessage[] = [];
     for (const each of actor.inbox) {

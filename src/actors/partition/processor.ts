@@ -44,6 +44,8 @@ import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import { OldWork } from "./old-work.ts";
+import { OwnerLimits } from "./owner-limits.ts";
+import { isSameSettings } from "./state/state-settings.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
 export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
@@ -85,6 +87,7 @@ export class PartitionProcessor {
   readonly rehearsals: Rehearsals;
   readonly replacements = new Replacements(this);
   readonly oldWork = new OldWork(this);
+  readonly ownerLimits = new OwnerLimits(this);
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();
@@ -110,7 +113,7 @@ export class PartitionProcessor {
       identity,
       log,
       checkpointFrameNo,
-      state.limits.frameBytesMax,
+      ports.limits.frameBytesMax,
       this.clock,
     );
     this.mail = new Mail(this, identity.incarnation);
@@ -154,6 +157,7 @@ export class PartitionProcessor {
    * having crashed the server.
    */
   resume(wasClean: boolean): void {
+    this.ownerLimits.applySettings();
     this.ports.mailboxLevels.clear(this.id);
     this.oldWork.opened();
     if (!wasClean) this.crashSuspects.suspectPending();
@@ -312,18 +316,23 @@ export class PartitionProcessor {
     this.control({ kind: "end-handlers", actor: address, atMs, code, reason });
   }
 
-  /** Writes a control entry to the log and applies its change. `done` is called when the entry is durable. */
-  control(control: Control, done?: () => void): void {
+  /**
+   * Writes a control entry to the log and applies its change. `done` is called when the entry is durable, with false if there
+   * was nothing to change.
+   */
+  control(control: Control, done?: (isWritten: boolean) => void): void {
     // The sender knows that the cluster version has risen. This partition may not have heard that yet.
     const version = clusterVersionFor(control);
     if (version !== undefined) this.control({ kind: "cluster-version", version });
+    // Earlier releases evict a letter as soon as it exceeds the limits, and would skip its retry.
+    if (control.kind === "dead-letter-retry") this.ownerLimits.evictDeadLetters();
     const json = encodeControl(control);
     const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
     const bytes = CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes;
     this.frames.whenSpace(bytes, () => {
       if (this.isApplied(control)) {
-        if (done !== undefined) this.frames.afterCommit(done);
+        if (done !== undefined) this.frames.afterCommit(() => done(false));
         return;
       }
       this.state.time.entryMs = this.clock.elapsedMs();
@@ -348,7 +357,8 @@ export class PartitionProcessor {
       if (follow.scheduled !== undefined) this.mail.acceptScheduled(follow.scheduled);
       this.mail.failures.disposeUndelivered();
       this.crashSuspects.review();
-      if (done !== undefined) this.frames.afterCommit(done);
+      if (done !== undefined) this.frames.afterCommit(() => done(true));
+      if (control.kind === "cluster-version") this.ownerLimits.applySettings();
     });
   }
 
@@ -368,6 +378,10 @@ export class PartitionProcessor {
   private isApplied(control: Control): boolean {
     if (control.kind === "cluster-version") return control.version <= this.state.clusterVersion;
     if (control.kind === "namespaces") return control.generation <= this.state.namespaceGeneration;
+    if (control.kind === "settings") return isSameSettings(control.settings, this.state.settings);
+    if (control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop") {
+      return this.state.deadLetters.get(control.seq) === undefined;
+    }
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);
       return actor === undefined || !mustRestore(actor);

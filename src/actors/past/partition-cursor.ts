@@ -3,7 +3,6 @@
  * guest code.
  */
 import { asBuffer } from "../../base/bytes.ts";
-import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import {
@@ -14,7 +13,7 @@ import {
 } from "../../storage/frame-entries.ts";
 import { plainAddress } from "../message/address.ts";
 import { decodeControl } from "../partition/control.ts";
-import { PartitionState } from "../partition/state/partition-state.ts";
+import type { PartitionState } from "../partition/state/partition-state.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import { noLongerKept, type PastCode } from "./past-code.ts";
 import { PastFrames } from "./past-frames.ts";
@@ -29,7 +28,6 @@ export interface CursorPorts {
   readonly code: PastCode;
   readonly partitions: number;
   readonly incarnation: number;
-  readonly limits: NodeLimits;
   /** Ends the job between two pieces of work. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -49,6 +47,8 @@ export class PartitionCursor {
   frames!: PastFrames;
   /** Size of the frames since the start. */
   walkedBytes = 0;
+  /** Set before `begin` to compare the digests in the log with the state. */
+  onDivergence: ((reason: string) => void) | undefined;
   readonly #ports: CursorPorts;
   readonly #starts: readonly HistoryStart[];
   #recovery!: StepRecovery;
@@ -77,13 +77,14 @@ export class PartitionCursor {
 
   /** Moves to a start. Called first. */
   async begin({ sha256, stateFrameNo, timeMs }: HistoryStart): Promise<void> {
-    const { source, code, partitions, incarnation, limits } = this.#ports;
+    const { source, code, partitions, incarnation } = this.#ports;
     const content = sha256 === undefined ? undefined : await source.blobs.get(sha256);
     if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
     this.#recovery = await code.withRevisions(() => {
-      const state = new PartitionState({ id: this.partition, partitions, incarnation }, limits);
-      state.keepsClientIds = false;
-      const recovery = new StepRecovery(state, code.revision);
+      const identity = { id: this.partition, partitions, incarnation };
+      const recovery = new StepRecovery(identity, code.revision);
+      recovery.state.keepsClientIds = false;
+      recovery.onDivergence = this.onDivergence;
       if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
       return recovery;
     });
@@ -115,7 +116,7 @@ export class PartitionCursor {
       const end = position - logPosition(this.#frameNo, 0);
       for (;;) {
         if (entries.offset >= end || stopsBefore?.(entries.frame, entries.offset)) return undefined;
-        if (!entries.next(recovery)) break;
+        if (!recovery.applyNext(entries)) break;
         const { step } = recovery;
         recovery.step = undefined;
         if (step !== undefined && isWanted(step)) return step;

@@ -4,6 +4,7 @@
  */
 import { setImmediate as yieldThread } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { PastMoment } from "../contract/past.ts";
 import { hashAddressText, partitionOf } from "../message/address.ts";
@@ -24,6 +25,7 @@ const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
 const RETRIES_MAX = 3;
 
 export interface PastPorts extends CursorPorts {
+  readonly limits: NodeLimits;
   /** Secret key for the tokens of events, which replays must make again. */
   readonly eventKey: string;
   bounds(address: string): Promise<HistoryBounds>;
@@ -46,7 +48,7 @@ export class Past {
       leaving: nothing,
       schedulePump: nothing,
     };
-    const batch = new TurnBatch(new EffectRing(limits.effectsBytesMax));
+    const batch = new TurnBatch(new EffectRing());
     const options = { askChainMax: limits.askChainMax, eventKey, liveInstances: LIVE_INSTANCES };
     this.executor = new WasmExecutor(batch, systemClock, host, options);
     this.executor.turn.isInspecting = true;

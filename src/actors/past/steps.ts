@@ -3,7 +3,7 @@ import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/fra
 import type { StepNotice } from "../contract/past.ts";
 import { FLAG_CANCEL } from "../message/envelope-codes.ts";
 import { envelopeFlags } from "../message/envelope.ts";
-import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import { type MessageReference, PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { type Control, decodeControl } from "../partition/control.ts";
 import type { Replacement, ReplacementOrigin } from "../partition/replacement/replacement.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -50,9 +50,9 @@ export class StepRecovery extends PartitionRecovery {
   readonly #importedAt = new WeakMap<Actor, number>();
 
   /** Returns undefined if the message is not for the watched actor. */
-  #handling(seq: number): Handling | undefined {
+  #handling(reference: MessageReference): Handling | undefined {
     if (this.watched === undefined) return undefined;
-    const { actor, message: pending } = this.take(seq);
+    const { actor, message: pending } = this.take(reference);
     if (actor?.address !== this.watched) return undefined;
     const message = pending.bytes.subarray(pending.offset, pending.offset + pending.length);
     const root = actor.handlers.get(pending.rootSeq)?.root.envelope ?? message;
@@ -72,21 +72,24 @@ export class StepRecovery extends PartitionRecovery {
   }
 
   override turn(fields: TurnFields, frame: Buffer, from: number, to: number): void {
-    const handling = this.#handling(fields.consumedSeq);
+    const handling = this.#handling({
+      seq: fields.consumedSeq,
+      messagePosition: fields.messagePosition,
+    });
     super.turn(fields, frame, from, to);
     if (handling === undefined) return;
     this.step = { kind: "turn", ...handling, fields, effects: frame.subarray(from, to) };
   }
 
   override turnFailed(failure: FailureFields): void {
-    const handling = this.#handling(failure.seq);
+    const handling = this.#handling(failure);
     super.turnFailed(failure);
     if (handling === undefined) return;
-    this.step = { kind: "failed", ...handling, failure, pending: this.take(failure.seq).message };
+    this.step = { kind: "failed", ...handling, failure, pending: this.take(failure).message };
   }
 
   override deadLetter(failure: FailureFields, entry: number): void {
-    const handling = this.#handling(failure.seq);
+    const handling = this.#handling(failure);
     super.deadLetter(failure, entry);
     if (handling !== undefined) this.step = { kind: "dead-letter", ...handling, failure };
   }

@@ -1,10 +1,11 @@
 /**
- * Checks stored history: that each start and its packs can be read, that the frames after it can be applied, and on request that
- * each turn has the logged effects when it runs again.
+ * Checks stored history: that each start and its packs can be read, that the frames after it can be applied and give the state that
+ * the owner had, and on request that each turn has the logged effects when it runs again.
  */
 import type { VerifyItem, VerifyRequest } from "../../base/backup-verification.ts";
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { type ErrorCode, CaxtonError, hasCode } from "../../base/errors.ts";
-import { ENTRY_CONTROL, ENTRY_UPGRADE } from "../../storage/frame-codec.ts";
+import { ENTRY_CHECKPOINT, ENTRY_CONTROL, ENTRY_UPGRADE } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntryAt } from "../../storage/frame-entries.ts";
 import { ActorImages } from "../partition/checkpoint/actor-images.ts";
 import { decodeControl } from "../partition/control.ts";
@@ -34,7 +35,9 @@ export async function* verify(past: Past, request: VerifyRequest): AsyncGenerato
       const check = new SpanCheck(past, partition, request.replay);
       try {
         await check.begin(start, checkedPacks);
-        yield* check.run(logPosition((starts[i + 1]?.stateFrameNo ?? Infinity) + 1, 0));
+        const next = starts[i + 1];
+        yield* check.run(logPosition((next?.stateFrameNo ?? Infinity) + 1, 0));
+        if (next !== undefined) await check.reachDigest();
       } catch (thrown) {
         if (!(thrown instanceof CaxtonError) || !DAMAGE.has(thrown.code)) throw thrown;
         yield { kind: "fault", partition, code: thrown.code, reason: thrown.message };
@@ -56,6 +59,9 @@ class SpanCheck {
 
   constructor(past: Past, partition: number, replay: boolean) {
     this.cursor = new PartitionCursor(past.ports, partition, []);
+    this.cursor.onDivergence = (reason) => {
+      throw new CaxtonError("STORAGE_CORRUPT", reason);
+    };
     this.#past = past;
     this.#replay = replay;
   }
@@ -94,6 +100,15 @@ class SpanCheck {
       for (const id of state.revisions.ids) await this.#past.code.load(id);
       yield { kind: "checked", partition, turns: state.turns - turnsBefore };
     }
+  }
+
+  /**
+   * Goes on to the digest of the next checkpoint, which follows its start by a few frames. The next span begins with the owner's
+   * state, so only this one can show that the frames before that start give a different state.
+   */
+  async reachDigest(): Promise<void> {
+    if (this.cursor.state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+    await this.cursor.advance({ stopsBefore: (frame, at) => frame[at] === ENTRY_CHECKPOINT });
   }
 
   /** Whether the actor has turns that have not run. Without images, all turns of an actor would run again each time. */

@@ -1,7 +1,6 @@
 /** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -25,7 +24,6 @@ export interface RestoreWish {
   readonly timeline: string | undefined;
   /** Undefined for the end of the timeline. */
   readonly toMs: number | undefined;
-  readonly limits: NodeLimits;
   /** Called with the number of partitions that were read to find the cut, and the number of all. */
   readonly progress: (done: number, of: number) => void;
 }
@@ -100,10 +98,10 @@ export class ArchiveRestore {
 
   #request(toMs: number): CutRequest {
     const { partitions, incarnation } = this.timeline;
-    const { limits, progress } = this.#wish;
+    const { progress } = this.#wish;
     return {
       ...{ source: this.#reader, code: new PastCode(this.#reader) },
-      ...{ partitions, incarnation, limits, toMs, nearMs: toMs },
+      ...{ partitions, incarnation, toMs, nearMs: toMs },
       idleUntilMs: (partition, { frameNo, wallMs }) =>
         this.#index.idleUntilMs(partition, frameNo, Math.max(0, wallMs), toMs),
       progress: (done) => progress(done, partitions),

@@ -14,7 +14,7 @@ import {
 import type { FlagOverrides } from "../agent/flags.ts";
 import type { AgentRecord } from "../deploy/agent-records.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
-import { PartitionState } from "../partition/state/partition-state.ts";
+import type { PartitionState } from "../partition/state/partition-state.ts";
 import { type CursorPorts, revisionsIn } from "../past/partition-cursor.ts";
 import type { HistoryStart } from "../past/source.ts";
 import type { MessageNumbers } from "./consistent-cut.ts";
@@ -151,11 +151,11 @@ class EndsReader {
   }
 
   #newRecovery(): PartitionRecovery {
-    const { partitions, incarnation, limits, code } = this.#request;
-    // The log may retry a dead letter that a lower limit than the writer's would have evicted.
-    const unlimited = { ...limits, deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
-    const state = new PartitionState({ id: this.#partition, partitions, incarnation }, unlimited);
-    return new PartitionRecovery(state, code.revision);
+    const { partitions, incarnation, code } = this.#request;
+    const identity = { id: this.#partition, partitions, incarnation };
+    const recovery = new PartitionRecovery(identity, code.revision);
+    recovery.state.keepsClientIds = false;
+    return recovery;
   }
 
   async #begin(): Promise<void> {

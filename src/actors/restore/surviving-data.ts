@@ -15,7 +15,7 @@ import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutPartition, findCut } from "./find-cut.ts";
 import { type EndsRequest, isDamage, missing, readEnds } from "./partition-ends.ts";
 
-export type StoresLayout = Pick<EndsRequest, "partitions" | "incarnation" | "limits">;
+export type StoresLayout = Pick<EndsRequest, "partitions" | "incarnation">;
 
 export class SurvivingData {
   readonly source: PastSource;

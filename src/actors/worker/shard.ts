@@ -8,10 +8,11 @@
  */
 import type { Announcement } from "./announced-agents.ts";
 import { invariant } from "../../base/assert.ts";
-import { asBuffer, freeBytes } from "../../base/bytes.ts";
+import { asBuffer } from "../../base/bytes.ts";
 import { AnnouncedAgents } from "./announced-agents.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { EFFECTS_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import type { Span } from "../../base/tracing/trace.ts";
@@ -25,14 +26,14 @@ import { type Actor, IDLE } from "../partition/state/actor.ts";
 import { FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts } from "../partition/processor.ts";
-import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { Moment } from "../partition/state/pending-message.ts";
 import { onOwnClock } from "../partition/state/partition-clock.ts";
-import { PartitionState } from "../partition/state/partition-state.ts";
 import { suspectLock } from "../partition/crash-suspects.ts";
 import { answerQuery, type Query } from "../partition/queries.ts";
 import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output.ts";
 import { Replayer, type ReplayPorts } from "./replayer.ts";
+import { Recoveries } from "./recoveries.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 import { BatchPlanner } from "./batch-planner.ts";
 import { WorkerQuotas } from "./quotas/worker-quotas.ts";
@@ -42,14 +43,7 @@ import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
-import {
-  failureOf,
-  type LoadFrames,
-  type OpenPartition,
-  type RecoveryStep,
-  type ToWorker,
-  type WorkerStart,
-} from "./worker-protocol.ts";
+import type { OpenPartition, RecoveryStep, ToWorker, WorkerStart } from "./worker-protocol.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 
 /** Size of the buffer for a batch's effects, as a multiple of the maximum size of one turn's effects. */
@@ -87,8 +81,7 @@ export class Shard {
   private readonly planner: BatchPlanner;
   private readonly quotas: WorkerQuotas;
   private readonly partitions = new Map<number, HostedPartition>();
-  /** Recoveries that have not ended. Undefined for a recovery that has failed, until its partition is closed. */
-  private readonly recoveries = new Map<number, PartitionRecovery | undefined>();
+  private readonly recoveries: Recoveries;
   /** Partitions that wait until their replays in progress have ended. Their memory is freed then. */
   private readonly closing = new Map<number, HostedPartition>();
   private readonly batch: TurnBatch;
@@ -117,7 +110,8 @@ export class Shard {
     const { partitions, output, relays, shares } = this;
     const partitionCount = start.partitions;
     this.groups = new FrameGroups({ partitions, output, relays, shares, partitionCount });
-    this.batch = new TurnBatch(new EffectRing(RING_TURNS * effectsBytesMax));
+    const ringBytes = Math.max(RING_TURNS * effectsBytesMax, EFFECTS_BYTES_MAX);
+    this.batch = new TurnBatch(new EffectRing(ringBytes));
     this.executor = ports.createExecutor(this.batch, this);
     const replayPorts: ReplayPorts = {
       read: (partition, ranges, done) => output.readLog(partition, ranges, done),
@@ -130,6 +124,13 @@ export class Shard {
       },
     };
     this.replayer = new Replayer(replayPorts, start.liveInstances, start.replayBytesMax);
+    this.recoveries = new Recoveries(start, {
+      post: ports.post,
+      executor: this.executor,
+      replayer: this.replayer,
+      revision: (id) => this.revision(id),
+      finished: (recovery, clocksAheadMs) => this.finishRecovery(recovery, clocksAheadMs),
+    });
     const span = (ended: Span): void => output.span(ended);
     this.traces = start.tracing ? new TurnTraces({ clock: ports.clock, span }) : undefined;
     this.planner = new BatchPlanner(shares);
@@ -148,6 +149,7 @@ export class Shard {
       ports.post({ kind: "refusals", refusals: counted }, []);
     });
     return {
+      limits: start.limits,
       shares: this.shares,
       memory: this.quotas.memory,
       reviewQuotas: (state) => this.quotas.review(state),
@@ -208,7 +210,7 @@ export class Shard {
       case "checkpoint":
       case "frames":
       case "log-end":
-        this.recover(message);
+        this.recoveries.take(message);
         return;
       case "after-restore":
         this.afterRestore = message.restore;
@@ -292,8 +294,8 @@ export class Shard {
         httpOf(this.partitions, message)?.piped(message.ask, message.bytes);
         return;
       case "control":
-        this.partition(message.partition).processor.control(message.control, () => {
-          this.answer(message.requestId, undefined);
+        this.partition(message.partition).processor.control(message.control, (isWritten) => {
+          this.answer(message.requestId, isWritten);
         });
         return;
       case "query":
@@ -335,45 +337,9 @@ export class Shard {
 
   // --- Recovery -----------------------------------------------------------------------------------------
 
-  /** Continues a recovery. If that fails, only this partition is lost. */
-  private recover(message: RecoveryStep): void {
-    const { partition } = message;
-    if (!this.recoveries.has(partition)) this.beginRecovery(partition);
-    const recovery = this.recoveries.get(partition);
-    if (recovery === undefined) return;
-    try {
-      if (message.kind === "checkpoint") {
-        recovery.begin(message.sha256, asBuffer(message.content, message.bytes));
-      } else if (message.kind === "frames") this.apply(recovery, message);
-      else this.finishRecovery(recovery, message.clocksAheadMs);
-    } catch (error) {
-      this.recoveries.set(partition, undefined);
-      this.ports.post({ kind: "recovery-failed", partition, ...failureOf(error) }, []);
-    }
-  }
-
-  private beginRecovery(id: number): void {
-    const { partitions, incarnation, limits } = this.start;
-    const state = new PartitionState({ id, partitions, incarnation }, limits);
-    state.mapTrace = (revision, reason) => this.executor.mapTrace(revision, reason);
-    const recovery = new PartitionRecovery(state, (revision) => this.revision(revision));
-    this.recoveries.set(id, recovery);
-  }
-
-  private apply(recovery: PartitionRecovery, { partition, frames, isStandby }: LoadFrames): void {
-    for (const { sequence, frame } of frames) {
-      recovery.apply(sequence, asBuffer(frame));
-      this.replayer.keep(partition, sequence, asBuffer(frame));
-      if (!isStandby) continue;
-      this.replayer.release(partition);
-      freeBytes(frame);
-    }
-  }
-
   private finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
     const { id, time } = recovery.state;
     time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.clock.wallMs());
-    this.recoveries.delete(id);
     const hosted = hostPartition(recovery, this.start, {
       partition: this.partitionPorts,
       output: this.output,
@@ -430,9 +396,7 @@ export class Shard {
    * progress end.
    */
   private close(id: number): void {
-    // A standby begins again after each checkpoint.
-    this.recoveries.get(id)?.state.actors.forgetTurns(Infinity);
-    this.recoveries.delete(id);
+    this.recoveries.close(id);
     this.quotas.closed(id);
     const partition = this.partitions.get(id);
     if (partition === undefined) {
@@ -515,6 +479,9 @@ export class Shard {
     this.replayer.step();
     this.finishClosing();
     this.quotas.memory.step();
+    for (const { processor, phase } of this.partitions.values()) {
+      if (phase === "open") processor.ownerLimits.evictDeadLetters();
+    }
     this.groups.submit();
     this.output.flush();
     let hasWork = this.replayer.hasWork;

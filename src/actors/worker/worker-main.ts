@@ -30,7 +30,6 @@ const shard = new Shard(start, {
       scheduler: systemScheduler,
       templates: start.sharing && new SharedTemplates(start.sharing, start.worker),
       longTurnThread: new LongTurnThread({
-        effectsBytesMax: start.limits.effectsBytesMax,
         askChainMax: start.limits.askChainMax,
         eventKey: start.eventKey,
         liveInstances: start.liveInstances,

@@ -340,6 +340,7 @@ interface ObserveFrames {
 export type FromWorker =
   | PartitionRecovered
   | RecoveryFailed
+  | StateDiverged
   | PartitionOpened
   | PartitionClosed
   | AppendGroup
@@ -388,6 +389,12 @@ export interface PartitionRecovered {
 export interface RecoveryFailed extends Failure {
   readonly kind: "recovery-failed";
   readonly partition: number;
+}
+
+/** Reports that a standby's state differs from the digest that the owner has logged. */
+interface StateDiverged {
+  readonly kind: "diverged";
+  readonly reason: string;
 }
 
 /** Answer to `open`, sent when the partition's epoch frame is durable. */

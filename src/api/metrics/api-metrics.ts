@@ -88,6 +88,11 @@ export class ApiMetrics implements KernelWatcher {
     help: "Worker threads that crashed and were replaced.",
     registers: [this.#registry],
   });
+  readonly #divergences = new Counter({
+    name: "caxton_state_divergences_total",
+    help: "Checkpoints at which a standby on this node had recovered a state that differs from that of the partition's owner.",
+    registers: [this.#registry],
+  });
   readonly #clockJumps = new Counter({
     name: "caxton_clock_jumps_total",
     help: "How often the system clock was set by a second or more. This changes the time that agents read, but no timers or deadlines.",
@@ -177,6 +182,10 @@ export class ApiMetrics implements KernelWatcher {
 
   workerReplaced(): void {
     this.#workersReplaced.inc();
+  }
+
+  diverged(): void {
+    this.#divergences.inc();
   }
 
   clockJumped(): void {

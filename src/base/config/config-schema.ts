@@ -12,6 +12,7 @@ import { type RatesConfig, ratesSchema } from "./config-rates.ts";
 import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
 import { scriptLimits } from "./config-scripts.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
+import { EFFECTS_BYTES_MAX, FRAME_BYTES_MAX } from "./limit-bounds.ts";
 import { count, filePath, RELOADABLE } from "./setting-types.ts";
 
 const KIB = 1024;
@@ -129,7 +130,7 @@ const limitsSchema = z
           "half of limits.memoryBytesMax, after subtracting what the process itself needs",
       }),
     messageBytesMax: count(1, MIB, 256 * KIB, "Size of a message's content.", RELOADABLE),
-    effectsBytesMax: count(1, MIB, 512 * KIB, "Size of the effects of one turn."),
+    effectsBytesMax: count(1, EFFECTS_BYTES_MAX, 512 * KIB, "Size of the effects of one turn."),
     fuelPerMessageMax: count(
       1000,
       1_000_000_000_000,
@@ -138,9 +139,9 @@ const limitsSchema = z
     ),
     frameBytesMax: count(
       64 * KIB,
-      MIB - 16 * KIB,
-      MIB - 16 * KIB,
-      "Size of one group commit of a partition. Must exceed effectsBytesMax.",
+      FRAME_BYTES_MAX,
+      FRAME_BYTES_MAX,
+      "Size of one group commit of a partition. Must exceed effectsBytesMax. A larger turn of an agent that was deployed with a higher limit gets a frame of its own, which the storage must still accept.",
     ),
     moduleBytesMax: count(1, 256 * MIB, 64 * MIB, "Size of a module or source bundle."),
     bundleBytesMax: count(

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ClientIds } from "../../../src/actors/partition/state/client-ids.ts";
 import { Outbox } from "../../../src/actors/partition/state/outbox.ts";
 import {
   TurnIndex,
@@ -13,6 +12,7 @@ import { MessageQueue } from "../../../src/actors/partition/state/message-queue.
 import { PendingMessage } from "../../../src/actors/partition/state/pending-message.ts";
 import { MinHeap } from "../../../src/base/collections/heap.ts";
 import { Queue } from "../../../src/base/collections/queue.ts";
+import { clientIdsWith } from "../../support/client-ids.ts";
 
 describe("queue", () => {
   test("behaves like an array", () => {
@@ -146,7 +146,7 @@ describe("client ids", () => {
   const asked = (key: string) => ({ key, digest: 0, wantsReply: true });
 
   test("the first outcome stays", () => {
-    const ids = new ClientIds(10, 10_000, 1000);
+    const ids = clientIdsWith(10, 10_000, 1000);
     ids.accept(asked("a"), 0, 1);
     ids.complete("a", reply, 0);
     ids.complete("a", { kind: "failure", code: "AGENT_FAILED", reason: "later" }, 1);
@@ -154,7 +154,7 @@ describe("client ids", () => {
   });
 
   test("no id goes before its window, nor while its ask is pending; then room comes back", () => {
-    const ids = new ClientIds(2, 10_000, 1000);
+    const ids = clientIdsWith(2, 10_000, 1000);
     ids.accept(asked("pending"), 0, 1);
     ids.accept(sent("sent"), 10, 1);
     expect(ids.hasSpace(999)).toBe(false);
@@ -171,14 +171,14 @@ describe("client ids", () => {
 
   test("an ask that is answered late is kept as long as one that is accepted then", () => {
     for (const isRestored of [false, true]) {
-      let ids = new ClientIds(4, 10_000, 1000);
+      let ids = clientIdsWith(4, 10_000, 1000);
       ids.accept(asked("late"), 0, 1);
       ids.accept(sent("first"), 600, 2);
       ids.expire(1100);
       ids.complete("late", reply, 1200);
       if (isRestored) {
         const entries = [...ids.values()];
-        ids = new ClientIds(4, 10_000, 1000);
+        ids = clientIdsWith(4, 10_000, 1000);
         for (const entry of entries) {
           ids.accept(entry, entry.keptFromMs, entry.frame);
           if (entry.outcome !== undefined) ids.complete(entry.key, entry.outcome, entry.keptFromMs);
@@ -196,14 +196,14 @@ describe("client ids", () => {
   });
 
   test.each(["retried", "other"])("a retry stores its id although %s has expired unseen", (key) => {
-    const ids = new ClientIds(1, 10_000, 1000);
+    const ids = clientIdsWith(1, 10_000, 1000);
     ids.accept(sent(key), 0, 1);
     ids.reopen(sent("retried"), 1000);
     expect(ids.get("retried")?.keptFromMs).toBe(1000);
   });
 
   test("one that is accepted again is the newest, and takes no room twice", () => {
-    const ids = new ClientIds(3, 10_000, 1000);
+    const ids = clientIdsWith(3, 10_000, 1000);
     ids.accept(sent("again"), 500, 1);
     ids.complete("again", reply, 500);
     ids.accept(sent("second"), 500, 1);
@@ -216,13 +216,13 @@ describe("client ids", () => {
     expect([...ids.values()].map(({ key }) => key)).toEqual(["again", "third", "fourth"]);
     ids.expire(2500);
     expect(ids.size).toBe(0);
-    const large = new ClientIds(10, 200, 1000);
+    const large = clientIdsWith(10, 200, 1000);
     for (let n = 0; n < 5; n++) large.accept(sent("again"), 0, n);
     expect(large.hasSpace(0)).toBe(true);
   });
 
   test("replies count against the bytes", () => {
-    const ids = new ClientIds(100, 200, 1000);
+    const ids = clientIdsWith(100, 200, 1000);
     ids.accept(asked("a"), 0, 1);
     expect(ids.hasSpace(0)).toBe(true);
     ids.complete("a", { kind: "reply", envelope: Buffer.alloc(500) }, 0);

@@ -96,6 +96,7 @@ export class ActorImages {
         if (actor?.newImage !== image) continue;
         actor.newImage = undefined;
         actor.image = { ...image, ref: { ...image.ref, pack } };
+        actor.baseState = undefined;
         actor.turns.rebase(image.newestTurn);
       }
     });

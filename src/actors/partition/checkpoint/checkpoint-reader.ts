@@ -27,13 +27,14 @@ import type { NamespacesControl } from "../state/namespace-rules.ts";
 import { PendingMessage } from "../state/pending-message.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
+import type { StateSettings } from "../state/state-settings.ts";
 import { NO_TURN } from "../state/turn-index.ts";
 import { readFlags } from "./flag-checkpoint.ts";
 
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
- * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags, and
- * version 9 has no namespaces.
+ * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
+ * version 9 has no namespaces, and version 10 has no settings.
  */
 export const VERSION_MIN = 4;
 
@@ -184,7 +185,9 @@ class CheckpointReader {
       return { ref, newestTurn: NO_TURN };
     });
     for (const [key, value] of readState(reader)) state.putState(actor, key, Buffer.from(value));
-    actor.baseState = this.optional(() => copied(readState(reader)));
+    const base = this.optional(() => readState(reader));
+    // Earlier releases kept the base beside an image, with values that the actor had deleted.
+    if (base !== undefined && actor.image === undefined) actor.baseState = copied(base);
     reader.list(() => {
       actor.turns.add(reader.f64(), reader.f64(), reader.u32());
     });
@@ -258,6 +261,9 @@ class CheckpointReader {
 
   private rest(): void {
     const { reader, state } = this;
+    if (this.version >= 11) {
+      this.optional(() => state.setSettings(JSON.parse(reader.utf8()) as StateSettings));
+    }
     reader.list(() => {
       if (state.keepsClientIds) this.client();
       else this.skipClient();

@@ -2,6 +2,7 @@
  * Writes a partition's state as a checkpoint, which checkpoint-reader.ts reads. docs/storage-format.md describes the
  * format. Ephemeral actors are left out, because they have no state after a restart.
  */
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { writeHandlers, writeState } from "./actor-image.ts";
@@ -17,8 +18,13 @@ import { sequenceOf } from "../state/turn-index.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-/** Cluster versions 2 and 3 write versions 8 and 9. Cluster version 1 writes 7 if there are short requests, and otherwise 6. */
-export const CHECKPOINT_VERSION = 10;
+export const CHECKPOINT_VERSION = 11;
+
+/** Returns the version that a cluster version from 2 on allows. Cluster version 1 writes 7 with short requests, and otherwise 6. */
+function versionFor(clusterVersion: number): number {
+  if (clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION) return CHECKPOINT_VERSION;
+  return Math.min(clusterVersion + 6, 10);
+}
 
 const PHASE_FREE = 0;
 export const PHASE_BACKOFF = 1;
@@ -62,7 +68,7 @@ class CheckpointWriter {
     const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
     if (state.clusterVersion >= 2) {
-      writer.u32(state.clusterVersion < 4 ? state.clusterVersion + 6 : CHECKPOINT_VERSION);
+      writer.u32(versionFor(state.clusterVersion));
       writer.u32(state.clusterVersion);
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
@@ -292,6 +298,9 @@ class CheckpointWriter {
 
   private rest(): void {
     const { state, writer } = this;
+    if (state.clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION) {
+      this.optional(state.settings, (settings) => writer.utf8(JSON.stringify(settings)));
+    }
     writer.list(state.clients.values(), (entry) => this.client(entry));
     writer.list(state.deadLetters.values(), (record) => this.deadLetter(record));
     const undelivered = [...state.undelivered()].filter(({ message }) => message.logPosition >= 0);

@@ -10,11 +10,14 @@
  * 2. When the log entry is durable, the checkpoint is reported. Older frames and blobs are then only history, except the
  *    turns that no image includes, and the messages that the receiving partitions have not committed.
  */
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { SnapshotConfig } from "../../../base/config/config-schema.ts";
 import type { Actor } from "../state/actor.ts";
 import type { ActorImages, BlobPorts } from "./actor-images.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
+import { digestOf } from "./state-digest.ts";
+import { encodeControl } from "../control.ts";
 import type { RenewalQuery } from "../queries.ts";
 import { Renewal } from "./renewal.ts";
 import type { GradualContent } from "./gradual-writer.ts";
@@ -291,7 +294,7 @@ export class Checkpointer {
       const { length } = bytes;
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
-        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, () => {
+        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
@@ -299,6 +302,11 @@ export class Checkpointer {
     };
     this.copyState({ kind: "copying-state", content, copied });
   }
+
+  private readonly logDigest = (): void => {
+    if (this.state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+    this.frames.writer.control(encodeControl({ kind: "digest", digest: digestOf(this.state) }));
+  };
 
   private copyState(phase: Extract<Phase, { kind: "copying-state" }>): void {
     const bytes = phase.content.copy(STATE_BYTES_PER_STEP);

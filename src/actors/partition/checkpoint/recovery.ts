@@ -7,11 +7,14 @@
  *    too low if the previous owner was still writing while the new owner read the log. Such an epoch frame is not
  *    applied, but it ends the epoch of the previous owner.
  * 3. Epochs never decrease. The storage engine hides frames that a previous owner sent too late.
+ * 4. The result depends on the checkpoint and the frames alone. Recovery has no access to the settings of its node.
+ * 5. Recovery fails with STORAGE_CORRUPT if an entry needs a message, an actor or a dead letter that the state lacks.
  */
 import { decodeControl } from "../control.ts";
 import type { RecoveredPartition } from "../processor.ts";
-import { invariant } from "../../../base/assert.ts";
+import { invariant, InvariantError } from "../../../base/assert.ts";
 import { copyOf } from "../../../base/bytes.ts";
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
   ACCEPTED_DISCARDED,
@@ -24,7 +27,7 @@ import {
   TURN_OVERHEAD_BYTES,
   readFrameHeader,
 } from "../../../storage/frame-codec.ts";
-import { visitEntries } from "../../../storage/frame-entries.ts";
+import { EntryCursor } from "../../../storage/frame-entries.ts";
 import type {
   CheckpointFields,
   FailureFields,
@@ -35,7 +38,6 @@ import type {
 import type { EntryVisitor } from "../../../storage/frame-entries.ts";
 import { refuseFrame2 } from "../../../storage/older-frames.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
-import type { Actor } from "../state/actor.ts";
 import { IDLE, backOffMs } from "../state/actor.ts";
 import { overQuotaCode } from "../mail/over-quota.ts";
 import { applyControl } from "../apply-control.ts";
@@ -47,20 +49,26 @@ import { beginHandler, endHandler, failHandlers, abandonMessage } from "../turns
 import { applyReplacement } from "../replacement/apply-replacement.ts";
 import { type Replacement, ReplacementParts } from "../replacement/replacement.ts";
 import { UPGRADE_FAILURE } from "../turns/upgrades.ts";
-import type { Delivery, PartitionState } from "../state/partition-state.ts";
+import { type Delivery, type PartitionIdentity, PartitionState } from "../state/partition-state.ts";
 import { applyEffects } from "../turns/turn-effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, receiverHash } from "../../message/envelope.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { type IndexedTurn, logPosition } from "../state/turn-index.ts";
+import { type Located, SkippedRetries } from "./skipped-retries.ts";
+import { differingParts, digestOf, type StateDigest } from "./state-digest.ts";
 
-interface Located {
-  readonly actor: Actor | undefined;
-  readonly message: PendingMessage;
-}
+/** The fields by which an entry references its message. */
+export type MessageReference = Pick<FailureFields, "seq" | "messagePosition">;
 
 export class PartitionRecovery implements EntryVisitor {
   readonly state: PartitionState;
+  /** If set, each digest in the log is compared with the state, and a difference is reported. */
+  onDivergence: ((reason: string) => void) | undefined;
+  /** True after messages from before cluster version 8. Their owner has evicted dead letters without entries. */
+  private hasUnloggedChanges = false;
+  /** Set from the first retry on that an earlier release may have skipped. */
+  private skippedRetries: SkippedRetries | undefined;
   private readonly revision: (id: number) => AgentRevision;
   private readonly located = new Map<number, Located>();
   private ofFrame: PendingMessage[] = [];
@@ -77,8 +85,8 @@ export class PartitionRecovery implements EntryVisitor {
   /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
   readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
 
-  constructor(state: PartitionState, revision: (id: number) => AgentRevision) {
-    this.state = state;
+  constructor(identity: PartitionIdentity, revision: (id: number) => AgentRevision) {
+    this.state = new PartitionState(identity);
     this.revision = revision;
   }
 
@@ -114,11 +122,24 @@ export class PartitionRecovery implements EntryVisitor {
   apply(sequence: number, frame: Buffer): void {
     const header = readFrameHeader(frame);
     if (!this.beginFrame(sequence, frame, header)) return;
-    visitEntries(frame, header, this);
+    const entries = new EntryCursor(frame, header);
+    while (this.applyNext(entries));
     this.endFrame();
   }
 
-  /** Returns false if the frame is superseded. Otherwise the caller applies its entries, and then calls `endFrame`. */
+  /** Applies the next entry of the frame that has begun. Returns false if there is none. */
+  applyNext(entries: EntryCursor): boolean {
+    const { offset } = entries;
+    try {
+      return entries.next(this);
+    } catch (cause) {
+      if (!(cause instanceof InvariantError)) throw cause;
+      const text = `Partition ${this.state.id}: the entry at offset ${offset} of frame ${this.lastFrameNo} does not fit the state before it (${cause.message}).`;
+      throw new CaxtonError("STORAGE_CORRUPT", text, { cause });
+    }
+  }
+
+  /** Returns false if the frame is superseded. Otherwise the caller applies its entries with `applyNext`, and then calls `endFrame`. */
   beginFrame(sequence: number, frame: Buffer, header: FrameHeader): boolean {
     refuseFrame2(frame);
     const isValid = this.checkPlace(sequence, header);
@@ -200,7 +221,9 @@ export class PartitionRecovery implements EntryVisitor {
   private remember(delivery: Delivery): void {
     if (delivery.kind === "discarded") return;
     const actor = delivery.kind === "enqueued" ? delivery.actor : undefined;
-    this.located.set(delivery.message.seq, { actor, message: delivery.message });
+    const located = { actor, message: delivery.message };
+    this.located.set(delivery.message.seq, located);
+    this.skippedRetries?.add(located);
     this.ofFrame.push(delivery.message);
   }
 
@@ -208,17 +231,34 @@ export class PartitionRecovery implements EntryVisitor {
     return logPosition(this.lastFrameNo, offset);
   }
 
-  protected take(seq: number): Located {
+  /** Like `pending`, for an entry that also has the position of its message. The two must agree. */
+  protected take({ seq, messagePosition }: MessageReference): Located {
+    this.skippedRetries?.handles(seq, messagePosition);
+    const located = this.pending(seq);
+    const { logPosition: found } = located.message;
+    if (found === messagePosition) return located;
+    throw new InvariantError(`message ${seq} has the position ${found}, not ${messagePosition}`);
+  }
+
+  private consumed(message: PendingMessage): void {
+    this.located.delete(message.seq);
+    this.skippedRetries?.forget(message);
+  }
+
+  private pending(seq: number): Located {
     const located = this.located.get(seq);
-    invariant(located !== undefined, `message ${String(seq)} of the log was accepted`);
+    if (located === undefined) throw new InvariantError(`message ${seq} is not pending`);
     return located;
   }
 
   turn(turn: TurnFields, frame: Buffer, from: number, to: number): void {
     const { state } = this;
-    const { actor, message } = this.take(turn.consumedSeq);
+    const { actor, message } = this.take({
+      seq: turn.consumedSeq,
+      messagePosition: turn.messagePosition,
+    });
     invariant(actor !== undefined, "a turn is an actor's");
-    this.located.delete(turn.consumedSeq);
+    this.consumed(message);
     const entry = this.position(from - TURN_OVERHEAD_BYTES);
     actor.turns.add(entry, message.logPosition, message.length);
     state.turnDone(actor, message);
@@ -249,16 +289,18 @@ export class PartitionRecovery implements EntryVisitor {
   /** Does nothing: the partition starts its open requests again when it takes up work. */
   request(): void {}
 
-  turnFailed({ seq, attempts }: FailureFields): void {
-    const { actor, message } = this.take(seq);
+  turnFailed(failure: FailureFields): void {
+    const { attempts } = failure;
+    const { actor, message } = this.take(failure);
     invariant(actor !== undefined, "a failed turn is an actor's");
     this.state.turnFailed(actor, message, attempts);
     actor.phase = { kind: "backoff", retryAtMs: this.state.servedMs + backOffMs(actor, attempts) };
   }
 
-  deadLetter({ seq, attempts, atMs, code, reason }: FailureFields, entry: number): void {
-    const { actor, message } = this.take(seq);
-    this.located.delete(seq);
+  deadLetter(failure: FailureFields, entry: number): void {
+    const { seq, attempts, atMs, code, reason } = failure;
+    const { actor, message } = this.take(failure);
+    this.consumed(message);
     if (actor === undefined) {
       this.state.consume(undefined, seq);
       this.state.deadLetter(message, attempts, atMs, code, reason);
@@ -269,13 +311,30 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   crashMarker(seq: number, attempt: number): void {
-    this.take(seq).message.crashMarkers = attempt;
+    this.pending(seq).message.crashMarkers = attempt;
   }
 
   control(json: string): void {
+    const { state } = this;
     const control = decodeControl(json);
-    const { deliveries } = applyControl(this.state, control, this.revision);
+    if (control.kind === "digest") this.compare(control.digest);
+    const isOld = state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION;
+    this.hasUnloggedChanges ||= isOld && state.lastSeq > 0;
+    if (isOld && control.kind === "dead-letter-retry") {
+      this.skippedRetries ??= new SkippedRetries(state, this.located);
+    }
+    const { deliveries } = applyControl(state, control, this.revision);
     for (const delivery of deliveries) this.remember(delivery);
+  }
+
+  private compare(logged: StateDigest): void {
+    if (this.onDivergence === undefined || this.hasUnloggedChanges) return;
+    const parts = differingParts(digestOf(this.state), logged);
+    if (parts.length === 0) return;
+    const place = `Partition ${this.state.id}, frame ${this.lastFrameNo}`;
+    this.onDivergence(
+      `${place}: the state in the log differs from the owner's in ${parts.join(", ")}.`,
+    );
   }
 
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void {
@@ -285,8 +344,12 @@ export class PartitionRecovery implements EntryVisitor {
     this.route(frame, -1, offset, length, receiverHash(frame, offset));
   }
 
-  moved(seq: number, _frame: Buffer, offset: number): void {
-    this.take(seq).message.logPosition = this.position(offset);
+  moved(seq: number, frame: Buffer, offset: number, length: number): void {
+    const position = this.position(offset);
+    this.skippedRetries?.moves(seq, frame.subarray(offset, offset + length), position);
+    const { message } = this.pending(seq);
+    this.skippedRetries?.forget(message);
+    message.logPosition = position;
   }
 
   /** Records the checkpoint that a log entry references. The entry does not change the state. */

@@ -13,10 +13,15 @@
 import type { PendingAsk } from "../state/actor.ts";
 import type { ClientResult } from "../state/client-result.ts";
 import { invariant } from "../../../base/assert.ts";
+import { FRAME_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import { Queue } from "../../../base/collections/queue.ts";
-import { CHECKPOINT_ENTRY_BYTES, FRAME_FLAG_EPOCH } from "../../../storage/frame-codec.ts";
+import {
+  CHECKPOINT_ENTRY_BYTES,
+  FRAME_FLAG_EPOCH,
+  FRAME_HEADER_BYTES,
+} from "../../../storage/frame-codec.ts";
 import type { CheckpointFields, FrameWriter } from "../../../storage/frame-codec.ts";
-import { OpenFrame, type Written } from "./open-frame.ts";
+import { OpenFrame, SMALL_ENTRY_BYTES, type Written } from "./open-frame.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
 import type { PartitionIdentity } from "../state/partition-state.ts";
 import { logPosition } from "../state/turn-index.ts";
@@ -76,7 +81,7 @@ export class FramePipeline {
   private readonly inFlight: OpenFrame[] = [];
   private readonly waiting = new Queue<WaitingEntry>();
   private readonly waitingRelayed = new Queue<WaitingEntry>();
-  private readonly relayedBytesMax: number;
+  private readonly frameBytesMax: number;
   private lastCrc: number;
   private epochSealed = false;
   /** Number of the newest frame that references a checkpoint. This can be the open frame. */
@@ -97,7 +102,7 @@ export class FramePipeline {
     this.identity = identity;
     this.clock = clock;
     this.openFrame = new OpenFrame(frameBytesMax);
-    this.relayedBytesMax = frameBytesMax * RELAYED_SHARE;
+    this.frameBytesMax = frameBytesMax;
     this.lastCrc = log.lastCrc;
     this.checkpointFrameNo = checkpointFrameNo;
     this.epoch = log.epoch + 1;
@@ -132,7 +137,7 @@ export class FramePipeline {
 
   /** Whether an entry of this size can be written now, without overtaking entries that wait for space. */
   hasSpace(bytes: number): boolean {
-    return !this.hasWaiting && this.writer.freeBytes >= bytes;
+    return !this.hasWaiting && this.openFrame.reserve(bytes);
   }
 
   /**
@@ -140,7 +145,7 @@ export class FramePipeline {
    * entry of at most this size.
    */
   whenSpace(bytes: number, write: () => void): void {
-    invariant(bytes <= this.writer.entriesBytesMax, "an entry fits an empty frame");
+    invariant(bytes <= FRAME_BYTES_MAX - FRAME_HEADER_BYTES, "an entry fits the largest frame");
     if (this.hasSpace(bytes)) write();
     else this.waiting.push({ bytes, write });
   }
@@ -157,9 +162,9 @@ export class FramePipeline {
   }
 
   private fitsRelayed(bytes: number): boolean {
-    if (this.isQuiescing || this.writer.freeBytes < bytes) return false;
+    if (this.isQuiescing || !this.openFrame.reserve(bytes)) return false;
     const { relayedBytes } = this.openFrame;
-    return relayedBytes === 0 || relayedBytes + bytes <= this.relayedBytesMax;
+    return relayedBytes === 0 || relayedBytes + bytes <= this.frameBytesMax * RELAYED_SHARE;
   }
 
   /** End of the log if the sealed frames contain all changes of the state. Undefined if there are newer changes. */
@@ -180,10 +185,11 @@ export class FramePipeline {
 
   /**
    * Writes an entry that references a checkpoint, and calls `durable` when the entry is durable. The checkpoint's blob
-   * must already be durable.
+   * must already be durable. `before` may write a small entry. It gets into the same frame, which a full log still takes.
    */
-  checkpoint(checkpoint: CheckpointFields, durable: () => void): void {
-    this.whenSpace(CHECKPOINT_ENTRY_BYTES, () => {
+  checkpoint(checkpoint: CheckpointFields, before: () => void, durable: () => void): void {
+    this.whenSpace(SMALL_ENTRY_BYTES + CHECKPOINT_ENTRY_BYTES, () => {
+      before();
       this.writer.checkpoint(checkpoint);
       this.checkpointFrameNo = this.frameNo;
       this.openFrame.afterCommit.push(durable);
@@ -247,7 +253,7 @@ export class FramePipeline {
 
   private nextOpenFrame(): OpenFrame {
     const spare = this.spares.length > KEPT_FRAMES ? this.spares.shift() : undefined;
-    return spare ?? new OpenFrame(this.writer.capacity);
+    return spare ?? new OpenFrame(this.frameBytesMax);
   }
 
   /**
@@ -286,7 +292,7 @@ export class FramePipeline {
    */
   private writeWaiting(): void {
     if (this.frameNo % 2 === 0) this.writeWaitingRelayed();
-    while (this.waiting.length > 0 && this.writer.freeBytes >= this.waiting.peek()!.bytes) {
+    while (this.waiting.length > 0 && this.openFrame.reserve(this.waiting.peek()!.bytes)) {
       this.waiting.shift()!.write();
     }
     if (this.frameNo % 2 !== 0) this.writeWaitingRelayed();

@@ -25,7 +25,7 @@ export interface Written {
 }
 
 export class OpenFrame {
-  readonly writer: FrameWriter;
+  writer: FrameWriter;
   /** Messages whose bytes are in this frame's buffer. */
   readonly messages: PendingMessage[] = [];
   readonly outbound: Outbound[] = [];
@@ -42,14 +42,28 @@ export class OpenFrame {
   hasEvents = false;
   /** Bytes that the agents' turns have written to this frame. */
   written: Written[] = [];
+  readonly #bytesMax: number;
 
   constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.writer = new FrameWriter(bytesMax);
+  }
+
+  /**
+   * Whether the frame has space for entries of this size. An empty frame grows if it is too small: the message or the agent may be
+   * from a time when limits.frameBytesMax was higher.
+   */
+  reserve(bytes: number): boolean {
+    if (this.writer.freeBytes >= bytes) return true;
+    if (!this.writer.isEmpty) return false;
+    this.writer = new FrameWriter(this.writer.capacity - this.writer.freeBytes + bytes);
+    return true;
   }
 
   /** Empties the frame, after copying the messages that are still pending out of its buffer. */
   reuse(): void {
     for (const message of this.messages) if (!message.consumed) message.evacuate();
+    if (this.writer.capacity > this.#bytesMax) this.writer = new FrameWriter(this.#bytesMax);
     this.writer.start();
     this.messages.length = 0;
     this.outbound.length = 0;

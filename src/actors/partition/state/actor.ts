@@ -202,7 +202,7 @@ export class Actor {
   stateBytes = 0;
   /**
    * Key-value state before the first turn in `turns`, or undefined if this state was empty. Used only for replays
-   * without an image.
+   * without an image, and deleted when the actor has one.
    */
   baseState: ReadonlyMap<string, Buffer> | undefined = undefined;
   /** Changes of `state` by the batch of turns that is running now. The value null means that the key is deleted. */

@@ -9,6 +9,7 @@
 import { findHeader } from "../../message/envelope.ts";
 import type { ClientEntry } from "./client-ids.ts";
 import { clientIn, isErased, isKeyOfAgent } from "./client-message.ts";
+import type { StateSettings } from "./state-settings.ts";
 
 /** Client name of all callers that use the HTTP route of an agent without a token. */
 export const WEBHOOK_CLIENT = "http";
@@ -21,14 +22,14 @@ export function isKeyOfWebhook(key: string): boolean {
 export class AnsweredWebhooks {
   private readonly entries = new Map<string, ClientEntry>();
   private bytes = 0;
-  private readonly countMax: number;
-  private readonly bytesMax: number;
-  private readonly windowMs: number;
+  private countMax = Infinity;
+  private bytesMax = Infinity;
+  private windowMs = Infinity;
 
-  constructor(countMax: number, bytesMax: number, windowMs: number) {
-    this.countMax = countMax;
-    this.bytesMax = bytesMax;
-    this.windowMs = windowMs;
+  configure({ webhookIdsMax, clientIdBytesMax, webhookWindowMs }: StateSettings): void {
+    this.countMax = webhookIdsMax;
+    this.bytesMax = clientIdBytesMax / 4;
+    this.windowMs = webhookWindowMs;
   }
 
   get(key: string): ClientEntry | undefined {

@@ -4,7 +4,7 @@
  * entry consists of the receiver, the client and the id.
  *
  * Part of the partition's state: every change follows from a log entry.
- * 1. An id is kept for `windowMs` after the message was accepted. The id of an ask is kept until `windowMs` after its
+ * 1. An id is kept for `dedupWindowMs` after the message was accepted. The id of an ask is kept as long after its
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
@@ -14,7 +14,7 @@
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
 import { namespaceOf } from "../../message/address.ts";
-import type { AnsweredWebhooks } from "./answered-webhooks.ts";
+import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import {
   type ClientMessage,
   erasedKeyOf,
@@ -27,6 +27,7 @@ import {
 } from "./client-message.ts";
 import { SeriesTable, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "./id-series.ts";
 import { RoutedSends } from "./routed-sends.ts";
+import { type StateSettings, UNLIMITED } from "./state-settings.ts";
 import { SupersededAsks } from "./superseded-asks.ts";
 
 export type ClientOutcome =
@@ -37,7 +38,7 @@ export interface ClientEntry {
   key: string;
   digest: number;
   wantsReply: boolean;
-  /** Time from which `windowMs` counts: that of the acceptance, and later that of the outcome. */
+  /** Time from which `dedupWindowMs` counts: that of the acceptance, and later that of the outcome. */
   keptFromMs: number;
   frame: number;
   outcome: ClientOutcome | undefined;
@@ -56,10 +57,11 @@ const RESERVED_SHARE = 0.1;
 
 export class ClientIds {
   readonly routed = new RoutedSends();
-  /** Entries in the order of `keptFromMs`, except for asks that are still pending after `windowMs`. */
+  /** Entries in the order of `keptFromMs`, except for asks that are still pending after their window. */
   private readonly entries = new Map<string, ClientEntry>();
-  private readonly series: SeriesTable;
-  private readonly superseded: SupersededAsks;
+  private readonly series = new SeriesTable();
+  private readonly superseded = new SupersededAsks();
+  private readonly webhooks = new AnsweredWebhooks();
   /** None of `entries` expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
   private expiresFromMs = 0;
   private bytes = 0;
@@ -71,18 +73,15 @@ export class ClientIds {
   private hasUnscoped = false;
   /** Whether an entry has ever been of a deleted actor. Spares all other partitions a hash for each new id. */
   private hasErased = false;
-  private readonly countMax: number;
-  private readonly bytesMax: number;
-  private readonly windowMs: number;
-  private readonly webhooks: AnsweredWebhooks | undefined;
+  private settings: StateSettings = UNLIMITED;
 
-  constructor(countMax: number, bytesMax: number, windowMs: number, webhooks?: AnsweredWebhooks) {
-    this.webhooks = webhooks;
-    this.countMax = countMax;
-    this.bytesMax = bytesMax;
-    this.windowMs = windowMs;
-    this.series = new SeriesTable(windowMs);
-    this.superseded = new SupersededAsks(windowMs);
+  /** The new windows also apply to the ids that are stored already. */
+  configure(settings: StateSettings): void {
+    this.settings = settings;
+    this.expiresFromMs = 0;
+    this.series.setWindow(settings.dedupWindowMs);
+    this.superseded.windowMs = settings.dedupWindowMs;
+    this.webhooks.configure(settings);
   }
 
   get size(): number {
@@ -109,7 +108,7 @@ export class ClientIds {
   }
 
   private find(key: string): ClientEntry | undefined {
-    return this.plain(key) ?? this.webhooks?.get(key);
+    return this.plain(key) ?? this.webhooks.get(key);
   }
 
   /** A look-up in an empty map would compute the hash of the key too. */
@@ -119,7 +118,7 @@ export class ClientIds {
 
   /** Returns the entries in the order in which a checkpoint restores them. */
   *values(): Generator<ClientEntry> {
-    if (this.webhooks !== undefined) yield* this.webhooks.values();
+    yield* this.webhooks.values();
     yield* this.superseded.entries;
     yield* this.series.entries.values();
     yield* this.entries.values();
@@ -128,7 +127,7 @@ export class ClientIds {
   /** Deletes expired ids. Returns whether there is space for a new id. */
   hasSpace(nowMs: number): boolean {
     this.expire(nowMs);
-    return this.size < this.countMax && this.bytes < this.bytesMax;
+    return this.size < this.settings.clientIdsMax && this.bytes < this.settings.clientIdBytesMax;
   }
 
   /** Whether only the reserved space is left, and the namespace has too many ids to get any of it. */
@@ -136,7 +135,8 @@ export class ClientIds {
     const isOver = (all: number, own: number, max: number): boolean =>
       all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
     const { count = 0, bytes = 0 } = this.used.get(namespace) ?? {};
-    return isOver(this.size, count, this.countMax) || isOver(this.bytes, bytes, this.bytesMax);
+    const { clientIdsMax, clientIdBytesMax } = this.settings;
+    return isOver(this.size, count, clientIdsMax) || isOver(this.bytes, bytes, clientIdBytesMax);
   }
 
   private count(key: string, count: number, bytes: number): void {
@@ -169,7 +169,8 @@ export class ClientIds {
         { key, digest, wantsReply, keptFromMs: nowMs, frame, outcome: undefined },
         newest ? undefined : place,
       );
-    this.superseded.fit(this.countMax - this.size, this.bytesMax - this.bytes, nowMs);
+    const { clientIdsMax, clientIdBytesMax } = this.settings;
+    this.superseded.fit(clientIdsMax - this.size, clientIdBytesMax - this.bytes, nowMs);
   }
 
   /** With a place, the entry begins a series. */
@@ -177,7 +178,7 @@ export class ClientIds {
     const { key, keptFromMs } = entry;
     if (place !== undefined) this.series.begin(entry, place);
     else this.entries.set(key, entry);
-    this.expiresFromMs = Math.min(this.expiresFromMs, keptFromMs + this.windowMs);
+    this.expiresFromMs = Math.min(this.expiresFromMs, keptFromMs + this.settings.dedupWindowMs);
     this.hasUnscoped ||= isUnscoped(key);
     this.hasErased ||= isErased(key);
   }
@@ -233,7 +234,7 @@ export class ClientIds {
       this.forget(entry);
       this.keepNumber(entry);
     }
-    this.webhooks?.forgetAgent(agent);
+    this.webhooks.forgetAgent(agent);
   }
 
   /**
@@ -253,8 +254,8 @@ export class ClientIds {
         if (entry.wantsReply) this.complete(key, failure, nowMs);
         this.keepNumber(entry);
       } else {
-        this.webhooks?.forget(entry);
-        this.webhooks?.keep({ ...entry, key, keptFromMs: nowMs, outcome: failure });
+        this.webhooks.forget(entry);
+        this.webhooks.keep({ ...entry, key, keptFromMs: nowMs, outcome: failure });
       }
     }
   }
@@ -287,18 +288,18 @@ export class ClientIds {
 
   /** Deletes the entries whose window has passed. Entries with a pending ask are moved to the end instead. */
   expire(nowMs: number): void {
-    this.webhooks?.expire(nowMs);
+    this.webhooks.expire(nowMs);
     this.superseded.expire(nowMs);
     this.series.expire(nowMs, this.forget);
     if (nowMs < this.expiresFromMs) return;
     let looks = this.entries.size;
     for (const entry of this.entries.values()) {
-      this.expiresFromMs = entry.keptFromMs + this.windowMs;
+      this.expiresFromMs = entry.keptFromMs + this.settings.dedupWindowMs;
       if (looks-- === 0 || this.expiresFromMs > nowMs) return;
       if (isPending(entry)) this.moveToEnd(entry);
       else {
         this.forget(entry);
-        this.webhooks?.keep(entry);
+        this.webhooks.keep(entry);
       }
     }
     if (this.entries.size === 0) this.expiresFromMs = Infinity;

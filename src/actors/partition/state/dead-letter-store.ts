@@ -1,9 +1,10 @@
+/** The dead letters of a partition. The store has no limits: the owner chooses the letters to evict, and logs them. */
+import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 
 /**
- * A message that could not be handled. It is kept so that the operator can inspect, retry or drop it. When there are
- * too many dead letters, the oldest one of the namespace with the most is evicted.
+ * A message that could not be handled. It is kept so that the operator can inspect, retry or drop it.
  */
 export interface DeadLetterRecord {
   readonly seq: number;
@@ -16,6 +17,8 @@ export interface DeadLetterRecord {
   readonly atMs: number;
 }
 
+export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBytesMax">;
+
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   private bytes = 0;
@@ -27,13 +30,6 @@ export class DeadLetterStore {
   /** Number of dead letters that were added since the store was created. */
   added = 0;
   evicted = 0;
-  private readonly countMax: number;
-  private readonly bytesMax: number;
-
-  constructor(countMax: number, bytesMax: number) {
-    this.countMax = countMax;
-    this.bytesMax = bytesMax;
-  }
 
   get size(): number {
     return this.records.size;
@@ -48,27 +44,43 @@ export class DeadLetterStore {
     return this.bytesByName.get(name) ?? 0;
   }
 
-  /** Without `isFair`, the oldest dead letters of any namespace are evicted, as before cluster version 4. */
-  add(record: DeadLetterRecord, isFair = false): void {
+  add(record: DeadLetterRecord): void {
     this.added++;
     this.records.set(record.seq, record);
     this.count(record, 1);
-    while (this.records.size > this.countMax || this.bytes > this.bytesMax) {
-      const [oldest] = isFair ? this.ofLargestNamespace() : this.records.values();
-      this.remove(oldest!.seq);
-      this.evicted++;
-    }
   }
 
-  /** The name decides between equal namespaces, because a checkpoint does not keep their order. */
-  private ofLargestNamespace(): Iterable<DeadLetterRecord> {
-    const sizeOf = (name: string): number =>
-      this.bytes > this.bytesMax ? this.bytesOf(name) : this.byNamespace.get(name)!.size;
-    const largest = this.byNamespace.keys().reduce((a, b) => {
-      const more = sizeOf(b) - sizeOf(a);
-      return more > 0 || (more === 0 && b < a) ? b : a;
+  exceeds({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits): boolean {
+    return this.records.size > deadLettersMax || this.bytes > deadLetterBytesMax;
+  }
+
+  /**
+   * Returns the `seq` of the letters to evict, at most `countMax`. Each is the oldest letter of the namespace that then has the
+   * most. The name decides between equal namespaces.
+   */
+  excess({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits, countMax: number): number[] {
+    const namespaces = Array.from(this.byNamespace, ([name, records]) => {
+      return { name, count: records.size, bytes: this.bytesOf(name), oldest: records.values() };
     });
-    return this.byNamespace.get(largest)!;
+    const seqs: number[] = [];
+    let { bytes } = this;
+    while (seqs.length < countMax) {
+      const measure = bytes > deadLetterBytesMax ? "bytes" : "count";
+      if (measure === "count" && this.size - seqs.length <= deadLettersMax) break;
+      const largest = namespaces.reduce((a, b) =>
+        b[measure] > a[measure] || (b[measure] === a[measure] && b.name < a.name) ? b : a,
+      );
+      const { seq, envelope } = largest.oldest.next().value!;
+      largest.count--;
+      largest.bytes -= envelope.length;
+      bytes -= envelope.length;
+      seqs.push(seq);
+    }
+    return seqs;
+  }
+
+  evict(seq: number): void {
+    if (this.remove(seq) !== undefined) this.evicted++;
   }
 
   private count(record: DeadLetterRecord, sign: 1 | -1): void {

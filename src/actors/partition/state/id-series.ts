@@ -51,12 +51,13 @@ export function isSeriesOfReceiver(key: string): boolean {
 
 export class SeriesTable {
   readonly entries = new Map<string, SeriesEntry>();
-  readonly #windowMs: number;
+  #windowMs = Infinity;
   /** No entry expires before this time. */
   #expiresFromMs = Infinity;
 
-  constructor(windowMs: number) {
+  setWindow(windowMs: number): void {
     this.#windowMs = windowMs;
+    this.#expiresFromMs = 0;
   }
 
   /** Returns the entry of the message with this key, if it is the newest of its series. */

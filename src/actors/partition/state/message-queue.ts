@@ -33,6 +33,18 @@ export class MessageQueue {
     return message;
   }
 
+  /** Does nothing if the message is not in this queue. */
+  moveToFront(message: PendingMessage): void {
+    if (this.first === message) return;
+    let before = this.first;
+    while (before !== undefined && before.next !== message) before = before.next;
+    if (before === undefined) return;
+    before.next = message.next;
+    if (this.last === message) this.last = before;
+    message.next = this.first;
+    this.first = message;
+  }
+
   *[Symbol.iterator](): IterableIterator<PendingMessage> {
     for (let message = this.first; message !== undefined; message = message.next) yield message;
   }

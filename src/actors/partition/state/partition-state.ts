@@ -3,7 +3,7 @@
  * log entry. Live processing calls these methods while it writes entries, and recovery calls them while it reads
  * entries.
  *
- * 1. The same entries in the same order always give the same state.
+ * 1. The same entries in the same order always give the same state, on any node. The state reads no setting of its node.
  * 2. All messages are numbered (`seq`) in the order of acceptance. Messages that are not logged get numbers from a
  *    separate range.
  * 3. The cursor of a source partition is the number of the last accepted message from this partition. It advances by
@@ -11,12 +11,11 @@
  */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
-import { FIRST_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { FIRST_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
-import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import {
   FLAG_CANCEL,
   FLAG_FAILURE,
@@ -37,7 +36,6 @@ import { IDLE, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
-import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
 import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
@@ -56,6 +54,7 @@ import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { SocketKeys } from "./socket-keys.ts";
+import type { StateSettings } from "./state-settings.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
@@ -112,7 +111,8 @@ export class PartitionState {
   readonly id: number;
   readonly partitions: number;
   readonly idPrefix: Buffer;
-  readonly limits: NodeLimits;
+  /** The settings that an owner has logged last. Undefined before cluster version 8. */
+  settings: StateSettings | undefined;
   readonly actors = new ActorTable();
   readonly agents = new Map<string, AgentShare>();
   /** The declared namespaces. Each change replaces the map. */
@@ -121,8 +121,8 @@ export class PartitionState {
   /** Whether a quota may refuse new actors. Only used in live processing. */
   limitsNewActors = false;
   readonly revisions = new RevisionReferences();
-  readonly clients: ClientIds;
-  readonly deadLetters: DeadLetterStore;
+  readonly clients = new ClientIds();
+  readonly deadLetters = new DeadLetterStore();
   readonly outboxes = new Map<number, Outbox>();
   readonly asks = new Map<number, PendingAsk>();
   /** Numbers of asks by their deadlines. An ask that has ended stays here until its deadline. */
@@ -166,22 +166,10 @@ export class PartitionState {
   /** Called when an actor no longer waits for the response to an HTTP request. Only used in live processing. */
   requestEnded: ((ask: PendingAsk) => void) | undefined;
 
-  constructor(identity: PartitionIdentity, limits: NodeLimits) {
+  constructor(identity: PartitionIdentity) {
     this.id = identity.id;
     this.partitions = identity.partitions;
     this.idPrefix = messageIdPrefix(identity.incarnation, identity.id);
-    this.limits = limits;
-    this.clients = new ClientIds(
-      limits.clientIdsMax,
-      limits.clientIdBytesMax,
-      limits.dedupWindowMs,
-      new AnsweredWebhooks(
-        limits.webhookIdsMax,
-        limits.clientIdBytesMax / 4,
-        limits.webhookWindowMs,
-      ),
-    );
-    this.deadLetters = new DeadLetterStore(limits.deadLettersMax, limits.deadLetterBytesMax);
   }
 
   /** Value of the `servedMs` clock for the log entry that is being applied (see partition-clock.ts). */
@@ -198,6 +186,11 @@ export class PartitionState {
   setNamespaces({ generation, rules }: Omit<NamespacesControl, "kind">): void {
     this.namespaces = new Map(rules);
     this.namespaceGeneration = generation;
+  }
+
+  setSettings(settings: StateSettings): void {
+    this.settings = settings;
+    this.clients.configure(settings);
   }
 
   outbox(destination: number): Outbox {
@@ -416,6 +409,16 @@ export class PartitionState {
     return message;
   }
 
+  /** Only for skipped-retries.ts. `other` may have become a dead letter when its agent was deleted. */
+  exchangeNumbers(own: PendingMessage, other: PendingMessage): void {
+    const orphans = [own, other].flatMap(({ seq }) => this.orphans.get(seq) ?? []);
+    for (const { message } of orphans) this.orphans.delete(message.seq);
+    const letter = this.deadLetters.remove(other.seq);
+    [own.seq, other.seq] = [other.seq, own.seq];
+    for (const orphan of orphans) this.orphans.set(orphan.message.seq, orphan);
+    if (letter !== undefined) this.deadLetters.add({ ...letter, seq: other.seq });
+  }
+
   addAsk(
     number: number,
     actor: Actor,
@@ -539,7 +542,7 @@ export class PartitionState {
     const { code, envelope } = record;
     if (ANSWERED_ONLY.has(code)) return;
     if (isQuotaCode(code) && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0) return;
-    this.deadLetters.add(record, this.clusterVersion >= TEAMS_CLUSTER_VERSION);
+    this.deadLetters.add(record);
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
@@ -587,7 +590,8 @@ export class PartitionState {
     for (const { id, rootSeq } of actor.timers.values()) {
       if (rootSeq === 0 || endsAll) this.takeTimer(actor, id);
     }
-    actor.baseState = actor.state.size === 0 ? undefined : new Map(actor.state);
+    const hasBase = actor.state.size > 0 && !actor.agent.isEphemeral;
+    actor.baseState = hasBase ? new Map(actor.state) : undefined;
     if (actor.phase.kind === "quarantined") actor.phase = IDLE;
     actor.failedUpgrade = undefined;
     actor.revision = actor.target;

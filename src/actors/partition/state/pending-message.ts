@@ -11,7 +11,7 @@ export interface Moment {
  */
 export class PendingMessage {
   /** Number of the message. Messages of a partition are numbered without gaps in the order of acceptance. */
-  readonly seq: number;
+  seq: number;
   /** Flags of the envelope. */
   readonly flags: number;
   bytes: Buffer;

@@ -16,13 +16,9 @@ export class SupersededAsks {
   readonly entries: Queue<Kept> = new Queue();
   /** Made for the first look-up, because few callers ever repeat such an ask, and a large map is slow to fill. */
   #byKey: Map<string, Kept> | undefined;
-  readonly #windowMs: number;
+  windowMs = Infinity;
   #bytes = 0;
   #pausedUntilMs = -Infinity;
-
-  constructor(windowMs: number) {
-    this.#windowMs = windowMs;
-  }
 
   get(key: string): ClientEntry | undefined {
     this.#byKey ??= new Map(Array.from(this.entries, (entry) => [entry.key, entry]));
@@ -41,11 +37,11 @@ export class SupersededAsks {
     const { length } = this.entries;
     if (length === 0 || (length <= count && this.#bytes <= bytes)) return;
     this.#clear();
-    this.#pausedUntilMs = nowMs + this.#windowMs;
+    this.#pausedUntilMs = nowMs + this.windowMs;
   }
 
   expire(nowMs: number): void {
-    while ((this.entries.peek()?.keptFromMs ?? Infinity) + this.#windowMs <= nowMs) {
+    while ((this.entries.peek()?.keptFromMs ?? Infinity) + this.windowMs <= nowMs) {
       const { key, bytes } = this.entries.shift()!;
       this.#byKey?.delete(key);
       this.#bytes -= bytes;

@@ -121,7 +121,8 @@ export class Turns {
   private get mayRun(): boolean {
     const { frames, state } = this;
     if (frames.isQuiescing) return false;
-    return frames.hasSpace(SMALL_ENTRY_BYTES) && state.outboxBytes <= state.limits.outboxBytesMax;
+    const { outboxBytesMax } = this.host.ports.limits;
+    return frames.hasSpace(SMALL_ENTRY_BYTES) && state.outboxBytes <= outboxBytesMax;
   }
 
   // --- Before the batch ---------------------------------------------------------------------------------

@@ -31,7 +31,6 @@ export type ExportingCode = Descendant & Pick<AgentRevision, "guestKind" | "expo
 
 export interface StageSettings {
   readonly askChainMax: number;
-  readonly effectsBytesMax: number;
   readonly eventKey: string;
 }
 
@@ -44,8 +43,8 @@ export class Stage {
   readonly #revisions = new Map<number, AgentRevision>();
   readonly #modules = new Map<string, LoadedModule>();
 
-  constructor({ askChainMax, effectsBytesMax, eventKey }: StageSettings) {
-    this.batch = new TurnBatch(new EffectRing(effectsBytesMax));
+  constructor({ askChainMax, eventKey }: StageSettings) {
+    this.batch = new TurnBatch(new EffectRing());
     const host = {
       revision: (id: number) => this.#revisions.get(id)!,
       module: (key: string) => this.#modules.get(key)!,

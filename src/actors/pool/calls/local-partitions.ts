@@ -144,13 +144,17 @@ export class LocalPartitions implements PartitionCalls {
     const changesAgent = "agent" in control && control.kind !== "schedule-run";
     if (changesAgent) await this.ports.checkChange(control.agent, control);
     if (control.kind === "pin") await this.ports.checkChange(agentOf(control.actor), control);
-    await this.ports.pool.request(partition, (requestId) => ({
+    const isWritten = await this.ports.pool.request(partition, (requestId) => ({
       kind: "control",
       requestId,
       partition,
       control,
     }));
     if (changesAgent) this.ports.agentChanged(partition);
+    if (control.kind === "dead-letter-retry" && isWritten === false) {
+      const text = `The dead letter ${partition}-${control.seq} was retried, dropped or evicted meanwhile.`;
+      throw new CaxtonError("DEAD_LETTER_NOT_FOUND", text);
+    }
   }
 
   deliver(message: BetweenPartitions): void {

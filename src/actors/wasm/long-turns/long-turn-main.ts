@@ -27,13 +27,13 @@ invariant(parentPort !== null, "this file runs in a worker thread");
 const port = parentPort;
 // Requests, other turns and writes to the disk run first. On Linux, this sets the priority of this thread alone.
 if (platform === "linux") setPriority(10);
-const { effectsBytesMax, askChainMax, eventKey, liveInstances } = workerData as LongTurnThreadStart;
+const { askChainMax, eventKey, liveInstances } = workerData as LongTurnThreadStart;
 const modules: KeptModule[] = [];
 let module: KeptModule;
 /** The last instance that did not share its template. It keeps its pages. */
 let filled: WasmInstance[] = [];
 let isUsed = false;
-const batch = new TurnBatch(new EffectRing(effectsBytesMax));
+const batch = new TurnBatch(new EffectRing());
 const executor = new WasmExecutor(
   batch,
   systemClock,

@@ -17,7 +17,6 @@ import { type LongTurnOutcome, type LongTurnRequest, jobOf, withoutResult } from
 const MODULES_MAX = 8;
 
 export interface LongTurnThreadStart {
-  readonly effectsBytesMax: number;
   readonly askChainMax: number;
   readonly eventKey: string;
   /** The limits of the worker. They bound the garbage of the thread, which has one live instance at most. */

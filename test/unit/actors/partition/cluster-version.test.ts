@@ -4,7 +4,6 @@ import { applyControl } from "../../../../src/actors/partition/apply-control.ts"
 import type { Control } from "../../../../src/actors/partition/control.ts";
 import { PartitionState } from "../../../../src/actors/partition/state/partition-state.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
-import { loadConfig } from "../../../../src/base/config/config.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
@@ -28,13 +27,20 @@ test("writes the formats of earlier releases until the cluster version is raised
 
   driver.restart();
   expect(formatsOf(driver)).toEqual([5, 8]);
+
+  driver.handle({ kind: "cluster-version", version: 7 });
+  expect(formatsOf(driver)).toEqual([5, 10]);
+  expect(Buffer.concat(driver.log.get(0)!).toString("latin1")).not.toMatch(/"settings"|"digest"/);
+
+  driver.handle({ kind: "cluster-version", version: 8 });
+  expect(formatsOf(driver)).toEqual([5, 11]);
 });
 
 test.each([
   ["an unknown kind", { kind: "from-the-future" }],
   ["a newer cluster version", { kind: "cluster-version", version: CLUSTER_VERSION + 1 }],
 ])("refuses a control entry with %s", (_, control) => {
-  const state = new PartitionState({ id: 0, partitions: 1, incarnation: 1 }, loadConfig({}).limits);
+  const state = new PartitionState({ id: 0, partitions: 1, incarnation: 1 });
   expect(() => applyControl(state, control as Control, () => expect.fail())).toThrow(
     expect.objectContaining({ code: "STORAGE_FORMAT_NEWER" }),
   );

@@ -38,8 +38,8 @@ beforeEach(() => {
   const clock = new PartitionClock(still, time);
   frames = new FramePipeline(identity, { lastFrameNo: 0, lastCrc: 0, epoch: 0 }, 0, 4096, clock);
   frames.committed(frames.sealEpochOnce()!.frameNo);
-  const state = { limits: { crashesPerMessageMax: 3 } };
-  const processor = { id: 0, state, frames, turns: { wake: () => undefined }, clock };
+  const ports = { limits: { crashesPerMessageMax: 3 } };
+  const processor = { id: 0, state: {}, ports, frames, turns: { wake: () => undefined }, clock };
   const lock = { tryAcquire: () => true, release: () => undefined };
   crashSuspects = new CrashSuspects(processor as unknown as PartitionProcessor, lock);
   actor = { phase: { kind: "idle" }, agent: { suspended: undefined }, inbox: new MessageQueue() };

@@ -3,9 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
-import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
-import { ClientIds } from "../../../../src/actors/partition/state/client-ids.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
+import { clientIdsWith } from "../../../support/client-ids.ts";
 
 const wasm = readFileSync(join(import.meta.dirname, "../../../agents/fixtures/adder/agent.wasm"));
 const [ANNA, BEN] = ["default/adder/anna", "default/adder/ben"];
@@ -68,7 +67,7 @@ test("a renewal replaces the packs of sleeping actors", () => {
 });
 
 test("a webhook to a deleted actor is recognised for the whole window of webhooks", () => {
-  const ids = new ClientIds(10, 10_000, 100, new AnsweredWebhooks(10, 10_000, 5000));
+  const ids = clientIdsWith(10, 10_000, 100, { webhookIdsMax: 10, webhookWindowMs: 5000 });
   const envelope = encodeEnvelope({
     flags: 0,
     id: "r",

@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
-import { ClientIds } from "../../../../src/actors/partition/state/client-ids.ts";
 import { seriesPlaceOf } from "../../../../src/actors/partition/state/id-series.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
 import { seriesPrefix } from "../../../support/series.ts";
+import { UNLIMITED } from "../../../../src/actors/partition/state/state-settings.ts";
+import { clientIdsWith } from "../../../support/client-ids.ts";
 
 const module = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
@@ -157,7 +158,8 @@ test("an idle partition forgets the failure of a webhook", () => {
 });
 
 test("a reply that asks the sender of a webhook to try again is not kept", () => {
-  const webhooks = new AnsweredWebhooks(100, 100_000, DAY_MS);
+  const webhooks = new AnsweredWebhooks();
+  webhooks.configure({ ...UNLIMITED, webhookIdsMax: 100, webhookWindowMs: DAY_MS });
   const isKept = (status: string): boolean => {
     const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
     const headers = { "x-http-status": "500", "http-status": status };
@@ -214,7 +216,7 @@ function driverOf(version: number, clientIdsMax: number): ShardDriver {
 
 describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
   test("takes the space of one id, and no message of it takes effect twice", () => {
-    const driver = driverOf(7, 3);
+    const driver = driverOf(8, 3);
     driver.ask(ADDER, "1", "chosen");
     for (let n = 1; n <= 10; n++) driver.ask(ADDER, "1", inSeries(n));
     pass(driver);
@@ -253,7 +255,7 @@ describe.each(LIVES)("a series of ids in a partition %s", (_what, pass) => {
 });
 
 test("a recovery that dates ids late forgets none of them, also beyond the limit", () => {
-  const ids = new ClientIds(2, 1_000_000, 1000);
+  const ids = clientIdsWith(2, 1_000_000, 1000);
   const keys = [inSeries(1), "a", "b"].map((id) => `${ADDER}\0client\0${id}`);
   for (const key of keys) {
     ids.accept({ key, digest: 1, wantsReply: false, place: seriesPlaceOf(key) }, 5000, 1);

@@ -84,8 +84,7 @@ async function nodeWith(entries: AsyncIterable<BackupEntry>) {
   });
   const request = { partitions: 1, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
   await restoreBackup(entries, storage, request);
-  const identity = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
-  const layout = { ...identity, limits: config.limits };
+  const layout = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
   const restart = async () => {
     await kernel?.stop();
     return (kernel = await startKernel({ storage, config, log }));

@@ -6,7 +6,6 @@ import { LongTurnThread } from "../../../../src/actors/wasm/long-turns/long-turn
 test("a crash of the thread ends its turn as a failure of the host, and the next turn gets another thread", async () => {
   const liveInstances = { actorsMax: 1, bytesMax: 1e9 };
   const thread = new LongTurnThread({
-    effectsBytesMax: 1024,
     askChainMax: 1,
     eventKey: "",
     liveInstances,

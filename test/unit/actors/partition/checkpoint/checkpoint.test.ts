@@ -23,6 +23,7 @@ import {
 import { PendingMessage } from "../../../../../src/actors/partition/state/pending-message.ts";
 import { Outbox } from "../../../../../src/actors/partition/state/outbox.ts";
 import { PartitionState } from "../../../../../src/actors/partition/state/partition-state.ts";
+import { stateSettingsOf } from "../../../../../src/actors/partition/state/state-settings.ts";
 import { logPosition } from "../../../../../src/actors/partition/state/turn-index.ts";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
 import { loadConfig } from "../../../../../src/base/config/config.ts";
@@ -63,7 +64,7 @@ function message(seq: number, rootSeq = 0): PendingMessage {
 }
 
 function stateWithEverything(): PartitionState {
-  const state = new PartitionState(IDENTITY, limits);
+  const state = new PartitionState(IDENTITY);
   Object.assign(state, { lastSeq: 77, nextSendNo: 2 ** 33 });
   const time = { elapsedMs: 86_400_000.25, wallMs: 1_700_000_000_001, pausedMs: 3_600_000 };
   Object.assign(state.time, { lastNowMs: 1_700_000_000_000, ...time });
@@ -141,12 +142,25 @@ describe("a checkpoint", () => {
     expect(written.logFloor).toBe(36);
   });
 
-  test("gives, once read, the same bytes again", () => {
-    const state = new PartitionState(IDENTITY, limits);
+  test("gives, once read, the same bytes again, without the base state beside an image", () => {
+    const state = new PartitionState(IDENTITY);
     expect(readCheckpoint(state, committed, revision)).toEqual(LOG);
     expect(state.pending).toBe(2);
     const again = writeCheckpoint(state, LOG).content.copy(Infinity)!;
-    expect(again.toString("hex")).toBe(committed.toString("hex"));
+    const expected = stateWithEverything();
+    expected.actorByAddress("default/agent/k")!.baseState = undefined;
+    expect(again).toEqual(writeCheckpoint(expected, LOG).content.copy(Infinity));
+  });
+
+  test("keeps the settings, and the base state of an actor without an image", () => {
+    const [before, after] = [stateWithEverything(), new PartitionState(IDENTITY)];
+    before.clusterVersion = 8;
+    before.setSettings(stateSettingsOf(limits));
+    before.actorByAddress("default/agent/k")!.image = undefined;
+    readCheckpoint(after, writeCheckpoint(before, LOG).content.copy(Infinity)!, revision);
+    expect(after.settings).toEqual(before.settings);
+    const base = after.actorByAddress("default/agent/k")!.baseState;
+    expect(base).toEqual(new Map([["old", Buffer.from("base")]]));
   });
 
   test.each([
@@ -154,7 +168,7 @@ describe("a checkpoint", () => {
     ["5 is read, which had no schedules", "checkpoint-5.bin", 2],
   ])("of version %s", (_, file, asks) => {
     const old = readFileSync(join(import.meta.dirname, file));
-    const state = new PartitionState(IDENTITY, limits);
+    const state = new PartitionState(IDENTITY);
     expect(readCheckpoint(state, old, revision)).toEqual(LOG);
     expect(state.asks.size).toBe(asks);
     expect(state.deadLetters.size).toBe(1);
@@ -164,7 +178,7 @@ describe("a checkpoint", () => {
     const refuse = (change: (bytes: Buffer) => void): (() => void) => {
       const bytes = Buffer.from(committed);
       change(bytes);
-      return () => readCheckpoint(new PartitionState(IDENTITY, limits), bytes, revision);
+      return () => readCheckpoint(new PartitionState(IDENTITY), bytes, revision);
     };
     const corrupt = expect.objectContaining({ code: "STORAGE_CORRUPT" }) as Error;
     const older = expect.objectContaining({ code: "STORAGE_FORMAT_OLDER" }) as Error;

@@ -1,8 +1,8 @@
 /** One namespace can't use up what all namespaces of a partition have in common. */
 import { expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
-import { ClientIds } from "../../../../../src/actors/partition/state/client-ids.ts";
 import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-letter-store.ts";
+import { clientIdsWith } from "../../../../support/client-ids.ts";
 
 test.each([
   ["number", 3, Infinity],
@@ -10,7 +10,7 @@ test.each([
 ])(
   "the namespace with the most dead letters loses them when their %s is too large",
   (_, count, bytes) => {
-    const store = new DeadLetterStore(count, bytes);
+    const store = new DeadLetterStore();
     const receivers = ["small/a/k", ...Array.from({ length: 9 }, () => "flood/a/k")];
     for (const [seq, receiver] of receivers.entries()) {
       const envelope = encodeEnvelope({
@@ -20,18 +20,17 @@ test.each([
         receiver,
         content: Buffer.alloc(1000),
       });
-      store.add(
-        { seq, envelope, logPosition: 0, code: "", reason: "", attempts: 1, atMs: 0 },
-        true,
-      );
+      store.add({ seq, envelope, logPosition: 0, code: "", reason: "", attempts: 1, atMs: 0 });
     }
+    const limits = { deadLettersMax: count, deadLetterBytesMax: bytes };
+    for (const seq of store.excess(limits, 100)) store.evict(seq);
     expect([...store.values()].map(({ seq }) => seq)).toEqual([0, 8, 9]);
     expect(store.bytesOf("flood")).toBe(2 * store.bytesOf("small/a"));
   },
 );
 
 test("the last tenth of the client ids is left to namespaces that have few", () => {
-  const ids = new ClientIds(100, 1_000_000, 1000);
+  const ids = clientIdsWith(100, 1_000_000, 1000);
   for (let i = 0; !ids.isOverShare("flood") && i < 100; i++) {
     ids.accept({ key: `flood/a/k\0client\0${i}`, digest: 1, wantsReply: false }, 0, 1);
   }

@@ -27,7 +27,7 @@ test("bytes that a partition keeps for long share their memory with no other byt
     limits,
   );
   const names = { agent: "default/a", version: "", moduleSha256: "", templateSha256: undefined };
-  const state = new PartitionState({ id: 0, partitions: 1, incarnation: 1 }, limits);
+  const state = new PartitionState({ id: 0, partitions: 1, incarnation: 1 });
   state.agents.set(
     "default/a",
     new AgentShare("default/a", { id: 1, ...names, manifest, replayOnly: false }),

@@ -1,0 +1,149 @@
+/**
+ * Computes a digest of a partition's state. The owner logs it with each checkpoint. Standbys and `backup verify` compare it with
+ * the digest of the state that they have recovered up to that entry.
+ *
+ * 1. The digest covers only what is equal in live processing and in recovery. So it leaves out ephemeral actors, times, snapshots,
+ *    restore points, acknowledgements, the ids of clients, and the texts of failures.
+ * 2. The order of actors, agents and keys does not matter. The order of the messages in a mailbox does.
+ * 3. The digest is stored. A change of its definition needs a new cluster version.
+ */
+import { crc32 } from "node:zlib";
+import { FNV_OFFSET, FNV_PRIME } from "../../message/address.ts";
+import type { Actor } from "../state/actor.ts";
+import type { AgentShare } from "../state/agent-share.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+
+/** One hash for each part of the state, so that a report can name the parts that differ. */
+export type StateDigest = Readonly<
+  Record<"positions" | "agents" | "actors" | "mailboxes" | "values" | "deadLetters", number>
+>;
+
+/** Bytes at the start of a value that are hashed. */
+const HASHED_BYTES_MAX = 1024;
+/** About so many values are hashed, because no turn runs meanwhile. All others count with their number and their size. */
+const HASHED_VALUES = 2048;
+
+export function digestOf(state: PartitionState): StateDigest {
+  let [actors, mailboxes, values, valueCount] = [0, 0, 0, 0];
+  for (const actor of state.actors) {
+    if (actor.agent.isEphemeral) continue;
+    const { hash, inbox, answers } = actor;
+    actors = (actors + actorHash(actor)) | 0;
+    values = (values + mix(mix(hash, actor.state.size), actor.stateBytes)) | 0;
+    valueCount += actor.state.size;
+    if (inbox.length + answers.length === 0) continue;
+    mailboxes = (mailboxes + mix(ordered(ordered(hash, inbox), answers), inbox.length)) | 0;
+  }
+  const orphans = [...state.undelivered()].filter(({ message }) => message.logPosition >= 0);
+  return {
+    positions: positionsHash(state),
+    agents: sum(state.agents.values(), agentHash),
+    actors,
+    mailboxes: mix(
+      mailboxes,
+      sum(orphans, ({ message, code }) => ordered(textHash(code), [message])),
+    ),
+    values: mix(values, sampledValuesHash(state, Math.ceil((valueCount + 1) / HASHED_VALUES))),
+    deadLetters: sum(state.deadLetters.values(), ({ seq, logPosition, attempts, code }) =>
+      mix(mix(mix(textHash(code), seq), logPosition), attempts),
+    ),
+  };
+}
+
+/** Hashes the values of one in `step` actors. Each digest takes other actors. */
+function sampledValuesHash(state: PartitionState, step: number): number {
+  return sum(state.actors, ({ agent, hash, state: values }) => {
+    const isSampled = (mix(hash, state.lastSeq) >>> 0) % step === 0;
+    if (!isSampled || agent.isEphemeral) return 0;
+    return sum(values, ([key, value]) => bytesHash(mix(hash, textHash(key)), value));
+  });
+}
+
+/** Returns the names of the parts that differ. */
+export function differingParts(own: StateDigest, logged: StateDigest): string[] {
+  return (Object.keys(own) as (keyof StateDigest)[]).filter((part) => own[part] !== logged[part]);
+}
+
+function positionsHash(state: PartitionState): number {
+  const { stream } = state;
+  return numbersHash([
+    state.lastSeq,
+    state.namespaceGeneration,
+    sum(state.cursors, numbersHash),
+    sum(state.outboxes, ([to, { newestN }]) => (newestN === 0 ? 0 : mix(to, newestN))),
+    stream.incarnation,
+    stream.upTo,
+    numbersHash(stream.waiting),
+  ]);
+}
+
+function agentHash(share: AgentShare): number {
+  return numbersHash([
+    textHash(share.name),
+    share.revision.id,
+    share.generation,
+    share.canary?.revision.id ?? 0,
+    Number(share.suspended !== undefined),
+    share.flags?.overrides?.generation ?? 0,
+    share.isEphemeral ? 0 : share.messagesHandled,
+    sum(share.schedules, ([name, { doneMs, isPaused }]) =>
+      numbersHash([textHash(name), doneMs, Number(isPaused)]),
+    ),
+  ]);
+}
+
+/** Allocates nothing for an actor that waits for nothing. */
+function actorHash(actor: Actor): number {
+  const { handlers, asks, timers } = actor;
+  const flags = Number(actor.phase.kind === "quarantined") + (actor.failedUpgrade ? 2 : 0);
+  const versions = mix(mix(actor.hash, actor.revision.id), actor.pin?.revision.id ?? 0);
+  const hash = mix(mix(versions, flags), actor.turnsTotal);
+  if (handlers.size + asks.size + timers.size === 0) return hash;
+  return numbersHash([
+    hash,
+    sum(handlers.values(), ({ rootSeq, replied }) => mix(Number(replied), rootSeq)),
+    sum(asks.values(), ({ number, rootSeq }) => mix(mix(0, number), rootSeq)),
+    sum(timers.values(), ({ id, rootSeq, payload }) =>
+      mix(mix(Number(id & 0xffffffffn), rootSeq), payload.length),
+    ),
+  ]);
+}
+
+function ordered(start: number, messages: Iterable<PendingMessage>): number {
+  let hash = start;
+  for (const { seq, logPosition, length, attempts } of messages) {
+    hash = mix(mix(mix(mix(hash, seq), logPosition), length), attempts);
+  }
+  return hash;
+}
+
+function sum<T>(items: Iterable<T>, hashOf: (item: T) => number): number {
+  let total = 0;
+  for (const item of items) total = (total + hashOf(item)) | 0;
+  return total;
+}
+
+function numbersHash(numbers: Iterable<number>): number {
+  let hash = FNV_OFFSET;
+  for (const number of numbers) hash = mix(hash, number);
+  return hash;
+}
+
+function textHash(text: string): number {
+  let hash = FNV_OFFSET;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
+  return hash;
+}
+
+function bytesHash(start: number, bytes: Buffer): number {
+  const hashed = bytes.length > HASHED_BYTES_MAX ? bytes.subarray(0, HASHED_BYTES_MAX) : bytes;
+  return mix(mix(start, bytes.length), crc32(hashed));
+}
+
+/** Adds an integer of up to 53 bits. The shifts make a sum of hashes depend on which values belong together. */
+function mix(start: number, number: number): number {
+  let hash = Math.imul(start ^ (start >>> 15), 0x85ebca6b) ^ (number / 2 ** 32);
+  hash = Math.imul(hash ^ number, 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}

@@ -1,0 +1,49 @@
+/**
+ * Applies the limits of the owner's node to its partition. Recovery does not know these limits, so their effects are entries of the
+ * log: the settings that shape state, and the evictions of dead letters.
+ *
+ * Before cluster version 8, the log can't have the settings. They then apply only to the live state, and a recovery keeps more ids.
+ */
+import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { encodeControl } from "./control.ts";
+import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
+import type { PartitionProcessor } from "./processor.ts";
+import { stateSettingsOf } from "./state/state-settings.ts";
+
+/** Upper bound for the entry of one eviction. */
+const EVICTION_BYTES = 128;
+
+export class OwnerLimits {
+  readonly #processor: PartitionProcessor;
+  #isEvicting = false;
+
+  constructor(processor: PartitionProcessor) {
+    this.#processor = processor;
+  }
+
+  /** Called when the partition takes up work, and when its cluster version has risen. */
+  applySettings(): void {
+    const processor = this.#processor;
+    const settings = stateSettingsOf(processor.ports.limits);
+    const isLogged = processor.state.clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION;
+    if (isLogged) processor.control({ kind: "settings", settings });
+    else processor.state.clients.configure(settings);
+  }
+
+  /** Called in each round of the worker's loop while the partition is open, before its frame is sealed, and before each retry. */
+  evictDeadLetters(): void {
+    const { state, frames, ports } = this.#processor;
+    if (this.#isEvicting || !state.deadLetters.exceeds(ports.limits)) return;
+    this.#isEvicting = true;
+    // Chooses the letters only now, because a retry or a drop may have waited for space too.
+    frames.whenSpace(SMALL_ENTRY_BYTES, () => {
+      this.#isEvicting = false;
+      const countMax = Math.floor(frames.writer.freeBytes / EVICTION_BYTES);
+      for (const seq of state.deadLetters.excess(ports.limits, countMax)) {
+        frames.writer.control(encodeControl({ kind: "dead-letter-drop", seq, isEvicted: true }));
+        state.deadLetters.evict(seq);
+      }
+      this.evictDeadLetters();
+    });
+  }
+}

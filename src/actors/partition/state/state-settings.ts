@@ -1,0 +1,29 @@
+/**
+ * The settings that shape a partition's state. The owner writes its values to the log before it uses them, so recovery never
+ * reads them from its own node.
+ *
+ * All other settings stay out of the state. They may decide what the owner does, such as evicting a dead letter, but the
+ * decision is then an entry of the log.
+ */
+import type { NodeLimits } from "../../../base/config/config-schema.ts";
+
+/** Used until the log has settings, and for logs from before cluster version 8. Nothing is forgotten then. */
+export const UNLIMITED = {
+  clientIdsMax: Infinity,
+  clientIdBytesMax: Infinity,
+  dedupWindowMs: Infinity,
+  webhookIdsMax: Infinity,
+  webhookWindowMs: Infinity,
+} satisfies Partial<NodeLimits>;
+
+export type StateSettings = Readonly<typeof UNLIMITED>;
+
+const NAMES = Object.keys(UNLIMITED) as (keyof StateSettings)[];
+
+export function stateSettingsOf(limits: NodeLimits): StateSettings {
+  return Object.fromEntries(NAMES.map((name) => [name, limits[name]])) as StateSettings;
+}
+
+export function isSameSettings(a: StateSettings, b: StateSettings | undefined): boolean {
+  return NAMES.every((name) => a[name] === b?.[name]);
+}
