@@ -9,27 +9,22 @@ import { VOID, agentBuilder, br, i32, loop, OPS } from "../../../support/wasm-bu
 import type { Code } from "../../../support/wasm-builder.ts";
 
 const MIB = 1024 * 1024;
-const config = loadConfig({
-  sets: [
-    "limits.buildsMax=1",
-    "limits.buildCpuMsMax=4000",
-    `limits.buildMemoryBytesMax=${256 * MIB}`,
-  ],
-});
-const { limits } = config;
+const { limits } = loadConfig({ sets: ["limits.buildsMax=1"] });
 const folder = mkdtempSync(join(tmpdir(), "caxton-builds-"));
 vi.stubEnv("TMPDIR", folder);
-const builds = new BuildProcesses(limits);
+// Each has only one low limit, because filling the memory takes seconds of CPU time on a busy machine.
+const shortOfTime = new BuildProcesses({ ...limits, buildCpuMsMax: 4000 });
+const shortOfMemory = new BuildProcesses({ ...limits, buildMemoryBytesMax: 256 * MIB });
 
 afterAll(async () => {
-  await builds.stop();
+  await Promise.all([shortOfTime.stop(), shortOfMemory.stop()]);
   vi.unstubAllEnvs();
   // Fails unless the processes have removed their files.
   rmdirSync(folder);
 });
 
 /** Builds an agent whose initialisation is this. */
-function build(body: Code) {
+function build(builds: BuildProcesses, body: Code) {
   const builder = agentBuilder();
   builder.function({ body, exported: "_initialize" });
   const spec = { limits: { fuelPerDeployment: 1e12, memoryPagesMax: 4000 } };
@@ -43,8 +38,8 @@ function build(body: Code) {
 
 test("a build that needs too much time or memory is ended, and those behind it are done", async () => {
   const outcomes = await Promise.all([
-    build(loop(VOID, br(0))),
-    build([
+    build(shortOfTime, loop(VOID, br(0))),
+    build(shortOfMemory, [
       ...i32(3000),
       ...OPS.memoryGrow,
       ...OPS.drop,
@@ -55,7 +50,7 @@ test("a build that needs too much time or memory is ended, and those behind it a
       0x0b,
       0,
     ]),
-    build([]),
+    build(shortOfMemory, []),
   ]);
   const message = (text: string): unknown => [
     expect.objectContaining({ message: expect.stringContaining(text) }),
