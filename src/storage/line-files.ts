@@ -80,7 +80,7 @@ export class LineFiles {
   /** Returns the lines on the disk, oldest first. Lines that were appended a moment ago may be missing. */
   read(name: string): string[] {
     const paths = [this.#path(name, ".old"), this.#path(name, "")].filter((p) => existsSync(p));
-    return paths.flatMap((path) => readFileSync(path, "utf8").split("\n")).filter((l) => l !== "");
+    return paths.flatMap((path) => linesOf(readFileSync(path)));
   }
 
   remove(name: string): void {
@@ -105,7 +105,7 @@ export class LineFiles {
       for (const age of ["old", "current"] as const) {
         const path = this.#path(name, age === "old" ? ".old" : "");
         if (!existsSync(path)) continue;
-        const lines = (await readFile(path, "utf8")).split("\n").filter((line) => line !== "");
+        const lines = linesOf(await readFile(path));
         const kept = lines.filter(keeps).map((line) => `${line}\n`);
         if (kept.length === lines.length) continue;
         await writeFile(temporary, kept.join(""), { mode: 0o600, flush: true });
@@ -210,6 +210,18 @@ export class LineFiles {
   #path(name: string, suffix: "" | ".old"): string {
     return join(this.#options.directory, `${name.replace("/", ".")}${suffix}.jsonl`);
   }
+}
+
+/** Decodes each line by itself, because a full file can be longer than V8's longest string. */
+function linesOf(content: Buffer): string[] {
+  const lines: string[] = [];
+  for (let at = 0; at < content.length;) {
+    const found = content.indexOf("\n", at);
+    const end = found < 0 ? content.length : found;
+    if (end > at) lines.push(content.toString("utf8", at, end));
+    at = end + 1;
+  }
+  return lines;
 }
 
 function bytesOf(line: string): number {
