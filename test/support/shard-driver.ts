@@ -458,7 +458,7 @@ function rewritten(wasm: Uint8Array, { limits }: AgentManifest): LoadedModule {
   const { replayOnly } = info;
   const code = { module, guestKind: "core", globals, replayOnly } as const;
   const template = replayOnly ? undefined : templateOf(code);
-  return { ...code, template, sourceMap: undefined };
+  return { ...code, bytes, template, sourceMap: undefined };
 }
 
 /** Creates the memory template in the same way as the sandbox during a deployment. */

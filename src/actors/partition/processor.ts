@@ -283,14 +283,12 @@ export class PartitionProcessor {
   replayed(actor: Actor, result: ReplayResult): void {
     if (actor.phase.kind !== "recovering") return;
     actor.phase = IDLE;
+    this.turns.hostFailures.replayed(actor, result);
     if (result.kind === "ok") {
       this.turns.wake(actor);
       return;
     }
-    if (result.kind === "postponed") {
-      this.turns.hostFailures.postpone(actor, result.reason);
-      return;
-    }
+    if (result.kind === "postponed") return;
     const owner = this.state.actorByAddress(actor.address);
     if (owner?.restorePoint?.saved !== actor) {
       this.quarantine(actor, result.code, result.reason);

@@ -12,8 +12,8 @@ import { GROWTH_REFUSED_DEPTH } from "./rewrite/appended-functions.ts";
 const OF_HOST: ReadonlySet<ErrorCode> = new Set<ErrorCode>(["INTERNAL", "STORAGE_CORRUPT"]);
 
 /**
- * Throws a HostFailure unless the guest has caused `thrown`: by a trap, by a call that the host has refused, or by filling
- * the stack. `memory` is the instance that has run, if there is one.
+ * Throws a HostFailure unless the guest has caused `thrown`: by a trap, by a call that the host has refused, or by exceeding
+ * V8's limit for the stack or for a string. `memory` is the instance that has run, if there is one.
  */
 export function requireGuestFailure(thrown: unknown, memory: GuestMemory | undefined): void {
   if (thrown instanceof WebAssembly.RuntimeError) {
@@ -25,13 +25,18 @@ export function requireGuestFailure(thrown: unknown, memory: GuestMemory | undef
   const isOfGuest =
     thrown instanceof CaxtonError
       ? !(thrown instanceof HostFailure) && !OF_HOST.has(thrown.code)
-      : isStackOverflow(thrown);
+      : isStackOverflow(thrown) || isTooLongText(thrown);
   if (!isOfGuest) throw new HostFailure(thrown);
 }
 
 /** V8 gives this error no class or code of its own. */
 function isStackOverflow(thrown: unknown): boolean {
   return thrown instanceof RangeError && /call stack/.test(thrown.message);
+}
+
+/** A guest's memory can be twice as large as a string, and host calls decode names of any length. */
+function isTooLongText(thrown: unknown): boolean {
+  return thrown instanceof Error && "code" in thrown && thrown.code === "ERR_STRING_TOO_LONG";
 }
 
 /**
@@ -56,6 +61,7 @@ export function explainFailure(
     if (memory.depth() > limits.callDepthMax) return tooDeep(limits.callDepthMax);
   }
   if (isStackOverflow(error)) return tooDeep(limits.callDepthMax);
+  if (isTooLongText(error)) return { code: "HOST_CALL_INVALID", reason: error.message };
   return { code: "AGENT_TRAPPED", reason: error.message + lastWords };
 }
 

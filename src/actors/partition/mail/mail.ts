@@ -40,7 +40,7 @@ export interface MailPorts {
   httpEnded(partition: number, ask: PendingAsk): void;
   /** Called when an agent has refused a message because of its sender. Both names have the form `namespace/name`. */
   callerRefused(sender: string, receiver: string): void;
-  /** Writes an error about an actor to the log of its agent. */
+  /** Writes a line about an actor to the log of its agent. The default level is error. */
   logError(actor: string, text: string, level?: number): void;
 }
 

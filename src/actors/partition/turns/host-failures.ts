@@ -1,13 +1,14 @@
 /**
  * Postpones the work of actors for which the node itself has failed, for example because the system has refused memory.
  *
- * Owns the delays. They are not durable.
- * 1. Nothing about the failure is logged, and it counts as no attempt. The message stays in its mailbox.
+ * Owns the delays. They are not in the partition's log.
+ * 1. The failure gets no entry in that log, and it counts as no attempt. The message stays in its mailbox.
  * 2. Only this actor waits, so a guest that always provokes such a failure delays no other actor.
  */
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
 import type { Actor } from "../state/actor.ts";
+import type { ReplayResult } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 const DELAY_MS_MIN = 100;
@@ -42,9 +43,23 @@ export function orHostFailure<T>(work: () => T): T | HostFailure {
 export class HostFailures {
   readonly #host: TurnHost;
   readonly #newest = new WeakMap<Actor, { delayMs: number; retryAtMs: number }>();
+  readonly #replayFailures = new WeakMap<Actor, string>();
 
   constructor(host: TurnHost) {
     this.#host = host;
+  }
+
+  /** Called when a replay of the actor has ended. Postpones the actor if the host has failed. */
+  replayed(actor: Actor, result: ReplayResult): void {
+    this.#replayFailures.delete(actor);
+    if (result.kind !== "postponed") return;
+    this.#replayFailures.set(actor, result.reason);
+    this.postpone(actor, result.reason);
+  }
+
+  /** Returns the reason if the host has failed in the newest replay of the actor. */
+  replayFailureOf(actor: Actor): string | undefined {
+    return this.#replayFailures.get(actor);
   }
 
   postpone(actor: Actor, reason: string): void {

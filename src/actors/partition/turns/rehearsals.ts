@@ -70,13 +70,19 @@ export class Rehearsals {
 
   /** Returns undefined if the actor can't be tried now. */
   private rehearse(actor: Actor, revision: AgentRevision): RehearsalOutcome | undefined {
-    if (actor.live === undefined) return undefined;
-    const { upgrades, ports } = this.host;
+    const { upgrades, ports, turns } = this.host;
+    if (actor.live === undefined) {
+      const reason = turns.hostFailures.replayFailureOf(actor);
+      return reason === undefined ? undefined : failedInHost(reason);
+    }
     const request = upgrades.requestFor(revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
-    if (!(outcome instanceof HostFailure)) return outcome;
-    return { kind: "failed", code: outcome.code, reason: outcome.reason, isOfHost: true };
+    return outcome instanceof HostFailure ? failedInHost(outcome.reason) : outcome;
   }
+}
+
+function failedInHost(reason: string): RehearsalOutcome {
+  return { kind: "failed", code: "OVERLOADED", reason, isOfHost: true };
 }
 
 function needsUpgrade(actor: Actor, revision: AgentRevision): boolean {

@@ -290,7 +290,7 @@ export interface UpgradeFailure {
   readonly reason: string;
   /** Whether the old code has failed, and not the new one. */
   readonly isInExport?: boolean;
-  /** Set by a rehearsal in which neither code has failed, but the host. */
+  /** Set if the host has failed during an upgrade dry run. */
   readonly isOfHost?: boolean;
 }
 

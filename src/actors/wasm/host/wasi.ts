@@ -3,7 +3,7 @@
  * files, sockets or arguments, and the clock and the random numbers come from the turn. Specification:
  * https://github.com/WebAssembly/WASI (preview 1, witx)
  */
-import { HOST_FUEL, HostTrap } from "./turn-context.ts";
+import { HOST_FUEL, HostTrap, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 
 const SUCCESS = 0;
@@ -43,7 +43,7 @@ export function wasiImports(
       turn.print(fd === 1 ? 1 : 3, turn.memory.bytes.readUInt32LE(at), length);
       total += length;
     }
-    u32(written, total);
+    u32(written, total < 2 ** 32 ? total : trap("HOST_CALL_INVALID", "fd_write: 4 GiB or more"));
     return SUCCESS;
   };
   const sizes = (count: number, bytes: number): number => {

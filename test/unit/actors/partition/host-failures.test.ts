@@ -13,7 +13,7 @@ import { fixture } from "../../../agents/modules.ts";
 import { deployFiles, deployProbe } from "../../../agents/probes.ts";
 import { LIMITS } from "../../../support/rewritten.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
-import { agentBuilder, i32 } from "../../../support/wasm-builder.ts";
+import { agentBuilder, type Code, i32, ModuleBuilder, OPS } from "../../../support/wasm-builder.ts";
 
 const old = { name: "counter", wasm: fixture("counter-v1"), spec: "attemptsMax: 1" };
 const next = { name: "counter", wasm: fixture("counter-v2") };
@@ -79,6 +79,20 @@ test("an upgrade outlasts refused instances, and its dry run blames the host", (
   expect(askThrough(driver, ONE)?.text).toBe("v2: 11");
 });
 
+test("a dry run blames the host for an actor whose replay is postponed", () => {
+  const driver = new ShardDriver([old]);
+  driver.ask(ONE, "add");
+  const revision = driver.announce([next])[0]!;
+  const dryRun = () => driver.query({ kind: "rehearse", partition: 0, revision, actorsMax: 1 });
+  refuseInstances();
+  driver.restart();
+  // The second run finds the actor postponed already.
+  for (let i = 0; i < 2; i++) expect(dryRun()).toMatchObject([{ outcome: { isOfHost: true } }]);
+  vi.restoreAllMocks();
+  wait(driver);
+  expect(dryRun()).toMatchObject([{ outcome: { kind: "done" } }]);
+});
+
 test("a bug in a host function delays only the actor that provokes it", () => {
   const driver = new ShardDriver([old]);
   driver.ask(ONE, "add");
@@ -132,6 +146,26 @@ test("wrong arguments of a program are its own failure, and delay nothing", asyn
   const driver = new ShardDriver([{ name: "wrong", wasm, spec: "attemptsMax: 1" }]);
   for (const text of ["digest", "text", "url"])
     expect(driver.ask(`default/wrong/${text}`, text)?.code, text).toBe("HOST_CALL_INVALID");
+});
+
+/** Grows its memory to `pages`, runs `before`, and calls a host function with four arguments. */
+function caller([module, name]: string[], pages: number, args: number[], before: Code = []) {
+  const builder = new ModuleBuilder();
+  const index = builder.importFunction(module!, name!, Array(4).fill("i32"), ["i32"]);
+  const grow = [...i32(pages - 1), ...OPS.memoryGrow, ...OPS.drop];
+  const call = [...args.flatMap((value) => i32(value)), 0x10, index, ...OPS.drop];
+  const wasm = agentBuilder([...grow, ...before, ...call, ...i32(0)], builder).build();
+  return { name: "caller", wasm, spec: `attemptsMax: 1, limits: { memoryPagesMax: ${pages} }` };
+}
+
+test("lengths beyond the limits of Node.js are the guest's failure, and delay nothing", () => {
+  // Each part begins at 0x01010101 and has as many bytes, so 256 parts have more than 4 GiB.
+  const fillParts = [...i32(0), ...i32(1), ...i32(8 * 256), 0xfc, 0x0b, 0];
+  for (const agent of [
+    caller(["caxton", "state_list"], 8200, [0, 2 ** 29, 0, 0]),
+    caller(["wasi_snapshot_preview1", "fd_write"], 600, [1, 0, 256, 0], fillParts),
+  ])
+    expect(new ShardDriver([agent]).ask("default/caller/one", "")?.code).toBe("HOST_CALL_INVALID");
 });
 
 test("a damaged report or state from a program fails its upgrade", () => {
