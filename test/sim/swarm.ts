@@ -182,6 +182,7 @@ export function drawSwarm(seed: number): Swarm {
     snapshots: {
       turnsMax: pick(random, [3, 20, 1000]),
       actorTurnsMax: 1000,
+      checkpointBytesMax: Infinity,
       logBytesMax: pick(random, [4096, 65_536, 1_000_000]),
       intervalMs: pick(random, [20, 500, 60_000]),
       idleMs: 1_000_000,

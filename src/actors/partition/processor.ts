@@ -400,6 +400,8 @@ export interface RecoveredPartition {
   /** Number of the newest frame that references a checkpoint, or 0 if the partition has no checkpoint. */
   readonly checkpointFrameNo: number;
   readonly checkpointSha256: string | undefined;
+  /** Size of the checkpoint with which the recovery has begun, or 0. */
+  readonly checkpointBytes: number;
   /** Number of turns that the partition had run when its newest checkpoint was written. */
   readonly turnsBefore: number;
 }

@@ -31,6 +31,12 @@ export const snapshotsSchema = z
         defaultText:
           "67108864, or a quarter of the partition's share of storage.sizeBytesMax if that is less",
       }),
+    checkpointBytesMax: count(
+      64 * KIB,
+      3 * GIB,
+      1536 * MIB,
+      "Size of a partition's checkpoint from which its key-value state, timers and actors may not grow. Backups need less than 4 GiB, and the restore points of an upgrade can double the size.",
+    ),
     intervalMs: count(
       100,
       86_400_000,

@@ -437,6 +437,7 @@ export interface SnapshotConfig {
   readonly turnsMax: number;
   readonly actorTurnsMax: number;
   readonly logBytesMax: number;
+  readonly checkpointBytesMax: number;
   readonly intervalMs: number;
   readonly idleMs: number;
 }

@@ -48,8 +48,8 @@ export const NAMESPACE_ERRORS = define({
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,
     retryable: false,
-    text: "The agent or its namespace stores as much as its quota allows.",
-    hint: "Delete state with an ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax. See docs/quotas.md.",
+    text: "The agent or its namespace stores as much as its quota allows, or the partition as much as a checkpoint may have.",
+    hint: "Delete state with an ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax or snapshots.checkpointBytesMax. See docs/quotas.md.",
   },
   CALLER_NOT_ALLOWED: {
     grpc: "PERMISSION_DENIED",

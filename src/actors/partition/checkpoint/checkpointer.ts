@@ -121,6 +121,17 @@ export class Checkpointer {
     this.sinceMs = ports.nowMs() - (config.intervalMs * state.id) / state.partitions;
     // The epoch frame does not count as a change.
     this.frameBefore = frames.frameNo;
+    this.limitSize(recovered.checkpointBytes);
+    // The log may have deletions after that checkpoint, and refused messages cause no new one.
+    this.isRequested = state.sizeRefusal !== undefined;
+  }
+
+  /** Refuses growth while the newest checkpoint is large, because backups can't hold one of 4 GiB. */
+  private limitSize(bytes: number): void {
+    const { state, config } = this;
+    const reason = `The checkpoint of partition ${state.id} has ${bytes} bytes, and snapshots.checkpointBytesMax is ${config.checkpointBytesMax}.`;
+    const isFull = bytes >= config.checkpointBytesMax;
+    state.sizeRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;
   }
 
   /** Hashes of the blobs that must be kept: the newest checkpoint and all durable blobs of actor images. */
@@ -292,6 +303,7 @@ export class Checkpointer {
     frames.resume();
     const copied = (bytes: Buffer): void => {
       const { length } = bytes;
+      this.limitSize(length);
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
         frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {

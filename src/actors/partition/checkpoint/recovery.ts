@@ -187,7 +187,8 @@ export class PartitionRecovery implements EntryVisitor {
     const { lastFrameNo, lastCrc, epoch } = this;
     const { checkpointFrameNo, checkpointSha256, turnsBefore } = this;
     const log = { lastFrameNo, lastCrc, epoch };
-    return { log, checkpointFrameNo, checkpointSha256, turnsBefore };
+    const checkpointBytes = this.base.checkpoint?.blobs[0]![1] ?? 0;
+    return { log, checkpointFrameNo, checkpointSha256, checkpointBytes, turnsBefore };
   }
 
   accepted(

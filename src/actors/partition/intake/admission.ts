@@ -75,7 +75,8 @@ export function refusalOf(
   if ((envelopeFlags(envelope, 0) & FLAG_REPLY) !== 0) return undefined;
   const isSend = (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) === 0;
   const overQuota =
-    (actor ? undefined : newActorRefusal(share)) ?? (isSend ? sendRefusal(share) : undefined);
+    (actor ? undefined : newActorRefusal(share, state)) ??
+    (isSend ? sendRefusal(share, state) : undefined);
   if (overQuota !== undefined) return overQuota;
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);

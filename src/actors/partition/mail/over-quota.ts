@@ -12,9 +12,10 @@ import type { QuotaCode, QuotaRefusal } from "../state/quota-use.ts";
 
 /** Returns the flag for the entry or the effect that has the message, or 0 if no quota refuses it. */
 export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: number): number {
-  if (!state.limitsNewActors || state.clusterVersion < TEAMS_CLUSTER_VERSION) return 0;
+  const isLimited = state.limitsNewActors || state.sizeRefusal !== undefined;
+  if (!isLimited || state.clusterVersion < TEAMS_CLUSTER_VERSION) return 0;
   const { actor, share } = receiverAt(state, bytes, offset);
-  const refusal = actor === undefined ? share && newActorRefusal(share) : undefined;
+  const refusal = actor === undefined ? share && newActorRefusal(share, state) : undefined;
   if (refusal === undefined) return 0;
   return refusal.code === "ACTOR_QUOTA_EXCEEDED" ? ACCEPTED_OVER_ACTORS : ACCEPTED_OVER_STORAGE;
 }
@@ -28,7 +29,9 @@ export function overQuotaCode(flags: number): QuotaCode | undefined {
 /** Returns a refusal if a quota keeps a dead letter from being retried. */
 export function retryRefusal(state: PartitionState, envelope: Buffer): QuotaRefusal | undefined {
   const { actor, share } = receiverAt(state, envelope, 0);
-  return share && (actor === undefined ? newActorRefusal(share) : growthRefusal(share));
+  return (
+    share && (actor === undefined ? newActorRefusal(share, state) : growthRefusal(share, state))
+  );
 }
 
 /** Returns the receiver of a message if it exists, and its agent if that is deployed. */

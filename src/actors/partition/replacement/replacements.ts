@@ -153,9 +153,9 @@ export class Replacements {
   #refusal({ address, copy }: ReplaceRequest): QuotaRefusal | undefined {
     const { state } = this.#host;
     const actor = state.actorByAddress(address);
-    if (actor === undefined) return newActorRefusal(state.agents.get(agentOf(address))!);
+    if (actor === undefined) return newActorRefusal(state.agents.get(agentOf(address))!, state);
     const bytes = [...copy.state].reduce((sum, [key, { length }]) => sum + key.length + length, 0);
-    return bytes > actor.stateBytes ? growthRefusal(actor.agent) : undefined;
+    return bytes > actor.stateBytes ? growthRefusal(actor.agent, state) : undefined;
   }
 
   #write(request: ReplaceRequest, answer: (outcome: ReplaceOutcome) => void): void {

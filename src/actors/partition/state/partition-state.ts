@@ -49,7 +49,7 @@ import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
-import { isQuotaCode, type QuotaCode } from "./quota-use.ts";
+import { isQuotaCode, type QuotaCode, type QuotaRefusal } from "./quota-use.ts";
 import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
@@ -120,6 +120,8 @@ export class PartitionState {
   namespaceGeneration = 0;
   /** Whether a quota may refuse new actors. Only used in live processing. */
   limitsNewActors = false;
+  /** Set while the newest checkpoint has `snapshots.checkpointBytesMax`. Only used in live processing. */
+  sizeRefusal: QuotaRefusal | undefined = undefined;
   readonly revisions = new RevisionReferences();
   readonly clients = new ClientIds();
   readonly deadLetters = new DeadLetterStore();

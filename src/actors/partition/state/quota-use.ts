@@ -10,6 +10,11 @@ export interface QuotaRefusal {
   readonly reason: string;
 }
 
+/** The part of a partition's state that limits all of its durable agents. */
+export interface PartitionSize {
+  readonly sizeRefusal: QuotaRefusal | undefined;
+}
+
 export function isQuotaCode(code: string): code is QuotaCode {
   return code === "ACTOR_QUOTA_EXCEEDED" || code === "STORAGE_QUOTA_EXCEEDED";
 }
@@ -49,29 +54,45 @@ export function countMemory(actor: Actor, bytes: number): void {
 }
 
 /** Returns a refusal if the agent may not get one more actor. */
-export function newActorRefusal(agent: AgentShare): QuotaRefusal | undefined {
+export function newActorRefusal(
+  agent: AgentShare,
+  partition: PartitionSize,
+): QuotaRefusal | undefined {
   for (const meter of agent.meters) {
     const { actorsMax = Infinity } = meter.quota;
     if (meter.actorCount < actorsMax) continue;
     const reason = `${subjectOf(meter)} has ${meter.actorCount} actors, and its quota actorsMax is ${actorsMax}.`;
     return { code: "ACTOR_QUOTA_EXCEEDED", reason };
   }
-  return growthRefusal(agent);
+  return growthRefusal(agent, partition);
 }
 
-/** Returns a refusal if the memory and the key-value state of the agent's actors may not grow. */
-export function growthRefusal(agent: AgentShare): QuotaRefusal | undefined {
+/** Returns a refusal if the key-value state of the agent's actors may not grow. */
+export function growthRefusal(
+  agent: AgentShare,
+  partition: PartitionSize,
+): QuotaRefusal | undefined {
+  return dataRefusal(agent) ?? sizeRefusal(agent, partition);
+}
+
+/** Returns a refusal if the agent may add nothing to the checkpoints of the partition. */
+export function sizeRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
+  return agent.isEphemeral ? undefined : partition.sizeRefusal;
+}
+
+/** Returns a refusal if images and key-value state fill a quota of the agent. */
+export function dataRefusal(agent: AgentShare): QuotaRefusal | undefined {
   for (const meter of agent.meters) if (meter.isFullOfData) return storageRefusal(agent, meter);
   return undefined;
 }
 
 /** Returns a refusal if the agent may not get a send of a client, which would be stored until it is handled. */
-export function sendRefusal(agent: AgentShare): QuotaRefusal | undefined {
+export function sendRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
   for (const meter of agent.meters) {
     const { storedBytesMax = Infinity } = meter.quota;
     if (meter.grant.storedBytes >= storedBytesMax) return storageRefusal(agent, meter);
   }
-  return undefined;
+  return sizeRefusal(agent, partition);
 }
 
 function storageRefusal(agent: AgentShare, meter: Meter<Actor>): QuotaRefusal | undefined {

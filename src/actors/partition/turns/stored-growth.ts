@@ -1,7 +1,7 @@
 /**
- * Fails the turns that make an actor larger while images and key-value state fill the quota `storedBytesMax`. Turns that
- * only read or delete go on, so that the agent can get back under its quota. A failed turn is never replayed, so recovery
- * does not depend on the quota.
+ * Fails the turns that make an actor larger while images and key-value state fill the quota `storedBytesMax`, or while the
+ * partition's checkpoint has `snapshots.checkpointBytesMax`. Turns that only read or delete go on, so that the agent can get
+ * back under the limit. A failed turn is never replayed, so recovery depends on neither limit.
  */
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import {
@@ -11,24 +11,28 @@ import {
   EFFECT_KEYED_HEADER_BYTES,
   EFFECT_STATE_DELETE,
   EFFECT_STATE_PUT,
+  EFFECT_TIMER_AT_ID,
+  EFFECT_TIMER_SET,
 } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import type { Actor } from "../state/actor.ts";
-import { growthRefusal } from "../state/quota-use.ts";
+import { dataRefusal, growthRefusal, type PartitionSize, sizeRefusal } from "../state/quota-use.ts";
 import { TURN_FAILED, type TurnBatch, type TurnExecutor } from "./turn-batch.ts";
 
 export class StoredGrowth {
   private readonly executor: TurnExecutor;
+  private readonly partition: PartitionSize;
   /** Actors whose next turn may not grow, with the size of their memory before it. */
   private readonly watched = new Map<Actor, number>();
 
-  constructor(executor: TurnExecutor) {
+  constructor(executor: TurnExecutor, partition: PartitionSize) {
     this.executor = executor;
+    this.partition = partition;
   }
 
   /** Called before an actor's turns are planned. Returns true if only one may be planned, because it may be undone. */
   watch(actor: Actor): boolean {
-    if (growthRefusal(actor.agent) === undefined) {
+    if (growthRefusal(actor.agent, this.partition) === undefined) {
       if (this.watched.size > 0) this.watched.delete(actor);
       return false;
     }
@@ -44,10 +48,17 @@ export class StoredGrowth {
     const memoryBytes = this.watched.get(actor);
     this.watched.delete(actor);
     if (memoryBytes === undefined || batch.status[i] === TURN_FAILED || isExempt(batch, i)) return;
-    const hasGrown =
-      (actor.live?.memoryBytes ?? 0) > memoryBytes ||
-      stateGrowth(actor, batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!) > 0;
-    const refusal = hasGrown ? growthRefusal(actor.agent) : undefined;
+    const { state, timers } = growthOf(
+      actor,
+      batch.ring.bytes,
+      batch.ringFrom[i]!,
+      batch.ringTo[i]!,
+    );
+    // A quota counts memory but no timers. A checkpoint has timers but no memory.
+    const hasMoreData = state > 0 || (actor.live?.memoryBytes ?? 0) > memoryBytes;
+    const refusal =
+      (hasMoreData ? dataRefusal(actor.agent) : undefined) ??
+      (state + timers > 0 ? sizeRefusal(actor.agent, this.partition) : undefined);
     if (refusal === undefined) return;
     // The actor already has the memory that the other thread has made.
     if (batch.long[i] !== undefined) this.executor.drop(actor);
@@ -63,21 +74,34 @@ function isExempt(batch: TurnBatch, i: number): boolean {
   return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
 }
 
-/** Returns the number of bytes by which the effects would enlarge the actor's key-value state. */
-function stateGrowth({ state }: Actor, effects: Buffer, from: number, to: number): number {
+/** Returns the bytes by which the effects would enlarge the actor's key-value state, and the payloads of its timers. */
+function growthOf(
+  actor: Actor,
+  effects: Buffer,
+  from: number,
+  to: number,
+): { state: number; timers: number } {
   const sizes = new Map<string, number>();
+  const payloads = new Map<bigint, number>();
   for (let at = from; at < to; at += uint32At(effects, at)) {
     const kind = effects[at + EFFECT_AT_KIND];
+    if (kind === EFFECT_TIMER_SET)
+      payloads.set(
+        effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID),
+        uint32At(effects, at + EFFECT_AT_NUMBER),
+      );
     if (kind !== EFFECT_STATE_PUT && kind !== EFFECT_STATE_DELETE) continue;
     const keyAt = at + EFFECT_KEYED_HEADER_BYTES;
     const key = effects.toString("latin1", keyAt, keyAt + uint16At(effects, at + EFFECT_AT_SHORT));
     const bytes = key.length + uint32At(effects, at + EFFECT_AT_NUMBER);
     sizes.set(key, kind === EFFECT_STATE_PUT ? bytes : 0);
   }
-  let growth = 0;
+  const growth = { state: 0, timers: 0 };
   for (const [key, bytes] of sizes) {
-    const before = state.get(key);
-    growth += bytes - (before === undefined ? 0 : key.length + before.length);
+    const before = actor.state.get(key);
+    growth.state += bytes - (before === undefined ? 0 : key.length + before.length);
   }
+  for (const [id, bytes] of payloads)
+    growth.timers += bytes - (actor.timers.get(id)?.payload.length ?? 0);
   return growth;
 }

@@ -94,7 +94,7 @@ export class Turns {
     this.frames = host.frames;
     this.mail = host.mail;
     this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
-    this.growth = new StoredGrowth(host.ports.executor);
+    this.growth = new StoredGrowth(host.ports.executor, host.state);
     this.hostFailures = new HostFailures(host);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };

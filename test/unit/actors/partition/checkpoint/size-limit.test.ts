@@ -1,0 +1,77 @@
+/** A partition stops growing before its checkpoints are too large for backups. */
+import { expect, test } from "vitest";
+import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
+import { fixture } from "../../../../agents/modules.ts";
+import { ShardDriver } from "../../../../support/shard-driver.ts";
+
+const ONE = "default/probe/one";
+const REFUSED = "STORAGE_QUOTA_EXCEEDED";
+const LARGE = "x".repeat(10_000);
+const wasm = fixture("probe");
+
+function filled(command = `put large ${LARGE}`): ShardDriver {
+  const agents = [
+    { name: "probe", wasm },
+    { name: "cache", wasm, spec: "durability: ephemeral" },
+  ];
+  const driver = new ShardDriver(agents, 1, {}, { checkpointBytesMax: LARGE.length });
+  driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  expect(driver.ask(ONE, "put small abc")?.text).toBe("ok");
+  expect(driver.ask(ONE, command)?.text).toBe("ok");
+  driver.checkpoint();
+  return driver;
+}
+
+function tell(driver: ShardDriver, text: string): string | undefined {
+  const id = driver.submit(ONE, text);
+  driver.settle();
+  return driver.told.find(({ requestId }) => requestId === id)?.code;
+}
+
+test("a full partition refuses growth, and still answers", () => {
+  const driver = filled();
+  for (const text of ["put more a", "put small abcd", "timer 1 999999999 payload"])
+    expect(driver.ask(ONE, text)?.code, text).toBe(REFUSED);
+  expect(tell(driver, "put more a")).toBe(REFUSED);
+  expect(driver.ask("default/probe/new", "self")?.code).toBe(REFUSED);
+  expect(driver.ask(ONE, "put small xyz")?.text).toBe("ok");
+  expect(driver.ask(ONE, "get more")?.text).toBe("none");
+  expect(driver.ask(ONE, "get large")?.text).toBe(LARGE);
+  expect(driver.ask("default/cache/new", "put more a")?.text).toBe("ok");
+});
+
+test.for([
+  [`put large ${LARGE}`, "delete large"],
+  [`timer 1 999999999 ${LARGE}`, "cancel 1"],
+])("a partition grows again after a deletion and a checkpoint: %#", ([fill, free]) => {
+  const driver = filled(fill);
+  expect(driver.ask(ONE, "put more a")?.code).toBe(REFUSED);
+  expect(driver.ask(ONE, free!)?.text).toBe("ok");
+  driver.checkpoint();
+  expect(tell(driver, "put more a")).toBeUndefined();
+  expect(driver.ask(ONE, "get more")?.text).toBe("a");
+});
+
+test("a restart keeps the refusals of the log, and measures the partition again", () => {
+  const driver = filled();
+  const other = "default/probe/other";
+  driver.ask(ONE, `send ${other} put more a`);
+  driver.ask(ONE, "put more a");
+  driver.holdBlobs = true;
+  driver.restart();
+  expect(driver.ask(ONE, "put more a")?.code).toBe(REFUSED);
+  expect(driver.ask(other, "get more")?.code).toBe(REFUSED);
+  driver.ask(ONE, "delete large");
+  driver.holdBlobs = false;
+  driver.restart();
+  expect(driver.ask(other, "get more")?.text).toBe("none");
+  expect(driver.ask(ONE, "get more")?.text).toBe("none");
+  const letters = driver.query({
+    kind: "dead-letters",
+    partition: 0,
+    prefix: "",
+    after: 0,
+    max: 9,
+  });
+  expect(letters).toMatchObject([{ code: REFUSED }]);
+});
