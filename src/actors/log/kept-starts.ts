@@ -58,6 +58,8 @@ export class KeptStarts {
   #newest = new Map<string, { readonly bytes: number; readonly from: number }>();
   /** Blobs that may be deleted when the record no longer lists them. A checkpoint comes before its packs. */
   readonly #dropped = new Set<string>();
+  /** Monotonic time since which this node has known each start, by `stateFrameNo`. Their own times are of the agents' clock, which can be ahead. */
+  #knownSinceMs = new Map<number, number>();
   /** Rises with each change. */
   changes = 0;
 
@@ -121,14 +123,22 @@ export class KeptStarts {
     return this.#starts[0]!.replacedAtMs ?? Infinity;
   }
 
-  /** Time since which a recovery has had a newer start than the oldest whole one. */
-  get succeededAtMs(): number {
-    return (this.#starts[this.firstWhole + 1] ?? this.newest).timeMs;
+  /** Monotonic time at which the start after the oldest whole one became known. */
+  get nextKnownSinceMs(): number {
+    return this.#knownSince(this.#starts[this.firstWhole + 1] ?? this.newest);
   }
 
-  /** Latest time for which a recovery needs the oldest start. Frames alone serve no recovery. */
-  get oldestNeededUntilMs(): number {
-    return this.firstWhole === 0 ? this.succeededAtMs : -Infinity;
+  /** Monotonic time from which the purge delay of the oldest start counts. Frames alone serve no recovery, and have no delay. */
+  get purgeDelayFromMs(): number {
+    return this.firstWhole === 0 ? this.nextKnownSinceMs : -Infinity;
+  }
+
+  /** Gives the monotonic time to the starts that have none. Called after starts were loaded or added. */
+  stamp(nowMs: number): void {
+    const before = this.#knownSinceMs;
+    this.#knownSinceMs = new Map(
+      this.#starts.map(({ stateFrameNo }) => [stateFrameNo, before.get(stateFrameNo) ?? nowMs]),
+    );
   }
 
   /** Adds the frames and revisions that have followed the newest start. */
@@ -177,14 +187,18 @@ export class KeptStarts {
 
   /**
    * Removes the start after the index `from` that leaves the shortest gap. Its moments can still be reached from the one before it.
-   * The starts on both sides of `sparedMs` stay: without the later one, the earlier one would be needed forever. Returns false if
-   * no start was removed.
+   * The newest start that was known at `cutoffMs`, or else the oldest whole one, stays. So does the next one: without it, the
+   * purge delay would never end. Returns false if no start was removed.
    */
-  thin(from = 0, sparedMs = Infinity): boolean {
+  thin(from: number, cutoffMs: number): boolean {
     const [starts, { firstWhole }] = [this.#starts, this];
-    const gaps = starts.slice(2).map(({ timeMs }, i) => {
-      const isSpared = starts[i]!.timeMs <= sparedMs && sparedMs < timeMs;
-      return i < from || i + 1 === firstWhole || isSpared ? Infinity : timeMs - starts[i]!.timeMs;
+    const gaps = starts.slice(2).map((after, i) => {
+      const before = starts[i]!;
+      const isOld = i === firstWhole || this.#knownSince(before) <= cutoffMs;
+      const isAtCutoff = isOld && cutoffMs < this.#knownSince(after);
+      return i < from || i + 1 === firstWhole || isAtCutoff
+        ? Infinity
+        : after.timeMs - before.timeMs;
     });
     if (minOf(gaps) === Infinity) return false;
     const at = gaps.indexOf(minOf(gaps));
@@ -211,6 +225,10 @@ export class KeptStarts {
     );
     this.#dropped.clear();
     return unneeded;
+  }
+
+  #knownSince({ stateFrameNo }: KeptStart): number {
+    return this.#knownSinceMs.get(stateFrameNo)!;
   }
 
   #changed(): void {

@@ -7,7 +7,8 @@
  *    are deleted first.
  * 2. Records are written by compare-and-set, so a former owner deletes nothing that the next one lists.
  * 3. A log is never trimmed beyond the frame that `keptFrom` returns. The rest is tried again later.
- * 4. A start that is at least `purgeDelayMs` old stays whatever the policy, unless the storage needs the space.
+ * 4. The newest start that this node has known for `purgeDelayMs` stays whatever the policy, unless the storage needs the space.
+ *    Until there is one, the oldest whole start stays.
  */
 import type { Clock } from "../../base/clock.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
@@ -37,9 +38,9 @@ const CHECK_MS = 5000;
 const HELD_RETRY_MS = 1000;
 /**
  * Time by which one replica's logs, blobs and records may lag behind each other, so that `caxton cluster recover` still finds a start
- * with all its blobs and frames. An erasure may wait for it twice, which the time in docs/erasure.md allows for.
+ * with all its blobs and frames. Frames can stay for twice this time, which must fit into `WORK_MS` of erasure.ts.
  */
-export const PURGE_DELAY_MS = 120_000;
+export const PURGE_DELAY_MS = 60_000;
 
 export interface HistoryPolicy {
   readonly keepMs: number;
@@ -120,6 +121,7 @@ export class LogRetention {
     history.newest = report;
     history.kept.extend(report.logBytesBefore, report.revisionsBefore);
     history.kept.add(report, this.#ports.policy().keepsStates);
+    history.kept.stamp(this.#ports.clock.monotonicMs());
     history.kept.offer(unused);
     await this.#apply();
   }
@@ -184,6 +186,7 @@ export class LogRetention {
     const { value, revision } = await historyRecord(partition).read(storage);
     const now = { nowMs: clock.wallMs(), revisionIds: this.#ports.revisionIds() };
     const kept = await loadStarts(storage, partition, value, newest, now);
+    kept.stamp(clock.monotonicMs());
     const listedFrameNo = value?.starts.at(-1)?.stateFrameNo ?? 0;
     return {
       kept,
@@ -198,7 +201,7 @@ export class LogRetention {
     this.#expire();
     // History takes no more of a disk than it leaves free.
     const bytesOfDiskMax = (this.#bytes + bytesFree) / 2;
-    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, bytesOfDiskMax), this.#sparedMs);
+    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, bytesOfDiskMax), this.#cutoffMs);
     this.#shrinkTo(bytesOfDiskMax, Infinity);
     do await Promise.all([...this.#histories.values()].map((history) => this.#flush(history)));
     while (this.#giveWay());
@@ -210,48 +213,52 @@ export class LogRetention {
     return keepMs > 0 || purgeDelayMs > 0;
   }
 
-  /** Time whose newest start must stay. Infinity if purges are not delayed. */
-  get #sparedMs(): number {
+  /** Monotonic time that lies the purge delay in the past. Infinity if purges are not delayed. */
+  get #cutoffMs(): number {
     const { purgeDelayMs = 0 } = this.#ports.policy();
-    return purgeDelayMs > 0 ? this.#ports.clock.wallMs() - purgeDelayMs : Infinity;
+    return purgeDelayMs > 0 ? this.#ports.clock.monotonicMs() - purgeDelayMs : Infinity;
   }
 
   /** Returns the time until the oldest start is dropped. */
   #expiresInMs(kept: KeptStarts): number {
-    const expiredMs = this.#ports.clock.wallMs() - this.#ports.policy().keepMs;
-    return Math.max(kept.replacedAtMs - expiredMs, kept.oldestNeededUntilMs - this.#sparedMs);
+    if (kept.starts.length === 1) return Infinity;
+    const { keepMs } = this.#ports.policy();
+    const byPolicyMs = keepMs === 0 ? 0 : kept.replacedAtMs + keepMs - this.#ports.clock.wallMs();
+    return Math.max(byPolicyMs, kept.purgeDelayFromMs - this.#cutoffMs);
   }
 
   #expire(): void {
     for (const kept of this.#all) {
       if (this.#mustRelease || !this.#keepsAny) kept.dropOldest(Infinity);
       while (this.#expiresInMs(kept) <= 0) kept.dropOldest();
-      while (kept.starts.length > STARTS_MAX) kept.thin();
+      while (kept.starts.length > STARTS_MAX) kept.thin(0, this.#cutoffMs);
       while (kept.blobs.length > BLOBS_MAX) kept.dropOldest();
     }
     this.#mustRelease = false;
   }
 
-  /** Stays above the bound if only the starts around `sparedMs` are left to drop. */
-  #shrinkTo(bytesMax: number, sparedMs: number): void {
+  /** Stays above the bound if only starts are left whose purge delay has not ended at `cutoffMs`. */
+  #shrinkTo(bytesMax: number, cutoffMs: number): void {
     const all = this.#all;
     while (this.#bytes > bytesMax) {
       if (all.reduce((sum, each) => sum + each.thinnableBytes, 0) > bytesMax * THINNABLE_SHARE) {
         const dense = all.filter(({ thinnableBytes }) => thinnableBytes > 0);
         dense.sort((a, b) => b.thinnableBytes - a.thinnableBytes);
-        if (dense.some((kept) => kept.thin(kept.firstWhole, sparedMs))) continue;
+        if (dense.some((kept) => kept.thin(kept.firstWhole, cutoffMs))) continue;
       }
       const excess = all.reduce((sum, each) => sum + each.blobBytes, 0) - bytesMax * BLOBS_SHARE;
-      const withBlobs = all.filter((kept) => kept.blobBytes > 0 && kept.succeededAtMs <= sparedMs);
+      const withBlobs = all.filter(
+        (kept) => kept.blobBytes > 0 && kept.nextKnownSinceMs <= cutoffMs,
+      );
       if (excess > 0 && withBlobs.length > 0) {
         const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
         withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a)).dropOldestState();
         continue;
       }
-      // Spared blobs take no more than their share at the cost of frames.
+      // Blobs whose purge is delayed take no more than their share at the cost of frames.
       if (this.#bytes - Math.max(0, excess) <= bytesMax) return;
       const older = all.filter(
-        (kept) => kept.starts.length > 1 && kept.oldestNeededUntilMs <= sparedMs,
+        (kept) => kept.starts.length > 1 && kept.purgeDelayFromMs <= cutoffMs,
       );
       if (older.length === 0) return;
       older.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();

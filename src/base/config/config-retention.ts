@@ -58,7 +58,7 @@ export const retentionSchema = z
       0,
       365 * DAY_MS,
       DAY_MS,
-      "Default of `spec.history.keepMs`. Past turns, message traces, state histories and resumed subscriptions reach back for the longest time that an agent asks for, or less if space is short.",
+      "Default of `spec.history.keepMs`. Past turns, message traces, state histories and resumed subscriptions reach back for the longest time that an agent asks for, or less if space is short. With cluster.peers, at least a minute is kept.",
       RELOADABLE,
     ),
     logBytesMax: z
@@ -68,7 +68,7 @@ export const retentionSchema = z
       .optional()
       .meta({
         description:
-          "Size of the history of this node's partitions: frames, checkpoints, images and replaced versions. The frames are read at each start.",
+          "Size of the history of this node's partitions: frames, checkpoints, images and replaced versions. The frames are read at each start. With cluster.peers, the last one or two minutes can exceed it.",
         ...RELOADABLE,
         defaultText: "536870912, or a quarter of storage.sizeBytesMax if that is less",
       }),

@@ -3,6 +3,7 @@ import { historyRecord } from "../../../../src/actors/log/kept-starts.ts";
 import {
   type HistoryPolicy,
   LogRetention,
+  PURGE_DELAY_MS,
   STARTS_MAX,
 } from "../../../../src/actors/log/log-retention.ts";
 import type { CheckpointReport } from "../../../../src/actors/partition/checkpoint/durable-checkpoint.ts";
@@ -16,6 +17,8 @@ import { recordsInMemory } from "../../../support/records-in-memory.ts";
 /** One partition on a storage in memory. Checkpoint `cN` follows frame N, and takes 10 bytes like each pack. */
 class Scene {
   nowMs = 0;
+  /** Time of the agents' clock, which is ahead after a jump of the wall clock. */
+  agentsMs = (n: number): number => n;
   policy: { -readonly [K in keyof HistoryPolicy]: HistoryPolicy[K] } = {
     keepMs: 1e9,
     bytesMax: 1e9,
@@ -69,7 +72,7 @@ class Scene {
       revisionIds: () => [],
       retiredBytes: () => this.retiredBytes,
       faultPoint: () => undefined,
-      clock: { wallMs: () => this.nowMs, monotonicMs: () => 0 },
+      clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs - 5000 },
       scheduler: systemScheduler,
     });
     this.nodes.push(retention);
@@ -87,7 +90,13 @@ class Scene {
     for (const name of names) this.blobs.add(name);
     this.nowMs = n;
     this.newest = {
-      ...{ sha256: `c${n}`, stateFrameNo: n, timeMs: n, logFloor: n + 1, logBytesBefore },
+      ...{
+        sha256: `c${n}`,
+        stateFrameNo: n,
+        timeMs: this.agentsMs(n),
+        logFloor: n + 1,
+        logBytesBefore,
+      },
       ...{ blobs: names.map((name) => [name, 10]), revisions: [1], revisionsBefore: [1] },
     };
     await this.nodes.at(-1)!.add(0, this.newest, unused);
@@ -257,13 +266,51 @@ test.each<[string, () => unknown]>([
   expect([await scene.listed(), scene.firstFrame]).toEqual([[50], 51]);
 });
 
+test.each([
+  ["no time", { keepMs: 0 }],
+  ["no bytes", { bytesMax: 0 }],
+  ["neither", { keepMs: 0, bytesMax: 0 }],
+])(
+  "ends the purge delay while the agents' clock is ahead, if the policy allows %s",
+  async (_, policy) => {
+    Object.assign(scene.policy, { ...policy, purgeDelayMs: 100 });
+    scene.agentsMs = () => 1e12;
+    for (let n = 1; n <= 500; n++) {
+      await scene.checkpoint(n, [`p${n}`]);
+      expect(scene.firstFrame - 1).toBeLessThanOrEqual(Math.max(0, n - 100));
+      expect(scene.firstFrame).toBeGreaterThanOrEqual(n - 200);
+    }
+  },
+);
+
+test("begins the purge delay again for the starts that it loads", async () => {
+  Object.assign(scene.policy, { keepMs: 0, purgeDelayMs: 100 });
+  for (const n of [10, 60, 110]) await scene.checkpoint(n);
+  retention.stop();
+  scene.nowMs = 1000;
+  await scene.start();
+  await scene.checkpoint(1099);
+  expect(scene.firstFrame).toBe(11);
+  await scene.checkpoint(1100);
+  expect(scene.firstFrame).toBe(111);
+});
+
+test("keeps no frame so long that an erasure misses its time", async () => {
+  Object.assign(scene.policy, { keepMs: 0, bytesMax: 0, purgeDelayMs: PURGE_DELAY_MS });
+  for (let n = 1000; n <= 600_000; n += 1000) {
+    await scene.checkpoint(n, [`p${n}`]);
+    // A round has five minutes, of which NATS takes three to compact its Raft logs.
+    expect(n - scene.firstFrame).toBeLessThanOrEqual(120_000);
+  }
+});
+
 test("delays no purge while only frames are kept", async () => {
   Object.assign(scene.policy, { keepMs: 20, keepsStates: false, purgeDelayMs: 100 });
   for (let n = 10; n <= 300; n += 10) await scene.checkpoint(n);
   expect(scene.firstFrame).toBe(281);
 });
 
-test("keeps frames within their share of the bound, although spared checkpoints exceed it", async () => {
+test("keeps frames within their share of the bound, although checkpoints within the purge delay exceed it", async () => {
   Object.assign(scene.policy, { bytesMax: 40, purgeDelayMs: 100 });
   for (let n = 50; n <= 5000; n += 50) await scene.checkpoint(n, [`a${n}`, `b${n}`, `c${n}x`]);
   // Each checkpoint follows one byte of frames.
