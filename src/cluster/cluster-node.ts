@@ -78,7 +78,6 @@ export class ClusterNode implements Cluster {
   #tickedAtMs = 0;
   #probeAtMs = 0;
   #sweepAtMs = 0;
-  #hasSeenAllOpen = false;
   /** Nodes that lived at the last tick. */
   #living: ReadonlySet<string> = new Set();
 
@@ -344,13 +343,9 @@ export class ClusterNode implements Cluster {
   }
 
   async #cleanUp(nowMs: number): Promise<void> {
-    if (
-      !this.#hasSeenAllOpen &&
-      this.durable(this.#options.config.partitions.count) !== undefined
-    ) {
+    // Checked each time, because each node that has fetched the data writes the record, also after the others have opened.
+    if (this.durable(this.#options.config.partitions.count) !== undefined)
       await this.#takeovers.endAcceptedLoss();
-      this.#hasSeenAllOpen = true;
-    }
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + SWEEP_MS;
     await this.#host.sweepBlobs();

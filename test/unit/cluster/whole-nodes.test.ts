@@ -203,4 +203,8 @@ test("a cluster keeps a partition closed whose log has lost its end, until the o
   expect(await ask(a, ASKER, ASK_ADDER)).toContain("3 3");
   expect(errors()).toContain("skipped lost frames");
   await until(async () => (await storage.records.get(LOSS_ACCEPTED_RECORD)) === undefined);
+
+  // A node that is slow to fetch the data writes the record again.
+  await storage.records.put(LOSS_ACCEPTED_RECORD, bytes("yes"), null);
+  await until(async () => (await storage.records.get(LOSS_ACCEPTED_RECORD)) === undefined);
 });
