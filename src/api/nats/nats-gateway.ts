@@ -19,7 +19,7 @@ import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import type { OwnServerClients } from "../../base/nats/client-policy.ts";
-import { isPassing } from "../../base/nats/jetstream-errors.ts";
+import { isOutage, STREAM_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -165,7 +165,7 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
     try {
       return await request();
     } catch (error) {
-      if (!(await mayPass(error))) throw error;
+      if (!mayPass(error)) throw error;
       if (requests === REQUESTS_MAX) {
         if (error instanceof CaxtonError) throw error;
         const text = `The NATS servers did not answer while the gateway started: ${ensureError(error).message}.`;
@@ -176,10 +176,10 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
   }
 }
 
-async function mayPass(error: unknown): Promise<boolean> {
+function mayPass(error: unknown): boolean {
   // The start has just found or created each stream that it asks for.
-  const isListed = (): Promise<boolean> => Promise.resolve(true);
-  if (error instanceof JetStreamApiError) return isPassing(error.status, error.code, isListed);
+  if (error instanceof JetStreamApiError)
+    return error.code === STREAM_NOT_FOUND || isOutage(error.status, error.code);
   // The library's name for a request without responders. It does not export the class.
   const isUnanswered =
     error instanceof TimeoutError || ensureError(error).name === "JetStreamNotEnabled";
