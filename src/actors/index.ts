@@ -164,7 +164,7 @@ export type { AgentLimits } from "./agent/manifest.ts";
 export { checkSourceBytes, sourceBytes } from "./deploy/size-refusals.ts";
 export { ArchiveRestore } from "./restore/archive-restore.ts";
 export { planFit, type StoresFit } from "./restore/fit-stores.ts";
-export { survivingEntries } from "./restore/surviving-data.ts";
+export { type StoresLayout, survivingEntries, survivingTimeMs } from "./restore/surviving-data.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { openArchive } from "./archive/archive.ts";
 export type { PauseState } from "./contract/pause.ts";

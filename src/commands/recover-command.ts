@@ -1,7 +1,14 @@
 /** `caxton cluster recover`: rebuilds a cluster from the data of one node. */
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { isoTime, planFit, type StoresFit, survivingEntries } from "../actors/index.ts";
+import {
+  isoTime,
+  planFit,
+  type StoresFit,
+  type StoresLayout,
+  survivingEntries,
+  survivingTimeMs,
+} from "../actors/index.ts";
 import { BackupWriter } from "../base/backup-format.ts";
 import { maxOf } from "../base/collections/long-lists.ts";
 import { loadConfig } from "../base/config/config.ts";
@@ -21,9 +28,8 @@ import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 interface RecoverOptions extends ConfigOptions {
   readonly dryRun?: boolean;
   readonly backup?: string;
+  readonly allowDamaged?: boolean;
 }
-
-type Layout = Parameters<typeof planFit>[1];
 
 export function recoverCommand(): Command {
   const command = createProgram("caxton cluster recover")
@@ -38,11 +44,16 @@ export function recoverCommand(): Command {
       "--backup <file>",
       "only write the latest consistent state of this node to a new backup file",
     )
+    .option(
+      "--allow-damaged",
+      "recover although some partitions can't open; their actors stay unavailable",
+    )
     .action(recover);
   return withConfig(command, "configuration of the node; storage.directory is enough");
 }
 
-async function recover({ config: file, set = [], dryRun, backup }: RecoverOptions): Promise<void> {
+async function recover(options: RecoverOptions): Promise<void> {
+  const { config: file, set = [], dryRun, backup, allowDamaged } = options;
   const { env } = process;
   const config = loadConfig({ file, env, sets: [...set, "storage.engine=jetstream"] });
   const log = createLogger({ ...config.log, level: "warn" });
@@ -58,7 +69,10 @@ async function recover({ config: file, set = [], dryRun, backup }: RecoverOption
         done < layout.partitions ? `Read ${done} of ${layout.partitions} partitions` : "";
       if (process.stderr.isTTY) process.stderr.write(`\r\u001B[K${text}`);
     };
-    reportFit(await planFit(storage, layout, progress));
+    const fit = await planFit(storage, layout, progress);
+    if (fit.damaged.length > 0 && allowDamaged !== true)
+      throw refusal([...damageLines(fit), ...(await waysOn(fit, storage, layout))].join("\n"));
+    reportFit(fit);
     if (isDryRun) return;
     next = `Start ${survivor.server} now. Start all other nodes with empty directories and their old node.id, if they don't run yet.`;
   };
@@ -76,19 +90,29 @@ function printTimes({ server, parts }: Survivor): void {
   }
 }
 
-/** Throws STORAGE_CORRUPT if a partition can't open. */
-function reportFit({ damaged, fallbacks, undeployed }: StoresFit): void {
-  if (damaged.length > 0) {
-    const lines = damaged.map(
-      ({ partition, reason }) => `Partition ${partition} can't open. ${reason}`,
+function damageLines({ damaged }: StoresFit): string[] {
+  return damaged.map(({ partition, reason }) => `Partition ${partition} can't open. ${reason}`);
+}
+
+/** Returns a line for each option that still gets something out of the damaged data. */
+async function waysOn(fit: StoresFit, storage: Stores, layout: StoresLayout): Promise<string[]> {
+  const lines: string[] = [];
+  const atMs = await survivingTimeMs(storage, layout);
+  if (atMs !== undefined)
+    lines.push(`With --backup FILE, this command saves the state of ${isoTime(atMs)}.`);
+  if (fit.damaged.length < layout.partitions)
+    lines.push(
+      "With --allow-damaged, it recovers the other partitions, and these stay unavailable.",
     );
-    const advice =
-      "With --backup FILE, this command saves the state from before a missing deployment.";
-    throw refusal(`${lines.join("\n")}\n${advice}`);
-  }
+  return lines;
+}
+
+function reportFit(fit: StoresFit): void {
+  const { fallbacks, undeployed } = fit;
+  for (const line of damageLines(fit)) print(`${line} Its actors stay unavailable.`);
   for (const { partition } of fallbacks) {
     print(
-      `Partition ${partition} lacks its newest checkpoint, and replays its log from an older one. That loses nothing.`,
+      `Partition ${partition} can't use its newest checkpoint, and replays its log from an older one. That loses nothing.`,
     );
   }
   for (const agent of undeployed) {
@@ -105,14 +129,12 @@ async function writeBackup(
   path: string,
   nodeId: string,
   storage: Stores,
-  layout: Layout,
+  layout: StoresLayout,
 ): Promise<void> {
   let atMs = 0;
   async function* parts(): AsyncGenerator<Buffer> {
     const writer = new BackupWriter();
-    const entries = survivingEntries(storage, layout, ({ partitions, reachedMs }) => {
-      atMs = Math.min(reachedMs, maxOf([0, ...partitions.map(({ end }) => end.wallMs)]));
-    });
+    const entries = survivingEntries(storage, layout, (chosenMs) => (atMs = chosenMs));
     let isBegun = false;
     for await (const { head, body } of entries) {
       const { partitions } = layout;

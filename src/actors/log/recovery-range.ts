@@ -5,7 +5,7 @@
  * 1. If a frame is missing, the log was trimmed after the checkpoint was found, or the log is damaged.
  * 2. If there is a newer checkpoint, the recovery must start again, even if it has read all frames. The other node
  *    deletes the blobs of the older checkpoint.
- * 3. Frames up to the one that has led to the checkpoint may reference newer ones. `caxton cluster recover` has given those up.
+ * 3. Frames up to the one that has led to the checkpoint may reference newer ones. `caxton cluster recover` has discarded those.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";

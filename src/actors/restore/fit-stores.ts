@@ -1,5 +1,5 @@
 /**
- * Makes the logs, blobs and records of a recovered cluster fit together. No frame is given up.
+ * Makes the logs, blobs and records of a recovered cluster fit together. No frame is discarded.
  *
  * `caxton cluster recover` only plans this. Each node plans again and writes before it opens a partition, because the servers may
  * have applied a few more writes by then. Other nodes may be working meanwhile. So each write is conditional on what was read
@@ -7,7 +7,13 @@
  */
 import type { Logger } from "../../base/log/log.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, readFrameHeader } from "../../storage/frame-codec.ts";
-import type { Log, StoredRecord, Stores } from "../../storage/index.ts";
+import {
+  decodeJson,
+  encodeJson,
+  type Log,
+  type StoredRecord,
+  type Stores,
+} from "../../storage/index.ts";
 import {
   type AgentRecord,
   fullName,
@@ -17,20 +23,16 @@ import {
   writeAgent,
   writeRevision,
 } from "../deploy/agent-records.ts";
-import {
-  AGENT_PREFIX,
-  DEPLOYING_PREFIX,
-  REVISION_PREFIX,
-  revisionKey,
-} from "../deploy/agent-registry.ts";
+import { AGENT_PREFIX, REVISION_PREFIX, revisionKey } from "../deploy/agent-registry.ts";
 import { checkpointAsOf, frameAt, newestValidFrame } from "../log/newest-checkpoint.ts";
-import type { PastSource } from "../past/source.ts";
 import { revisionsOfCut } from "./cut-entries.ts";
 import type { CutPartition } from "./find-cut.ts";
 import { fitRecords, withinLogs } from "./fit-records.ts";
 import { isDamage } from "./partition-ends.ts";
 import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
-import { unlistedAgents } from "./unlisted-agents.ts";
+
+const PLANS_MAX = 3;
+const PROGRESS_KEY = "erasure/progress";
 
 /** A partition whose newest checkpoint can't be used. It replays its frames up to `lastFrameNo` from an older one. */
 interface Fallback {
@@ -49,11 +51,11 @@ interface RecordChange {
 }
 
 export interface StoresFit {
-  /** Partitions that can't open. If there are any, no records are planned. */
+  /** Partitions that can't open. The records are fitted to the others. */
   readonly damaged: readonly { readonly partition: number; readonly reason: string }[];
   readonly fallbacks: readonly Fallback[];
   readonly records: readonly RecordChange[];
-  /** Agents that lose a deployment, because a part of it is missing. No partition has begun to run it. */
+  /** Agents that lose a deployment, because a part of it is missing. No partition that can open has begun to run it. */
   readonly undeployed: readonly string[];
 }
 
@@ -67,10 +69,12 @@ export async function planFit(
   const data = new SurvivingData(stores, layout);
   const damaged: StoresFit["damaged"][number][] = [];
   const [partitions, fallbacks]: [CutPartition[], Fallback[]] = [[], []];
+  const ends: number[] = [];
   for (let partition = 0; partition < layout.partitions; partition++) {
     try {
-      // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be given up.
+      // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be discarded.
       const lastFrameNo = await stores.log.lastSequence(partition);
+      ends[partition] = lastFrameNo;
       const recovered = await data.recover(partition, lastFrameNo);
       const { checkpointFrameNo } = recovered;
       const newest = await checkpointAsOf(stores.log, partition, lastFrameNo);
@@ -83,27 +87,41 @@ export async function planFit(
     }
     progress?.(partition + 1);
   }
-  if (damaged.length > 0) return { damaged, fallbacks, records: [], undeployed: [] };
-  return { damaged, fallbacks, ...(await planRecords(data.source, partitions, stored)) };
+  return { damaged, fallbacks, ...(await planRecords(data, partitions, ends, stored)) };
 }
 
 /** Called by each node of a recovered cluster, before it reads the agents. */
 export async function fitStores(stores: Stores, layout: StoresLayout, log: Logger): Promise<void> {
-  const { damaged, fallbacks, records, undeployed } = await planFit(stores, layout);
+  const { damaged, fallbacks, records, undeployed } = await planBesideOthers(stores, layout);
   // Does not stop the start: a partition that really is damaged refuses to open.
   for (const facts of damaged) log.error(facts, "found no complete start of a partition");
   for (const fallback of fallbacks) {
     if (await fallBack(stores.log, fallback)) log.warn(fallback, "chose an older checkpoint");
   }
   for (const { key, value, revision } of records) {
-    await (value ? stores.records.put(key, value, revision) : stores.records.delete(key, revision));
+    const { kind } = await (value
+      ? stores.records.put(key, value, revision)
+      : stores.records.delete(key, revision));
+    const agent = undeployed.find((name) => AGENT_PREFIX + name === key);
+    if (agent !== undefined && kind === "written")
+      log.warn({ agent }, "undid an incomplete deployment");
   }
-  if (undeployed.length > 0) log.warn({ agents: undeployed }, "undid incomplete deployments");
+}
+
+/** Plans again if a revision is missing that a replay has just read. Working nodes have deleted it then. */
+async function planBesideOthers(stores: Stores, layout: StoresLayout): Promise<StoresFit> {
+  for (let plans = 1; ; plans++) {
+    try {
+      return await planFit(stores, layout);
+    } catch (error) {
+      if (!isDamage(error) || plans === PLANS_MAX) throw error;
+    }
+  }
 }
 
 /**
  * Appends an empty frame whose header references the older checkpoint, so that all readers of the log find that one. Returns false if
- * another frame has taken its place, which only a node writes that has fitted the stores.
+ * another node has appended a frame first. That node has already fitted the stores.
  */
 async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
   const { partition, lastFrameNo, checkpointFrameNo } = fallback;
@@ -125,10 +143,12 @@ async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
 
 /** Returns the changes in an order in which no agent's record ever references a revision without a record. */
 async function planRecords(
-  source: PastSource,
+  data: SurvivingData,
   partitions: readonly CutPartition[],
+  ends: readonly number[],
   stored: readonly StoredRecord[],
 ): Promise<Pick<StoresFit, "records" | "undeployed">> {
+  const { source } = data;
   const values = new Map(stored.map(({ key, value }) => [key, value]));
   const under = (prefix: string): Uint8Array[] =>
     stored.flatMap(({ key, value }) => (key.startsWith(prefix) ? [value] : []));
@@ -144,10 +164,15 @@ async function planRecords(
     if (!whole.has(revision.id)) wanted.set(revisionKey(revision.id), writeRevision(revision));
     whole.add(revision.id);
   }
-  const listings = [values, await unlistedAgents(source, { partitions }, [values])];
-  const logged = new Map(fitRecords(partitions, listings).agents.map((a) => [fullName(a), a]));
+  const agents = under(AGENT_PREFIX).map(readAgent);
+  // A listing is no snapshot. It can have the agent of a deployment in flight, and lack its revision.
+  for (const id of new Set(agents.flatMap(revisionsOf)).difference(whole)) {
+    if (await source.revision(id)) whole.add(id);
+  }
+  const listing = await data.withLateAgents(values, partitions);
+  const logged = new Map(fitRecords(partitions, [listing]).agents.map((a) => [fullName(a), a]));
   const undeployed: string[] = [];
-  for (const record of under(AGENT_PREFIX).map(readAgent)) {
+  for (const record of agents) {
     const name = fullName(record);
     const fitted = logged.get(name);
     logged.delete(name);
@@ -157,16 +182,12 @@ async function planRecords(
     if (isIncomplete) undeployed.push(name);
     wanted.set(AGENT_PREFIX + name, fitted && writeAgent(withRevisionsOf(whole, fitted)));
   }
-  for (const [name, fitted] of logged) {
-    // Without this mark, the records are ahead of the logs and the agent was deleted.
-    if (values.has(DEPLOYING_PREFIX + fitted.revision))
-      wanted.set(AGENT_PREFIX + name, writeAgent(fitted));
-  }
+  for (const [name, fitted] of logged) wanted.set(AGENT_PREFIX + name, writeAgent(fitted));
   for (const id of incomplete) wanted.set(revisionKey(id), undefined);
-  const ends = partitions.map(({ end }) => end.frameNo);
   for (const [key, value] of values) {
-    const within = withinLogs(key, value, ends);
-    if (Buffer.compare(within, value) !== 0) wanted.set(key, within);
+    // Logs and blobs that lag may still have data that a round of erasure has removed, and may lack the frames that it waits for.
+    const fitted = key === PROGRESS_KEY ? asProgressOfCopy(value) : withinLogs(key, value, ends);
+    if (Buffer.compare(fitted, value) !== 0) wanted.set(key, fitted);
   }
   const revisions = new Map(stored.map(({ key, revision }) => [key, revision]));
   const records = [...wanted].map(([key, value]) => ({
@@ -174,6 +195,12 @@ async function planRecords(
     revision: revisions.get(key) ?? 0,
   }));
   return { records, undeployed };
+}
+
+/** Without its `dataId`, the progress of erasure counts as that of a copy, and a new round serves all tombstones. */
+function asProgressOfCopy(value: Uint8Array): Uint8Array {
+  const { dataId: _, ...progress } = decodeJson<{ dataId?: string }>(value);
+  return encodeJson(progress);
 }
 
 function withRevisionsOf(whole: ReadonlySet<number>, record: AgentRecord): AgentRecord {

@@ -3,8 +3,10 @@
  * ahead of the others. The log says which starts a partition has had, and a start or a revision counts only with all its blobs.
  */
 import type { BackupEntry } from "../../base/backup-format.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import type { Stores } from "../../storage/index.ts";
+import { AGENT_PREFIX, DEPLOYING_PREFIX } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import { oldestFrame } from "../log/load-starts.ts";
 import { checkpointAsOf } from "../log/newest-checkpoint.ts";
@@ -13,7 +15,9 @@ import type { HistoryStart, PastSource } from "../past/source.ts";
 import { storedSource } from "../past/stored-source.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutPartition, findCut } from "./find-cut.ts";
+import type { RecordValues } from "./fit-records.ts";
 import { type EndsRequest, isDamage, missing, readEnds } from "./partition-ends.ts";
+import { unlistedAgents } from "./unlisted-agents.ts";
 
 export type StoresLayout = Pick<EndsRequest, "partitions" | "incarnation">;
 
@@ -50,7 +54,7 @@ export class SurvivingData {
     for await (const start of this.#starts(partition, last)) {
       const log = await readEnds(this.#request, partition, start);
       const end = log.ends.at(-1);
-      // An older start would meet the same frame.
+      // A replay from an older start would stop at the same frame.
       if (end !== undefined && end.frameNo < last)
         throw log.damage ?? missing(`Frame ${end.frameNo + 1}`);
       const pack = end && (await this.#firstMissing(end.dependencies.packs));
@@ -63,6 +67,22 @@ export class SurvivingData {
   /** Returns the latest consistent cut, which ends before the first frame that can't be applied. */
   cut(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut> {
     return findCut({ ...this.#request, toMs: Infinity, nearMs: 0 }, unusable);
+  }
+
+  /**
+   * Adds the records of agents that a log has and whose deployment is still marked as in flight: the records are behind that log. If
+   * an agent has neither a record nor this mark, the records are ahead, and it was deleted.
+   */
+  async withLateAgents(
+    values: RecordValues,
+    partitions: readonly CutPartition[],
+  ): Promise<RecordValues> {
+    const marked = partitions
+      .flatMap(({ end }) => [...end.dependencies.agents])
+      .filter(([, { revision }]) => values.has(DEPLOYING_PREFIX + revision))
+      .map(([name]) => AGENT_PREFIX + name);
+    const unlisted = await unlistedAgents(this.source, { partitions }, [values]);
+    return new Map([...values, ...[...unlisted].filter(([key]) => marked.includes(key))]);
   }
 
   /** Yields the starts that the log references up to the frame `last`, newest first. */
@@ -88,23 +108,41 @@ export class SurvivingData {
   }
 }
 
-/** Reads the latest consistent cut as the entries of a backup. Calls `chosen` with each cut that it tries. */
+/** Reads the latest consistent cut as the entries of a backup. Calls `chosen` with the time of each cut that it tries. */
 export function survivingEntries(
   stores: Stores,
   layout: StoresLayout,
-  chosen: (cut: Cut) => void,
+  chosen: (atMs: number) => void,
 ): AsyncGenerator<BackupEntry> {
   const data = new SurvivingData(stores, layout);
   return cutEntries({
     source: data.source,
     find: async (unusable) => {
       const cut = await data.cut(unusable);
-      chosen(cut);
+      const newestMs = maxOf([0, ...cut.partitions.map(({ end }) => end.wallMs)]);
+      chosen(Math.min(cut.reachedMs, newestMs));
       return cut;
     },
-    listings: async () => {
+    listings: async ({ partitions }) => {
       const records = await stores.records.list("");
-      return [new Map(records.map(({ key, value }) => [key, value]))];
+      const values = new Map(records.map(({ key, value }) => [key, value]));
+      return [await data.withLateAgents(values, partitions)];
     },
   });
+}
+
+/** Returns the time of the state that `survivingEntries` yields. Undefined if it fails because of damage. */
+export async function survivingTimeMs(
+  stores: Stores,
+  layout: StoresLayout,
+): Promise<number | undefined> {
+  let timeMs: number | undefined;
+  const entries = survivingEntries(stores, layout, (atMs) => (timeMs = atMs));
+  try {
+    while ((await entries.next()).done !== true);
+    return timeMs;
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return undefined;
+  }
 }

@@ -78,7 +78,10 @@ test(
     for (const path of paths) rmSync(join(path, "msgs"), { recursive: true });
     rmSync(join(paths[1]!, "snapshots"), { recursive: true, force: true });
     await expect(machines.recover("a")).rejects.toThrow(
-      /Partition 0 can't open.*Partition 3 can't open/s,
+      /Partition 0 can't open.*Partition 3 can't open.*--backup FILE, this command saves the state of [^\n]*\n *Nothing/s,
+    );
+    expect(await machines.recover("a", "--allow-damaged", "--dry-run")).toMatch(
+      /Partition 3 can't open.* Its actors stay unavailable/,
     );
     expect(decision()).toEqual(undecided);
 
@@ -99,7 +102,7 @@ test(
     expect(await machines.recover("a", "--backup", backup)).toContain("Nothing was changed");
     expect((await verifyBackup(backup)).begin.partitions).toBe(4);
     expect([decision(), existsSync(copies)]).toEqual([undecided, false]);
-    expect(await machines.recover("a")).toContain("Partition 3 lacks its newest checkpoint");
+    expect(await machines.recover("a")).toContain("Partition 3 can't use its newest checkpoint");
     for (const id of ["b", "c"]) machines.options.set(id, { directory: temporaryFolder(), sets });
     mkdirSync(copies);
     await machines.start(...IDS);

@@ -39,7 +39,7 @@ describe("the frames behind a checkpoint, while another owner may still write", 
     expect(new RecoveryRange(1, 0).take(record(1, 1))).toBe("checkpoint");
   });
 
-  test("may name a later checkpoint if the log has fallen back from it since", () => {
+  test("may reference a later checkpoint if the log has fallen back from it since", () => {
     const range = new RecoveryRange(6, 6, 8);
     const records = [record(6, 6), record(7, 7), record(8, 6), record(9, 9)];
     expect(records.map((each) => range.take(each)).join()).toBe(

@@ -5,7 +5,18 @@ import { join } from "node:path";
 import { pino } from "pino";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { readAgent } from "../../../../src/actors/deploy/agent-records.ts";
-import { planFit, startKernel, survivingEntries } from "../../../../src/actors/index.ts";
+import {
+  ErasureRounds,
+  type ErasureRoundsPorts,
+} from "../../../../src/actors/erasure/erasure-rounds.ts";
+import { DeletionMarks } from "../../../../src/actors/history/deletion-marks.ts";
+import {
+  partitionOfReceiver,
+  planFit,
+  startKernel,
+  survivingEntries,
+  survivingTimeMs,
+} from "../../../../src/actors/index.ts";
 import { checkpointAsOf } from "../../../../src/actors/log/newest-checkpoint.ts";
 import { fitStores } from "../../../../src/actors/restore/fit-stores.ts";
 import type { BackupEntry } from "../../../../src/base/backup-format.ts";
@@ -24,17 +35,26 @@ import { AgentKernel } from "../../../support/agent-kernel.ts";
 import { until } from "../../../support/until.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
-const SETS = ["workers.count=1", "partitions.count=1"];
+const SETS = ["workers.count=1", "partitions.count=2"];
 const log = pino({ enabled: false });
 
+/** Returns the address of an actor in partition 0, without its namespace. */
+function actorOf(agent: string): string {
+  const actors = Array.from({ length: 20 }, (_, key) => `${agent}/${key}`);
+  return actors.find((each) => partitionOfReceiver(`default/${each}`, 2) === 0)!;
+}
+
 interface Moment {
+  /** The log of partition 0. */
   readonly frames: BackupEntry[];
+  /** The log of partition 1, which has no actors. */
+  readonly otherFrames: BackupEntry[];
   readonly blobs: Map<string, Uint8Array>;
   readonly records: Map<string, Uint8Array>;
   readonly checkpoint: string;
 }
 
-/** The adder `a/x` has counted to 1, 2 and 3. Then `b` was deployed, `a` was deployed again, and `b` was deleted. */
+/** The adder of `a` has counted to 1, 2 and 3. Then `b` was deployed, `a` was deployed again, and `b` was deleted. */
 let one: Moment, two: Moment, three: Moment, withB: Moment, newA: Moment, withoutB: Moment;
 
 beforeAll(async () => {
@@ -42,27 +62,32 @@ beforeAll(async () => {
   const { storage } = node;
   const after = async (work: Promise<unknown>): Promise<Moment> => {
     await work;
-    const done = await storage.log.lastSequence(0);
-    const newest = async () => checkpointAsOf(storage.log, 0, await storage.log.lastSequence(0));
-    await until(async () => ((await newest())?.stateFrameNo ?? 0) >= done - 1);
-    const frames: BackupEntry[] = [];
-    for await (const { sequence, frame } of storage.log.scan(0, 1)) {
-      frames.push({ head: { kind: "frame", partition: 0, sequence }, body: frame });
+    for (const partition of [0, 1]) {
+      const done = await storage.log.lastSequence(partition);
+      const newest = async () =>
+        checkpointAsOf(storage.log, partition, await storage.log.lastSequence(partition));
+      await until(async () => ((await newest())?.stateFrameNo ?? 0) >= done - 1);
+    }
+    const [frames, otherFrames]: [BackupEntry[], BackupEntry[]] = [[], []];
+    for (const [partition, entries] of [frames, otherFrames].entries()) {
+      for await (const { sequence, frame } of storage.log.scan(partition, 1)) {
+        entries.push({ head: { kind: "frame", partition, sequence }, body: frame });
+      }
     }
     const { sha256: checkpoint } = (await checkpointAsOf(storage.log, 0, frames.length))!;
     const blobs = new Map<string, Uint8Array>();
     for (const hash of await storage.blobs.list())
       blobs.set(hash, (await storage.blobs.get(hash))!);
     const records = new Map((await storage.records.list("")).map(({ key, value }) => [key, value]));
-    return { frames, blobs, records, checkpoint };
+    return { frames, otherFrames, blobs, records, checkpoint };
   };
   await node.deploy("a", fixtureModule("adder"));
-  one = await after(node.ask("a/x", "1"));
-  two = await after(node.ask("a/x", "1"));
-  three = await after(node.ask("a/x", "1"));
+  one = await after(node.ask(actorOf("a"), "1"));
+  two = await after(node.ask(actorOf("a"), "1"));
+  three = await after(node.ask(actorOf("a"), "1"));
   // An empty custom section makes it another blob.
   const other = Buffer.concat([fixtureModule("adder"), Buffer.from([0, 2, 1, 98])]);
-  withB = await after(node.deploy("b", other).then(() => node.ask("b/x", "1")));
+  withB = await after(node.deploy("b", other).then(() => node.ask(actorOf("b"), "1")));
   newA = await after(node.deploy("a", fixtureModule("adder"), { attemptsMax: 2 }));
   withoutB = await after(node.kernel.agents.delete("default", "b"));
   await node.stop();
@@ -82,7 +107,7 @@ async function nodeWith(entries: AsyncIterable<BackupEntry>) {
     await storage.close();
     rmSync(directory, { recursive: true });
   });
-  const request = { partitions: 1, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
+  const request = { partitions: 2, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
   await restoreBackup(entries, storage, request);
   const layout = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
   const restart = async () => {
@@ -94,7 +119,7 @@ async function nodeWith(entries: AsyncIterable<BackupEntry>) {
     const { messages } = await restart();
     const found: Record<string, number> = {};
     for (const { key } of await storage.records.list("agents/")) {
-      const receiver = `${key.slice("agents/".length)}/x`;
+      const receiver = `default/${actorOf(key.split("/")[2]!)}`;
       const ask = { receiver, content: Buffer.from("1"), contentType: "text/plain" };
       const { reply } = await messages.ask({ ...ask, timeoutMs: 30_000 });
       found[key.split("/")[2]!] = parseInt(Buffer.from(reply.content).toString(), 10);
@@ -104,10 +129,11 @@ async function nodeWith(entries: AsyncIterable<BackupEntry>) {
   return { storage, layout, totals, plan: () => planFit(storage, layout) };
 }
 
-async function survivor({ frames, blobs, records }: Omit<Moment, "checkpoint">) {
+async function survivor({ frames, otherFrames, blobs, records }: Omit<Moment, "checkpoint">) {
   async function* entries(): AsyncGenerator<BackupEntry> {
     for (const [sha256, body] of blobs) yield { head: { kind: "blob", sha256 }, body };
     yield* frames;
+    yield* otherFrames;
     for (const [key, body] of records) yield { head: { kind: "record", key }, body };
   }
   const node = await nodeWith(entries());
@@ -140,7 +166,8 @@ test.each<[string, () => Partial<Moment>]>([
   ],
 ])("replays all frames from an older start if %s", async (_, lag) => {
   const node = await survivor({ ...three, ...lag() });
-  expect(await node.plan()).toMatchObject({ damaged: [], fallbacks: [{ partition: 0 }] });
+  const { damaged, fallbacks } = await node.plan();
+  expect([damaged, fallbacks[0]?.partition]).toEqual([[], 0]);
   expect(await node.totals()).toEqual({ a: 4 });
   // The first start has deleted the blobs that it does not need.
   await node.storage.records.delete(LOSS_ACCEPTED_RECORD, null);
@@ -171,10 +198,11 @@ test("opens a log whose checkpoint was thinned out of the blobs that are ahead o
 
 test("names a partition whose log is trimmed beyond all checkpoints that are there", async () => {
   const frames = three.frames.slice(two.frames.length - 1);
-  const { damaged } = await (await survivor({ ...three, frames, blobs: one.blobs })).plan();
-  expect(damaged).toEqual([
+  const { storage, layout, plan } = await survivor({ ...three, frames, blobs: one.blobs });
+  expect((await plan()).damaged).toEqual([
     { partition: 0, reason: `The checkpoint ${three.checkpoint} is missing.` },
   ]);
+  expect(await survivingTimeMs(storage, layout)).toBeUndefined();
 });
 
 test.each<[string, () => Partial<Moment>]>([
@@ -183,17 +211,26 @@ test.each<[string, () => Partial<Moment>]>([
 ])(
   "names a partition that runs a revision without its %s, and saves the state before it",
   async (_, lag) => {
-    const { storage, layout, plan } = await survivor({ ...withB, ...lag() });
+    const { storage, layout, plan } = await survivor({
+      ...withB,
+      otherFrames: three.otherFrames,
+      ...lag(),
+    });
     expect((await plan()).damaged).toMatchObject([
       { partition: 0, reason: expect.stringMatching(/revision 2/i) },
     ]);
+    expect(await survivingTimeMs(storage, layout)).toBeGreaterThan(0);
     const restored = await nodeWith(survivingEntries(storage, layout, () => undefined));
     expect(await restored.totals()).toEqual({ a: 4 });
   },
 );
 
 test("finishes a deployment that only the log lacks", async () => {
-  expect(await (await survivor({ ...withB, frames: three.frames })).totals()).toEqual({
+  expect(
+    await (
+      await survivor({ ...withB, frames: three.frames, otherFrames: three.otherFrames })
+    ).totals(),
+  ).toEqual({
     a: 4,
     b: 1,
   });
@@ -205,13 +242,87 @@ test("undoes a deployment that only the records have", async () => {
   expect(await node.totals()).toEqual({ a: 4 });
 });
 
-test("keeps the actors of an agent whose record has not arrived", async () => {
-  const node = await survivor({
-    ...withB,
-    records: without(withB.records, (key) => key === "agents/default/b"),
-  });
+async function beforeRecordOfB({ otherFrames }: Moment) {
+  const records = without(withB.records, (key) => key === "agents/default/b");
+  const node = await survivor({ ...withB, otherFrames, records });
   await node.storage.records.put("deploying/2", Buffer.from("default/b"), null);
+  return node;
+}
+
+test.each<[string, () => Moment]>([
+  ["all logs have", () => withB],
+  ["only one log has", () => three],
+])("keeps the actors of an agent without a record if %s its deployment", async (_, other) => {
+  const node = await beforeRecordOfB(other());
+  const restored = await nodeWith(survivingEntries(node.storage, node.layout, () => undefined));
+  expect(await restored.totals()).toEqual({ a: 4, b: 2 });
   expect(await node.totals()).toEqual({ a: 4, b: 2 });
+});
+
+test("fits the records to the other partitions if one is damaged", async () => {
+  const node = await beforeRecordOfB(newA);
+  expect(await node.plan()).toMatchObject({
+    damaged: [{ partition: 1 }],
+    records: [{ key: "agents/default/b", value: expect.anything() }],
+  });
+});
+
+test("keeps a deployment in flight whose revision the listing lacks", async () => {
+  const node = await survivor({ ...withB, frames: three.frames, otherFrames: three.otherFrames });
+  const listing = await node.storage.records.list("");
+  vi.spyOn(node.storage.records, "list").mockResolvedValueOnce(
+    listing.filter(({ key }) => key !== "environments/0000000002"),
+  );
+  expect(await node.plan()).toMatchObject({ records: [], undeployed: [] });
+});
+
+test("plans again if a revision is deleted after the replay", async () => {
+  const { storage, layout } = await survivor(withB);
+  const { records } = storage;
+  const [get, lastSequence] = [
+    records.get.bind(records),
+    storage.log.lastSequence.bind(storage.log),
+  ];
+  let isDeleted = false;
+  vi.spyOn(storage.log, "lastSequence").mockImplementation(async (partition) => {
+    isDeleted = partition === 1;
+    return lastSequence(partition);
+  });
+  const list = vi.spyOn(records, "list");
+  vi.spyOn(records, "get").mockImplementation(async (key) =>
+    isDeleted && list.mock.calls.length === 1 ? undefined : get(key),
+  );
+  await fitStores(storage, layout, log);
+  expect(list).toHaveBeenCalledTimes(2);
+  expect(await records.list("environments/")).toHaveLength(2);
+});
+
+test("reports an undone deployment only on the node that has undone it", async () => {
+  const { storage, layout } = await survivor({ ...three, records: withB.records });
+  const lines: string[] = [];
+  const own = pino({}, { write: (line) => void lines.push(line) });
+  await Promise.all([1, 2, 3].map(() => fitStores(storage, layout, own)));
+  expect(lines.filter((line) => line.includes("undid"))).toHaveLength(1);
+});
+
+test.each<[string, () => Partial<Moment>, number]>([
+  ["a partition falls back behind its renewal", () => ({ blobs: one.blobs }), 0],
+  ["it waits for frames that a log lacks", () => ({}), 1000],
+])("repeats a round of erasure if %s", async (_, lag, ahead) => {
+  const { storage, layout } = await survivor({ ...three, ...lag() });
+  const marks = new DeletionMarks(storage);
+  await marks.change(["gone"], () => ({ atMs: 1, positions: {} }));
+  const rounds = new ErasureRounds({
+    ...{ storage, marks, log, dataId: "data", spacingMs: 0, nowMs: Date.now },
+    partitions: { ids: [0, 1], query: async () => three.frames.length + ahead },
+    faultPoint: () => undefined,
+  } as unknown as ErasureRoundsPorts);
+  const step = async () => rounds.step(await marks.read());
+  await step();
+  await step();
+  expect(await step()).toMatchObject({ round: 1, stage: { kind: "expire" } });
+  await fitStores(storage, layout, log);
+  expect(await step()).toMatchObject({ round: 2, stage: { kind: "flush" } });
 });
 
 test("gives an agent's record the version that the log has", async () => {
