@@ -1,7 +1,7 @@
 /** The past as a node's storage has it. Any node of a cluster can read all partitions, because the storage is shared. */
 import { asBuffer } from "../../base/bytes.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
-import type { Storage } from "../../storage/index.ts";
+import type { Stores } from "../../storage/index.ts";
 import { readRevision } from "../deploy/agent-records.ts";
 import { revisionKey } from "../deploy/agent-registry.ts";
 import { retiredKey } from "../deploy/retired-revisions.ts";
@@ -10,9 +10,7 @@ import { oldestFrame } from "../log/load-starts.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
-type Stored = Pick<Storage, "log" | "blobs" | "records">;
-
-export function storedSource(storage: Stored): PastSource {
+export function storedSource(storage: Stores): PastSource {
   const { log, blobs, records } = storage;
   const revision: PastSource["revision"] = async (id) => {
     const record = (await records.get(revisionKey(id))) ?? (await records.get(retiredKey(id)));
@@ -21,7 +19,7 @@ export function storedSource(storage: Stored): PastSource {
   return { log, blobs, revision, starts: (partition) => startsOf(storage, partition) };
 }
 
-async function startsOf(storage: Stored, partition: number): Promise<HistoryStart[]> {
+async function startsOf(storage: Stores, partition: number): Promise<HistoryStart[]> {
   const { value: record } = await historyRecord(partition).read(storage);
   const oldest = await oldestFrame(storage.log, partition);
   // The record is behind the log while the storage has no space for it.
@@ -35,7 +33,7 @@ async function startsOf(storage: Stored, partition: number): Promise<HistoryStar
   return [(await newestStart(storage, partition)) ?? empty];
 }
 
-async function newestStart(storage: Stored, partition: number): Promise<HistoryStart | undefined> {
+async function newestStart(storage: Stores, partition: number): Promise<HistoryStart | undefined> {
   const { log, blobs } = storage;
   const end = await log.lastSequence(partition);
   try {
