@@ -34,7 +34,7 @@ export const snapshotsSchema = z
     checkpointBytesMax: count(
       64 * KIB,
       3 * GIB,
-      1536 * MIB,
+      2 * GIB,
       "Size of a partition's checkpoint from which its key-value state, timers and actors may not grow. Backups need less than 4 GiB, and the restore points of an upgrade can double the size.",
     ),
     intervalMs: count(
