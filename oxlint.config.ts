@@ -124,7 +124,7 @@ export default defineConfig({
   overrides: [
     {
       files: ["src/**", "cli/**", "console/**", "sdk/**"],
-      rules: { "caxton/no-list-as-arguments": "error" },
+      rules: { "caxton/no-list-as-arguments": "error", "caxton/no-bare-cluster-version": "error" },
     },
     {
       files: DETERMINISTIC,

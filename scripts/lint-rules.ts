@@ -51,6 +51,23 @@ const MESSAGE =
   "A long list overflows the stack as arguments. Pass the list, or use src/base/collections/long-lists.ts. " +
   "If its length is fixed, disable this rule for the line and say so.";
 
+interface Comparison extends SyntaxNode {
+  readonly left: SyntaxNode;
+  readonly right: SyntaxNode;
+  readonly operator: string;
+}
+
+function isClusterVersion(node: SyntaxNode): boolean {
+  if (node.type === "CallExpression") return isClusterVersion((node as Call).callee);
+  return /^clusterVersion(Of)?$/.test(node.property?.name ?? node.name ?? "");
+}
+
+function comparesClusterVersion({ left, right, operator }: Comparison): boolean {
+  const sides = [left, right];
+  const hasNumber = sides.some(({ type }) => type === "Literal");
+  return /^[<>]=?$/.test(operator) && hasNumber && sides.some(isClusterVersion);
+}
+
 export default {
   meta: { name: "caxton" },
   rules: {
@@ -61,6 +78,14 @@ export default {
         };
         return { CallExpression: check, NewExpression: check };
       },
+    },
+    "no-bare-cluster-version": {
+      create: (context: RuleContext) => ({
+        BinaryExpression(node: Comparison): void {
+          const message = "Name the feature: use `supports` of src/base/cluster-version.ts.";
+          if (comparesClusterVersion(node)) context.report({ node, message });
+        },
+      }),
     },
   },
 };

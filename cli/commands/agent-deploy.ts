@@ -1,6 +1,6 @@
 import { Command, Option } from "commander";
 import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
-import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
+import { SINCE, supports } from "../../src/base/cluster-version.ts";
 import type { DeployAgentRequest, DeployAgentResponse } from "../../src/gen/caxton/v1/agent.ts";
 import { readAgent, type SourceOptions } from "../agent-source.ts";
 import { positiveInteger } from "../arguments.ts";
@@ -107,8 +107,8 @@ async function deploy(
 /** A dry run against a server of an earlier release ends after the checks that this server has. */
 async function hasHistory(client: CaxtonClient, { agent }: DeployAgentResponse): Promise<boolean> {
   if (agent!.actors === 0 || agent!.manifest!.durability === "ephemeral") return false;
-  if ((await client.node.getVersion({})).clusterVersion >= HISTORY_CLUSTER_VERSION) return true;
-  note(`  no logged turns are tried: that needs cluster version ${HISTORY_CLUSTER_VERSION}`);
+  if (supports((await client.node.getVersion({})).clusterVersion, "history")) return true;
+  note(`  no logged turns are tried: that needs cluster version ${SINCE.history}`);
   return false;
 }
 

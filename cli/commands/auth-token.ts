@@ -1,7 +1,6 @@
 /** The command `auth token` manages the tokens with which clients log in. */
 import { Command, Option } from "commander";
 import { ADMIN, EVERYTHING } from "../../src/base/access/permissions.ts";
-import { TEAMS_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import type { Token } from "../../src/gen/caxton/v1/token.ts";
 import { durationMs } from "../arguments.ts";
 import { requireServer } from "../dry-runs.ts";
@@ -45,8 +44,7 @@ export function tokenCommand(): Command {
     .action((name: string, { expires, role = "", scope = "" }: CreateOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         // A node of an earlier release would ignore the role, and make an admin.
-        if (role !== "" || scope !== "")
-          await requireServer(client, "--role", TEAMS_CLUSTER_VERSION);
+        if (role !== "" || scope !== "") await requireServer(client, "roles", "--role");
         const answer = await client.tokens.createToken({ name, lifetimeMs: expires, role, scope });
         printer.sentence(answer.secret, answer);
         for (const warning of answer.warnings) note(`warning: ${warning}`);

@@ -3,7 +3,7 @@
  * says which partitions these are. node-kernel.ts adds the operations of the API.
  */
 import { systemClock } from "../base/clock.ts";
-import { HISTORY_CLUSTER_VERSION } from "../base/cluster-version.ts";
+import { supports } from "../base/cluster-version.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { Rates } from "../base/rates/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
@@ -293,7 +293,7 @@ export class NodeRuntime {
       ...{ ...TIME, storage, faultPoint },
       policy: () => {
         const { logMs, logBytesMax: bytesMax } = settings?.() ?? config.retention;
-        const keepsStates = this.pool.clusterVersion >= HISTORY_CLUSTER_VERSION;
+        const keepsStates = supports(this.pool.clusterVersion, "history");
         return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates, purgeDelayMs };
       },
       keptFrom: async (partition) =>

@@ -2,46 +2,78 @@
  * The cluster version names the formats that nodes may write: to the log, to checkpoints and to each other. The leader
  * raises it when all nodes can read the new formats, and it never falls. A node without a cluster uses the newest one.
  *
- * 1: the formats of releases that had no cluster version
- * 2: frame 5 and checkpoint 8
- * 3: checkpoint 9; upgrades with variables and in parts; rollouts, pins, restore points and flags
- * 4: checkpoint 10; roles, grants, namespaces and quotas
- * 5: responses that stream, WebSockets, and the keys of manifests for browsers; libraries of agents in Python
- * 6: history that is kept, the inputs of failed turns, forks, reverts and deletions of actors, the archive, and the pause
- * 7: batches of calls between nodes; host calls for vectors
- * 8: checkpoint 11; settings and digests of the state in the log
+ * Code asks for a feature by its name, and never compares versions itself.
  */
 import { CaxtonError } from "./errors.ts";
 
+/** The formats of releases that had no cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
 export const CLUSTER_VERSION = 8;
+
+/** The cluster version from which all nodes know each feature. Earlier nodes would ignore, misread or refuse it. */
+export const SINCE = {
+  /** Frame 5 and checkpoint 8, which have the cluster version. */
+  storedVersion: 2,
+  /** Routers number the sends that have no id. */
+  sendTickets: 2,
+  /** The id of a webhook holds for its route alone. */
+  routeScopedIds: 2,
+  /** A reset or an upgrade ends all asks and timers of an actor with promises. */
+  resetEndsPromises: 2,
+  skippedLogEnds: 2,
+  forgetBroadcast: 2,
+
+  /** Checkpoint 9. Versions of an agent side by side: rollouts, rollbacks, pins, restore points and flags. */
+  rollouts: 3,
+  /** Upgrades with variables and in parts. A failed upgrade leaves the actor on its version. */
+  upgradesInParts: 3,
+  dryRuns: 3,
+
+  /** Checkpoint 10. Declared namespaces, and the callers of agents. */
+  namespaces: 4,
+  quotas: 4,
+  /** Earlier nodes would take every token for an admin. */
+  roles: 4,
+
+  /** Responses that stream, WebSockets, large bodies, sends to clients, and their keys of routes. */
+  streams: 5,
+  userTokens: 5,
+  pythonLibraries: 5,
+
+  /** Kept checkpoints, the inputs of failed turns, and shadow replays. */
+  history: 6,
+  revertsAndForks: 6,
+  erasure: 6,
+
+  /** Batches of calls between nodes. */
+  callBatches: 7,
+  idSeries: 7,
+  vectors: 7,
+
+  /** Checkpoint 11. The log has the settings that shape state, and every eviction of a dead letter. */
+  loggedLimits: 8,
+  /** Ephemeral actors are removed, without dead letters, when their agent is deleted or made durable. */
+  unloggedActorsRemoved: 8,
+  stateDigests: 8,
+} as const;
+
+export type ClusterFeature = keyof typeof SINCE;
+
+export function supports(version: number, feature: ClusterFeature): boolean {
+  return version >= SINCE[feature];
+}
+
+/** Throws CLUSTER_VERSION_TOO_OLD if the version lacks the feature. `subject` begins the error's text. */
+export function requireFeature(version: number, feature: ClusterFeature, subject: string): void {
+  if (supports(version, feature)) return;
+  const text = `${subject} needs cluster version ${SINCE[feature]}, and the cluster has version ${version}.`;
+  throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
+}
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */
 export function checkClusterVersion(version: number, subject: string): number {
   if (version <= CLUSTER_VERSION) return version;
   const text = `${subject} has cluster version ${version}; this release supports up to ${CLUSTER_VERSION}.`;
   throw new CaxtonError("STORAGE_FORMAT_NEWER", text);
-}
-
-/** The cluster version from which all nodes enforce roles, namespaces and quotas. Earlier nodes would ignore them. */
-export const TEAMS_CLUSTER_VERSION = 4;
-
-/** The cluster version from which all nodes serve streams and WebSockets, and know their keys of manifests. */
-export const WEB_CLUSTER_VERSION = 5;
-
-/** The cluster version from which all nodes keep history, and know the entries that change the past of an actor. */
-export const HISTORY_CLUSTER_VERSION = 6;
-
-/** The cluster version from which all nodes know batches of calls, series of message ids, and the host calls for vectors. */
-export const SPEED_CLUSTER_VERSION = 7;
-
-/** The cluster version from which the log has the settings that shape state, and digests. Owners log all evictions of dead letters. */
-export const LOGGED_LIMITS_CLUSTER_VERSION = 8;
-
-/** Throws CLUSTER_VERSION_TOO_OLD if the cluster does not allow a feature yet. `feature` begins the error's text. */
-export function requireClusterVersion(feature: string, needed: number, present: number): void {
-  if (present >= needed) return;
-  const text = `${feature} needs cluster version ${needed}, and the cluster has version ${present}.`;
-  throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
 }

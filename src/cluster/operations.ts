@@ -1,4 +1,5 @@
 /** The operations on a cluster that a node offers to its API. Every node answers for the whole cluster. */
+import { supports } from "../base/cluster-version.ts";
 import { CaxtonError, ensureError } from "../base/errors.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import type { Leadership } from "./leadership.ts";
@@ -95,7 +96,8 @@ export class ClusterOperations {
   forget(node: string): void {
     const { members, placement, transport } = this.#parts;
     members.forget(node);
-    if (placement.clusterVersion >= 2) transport.post(EVERYONE, { kind: "forget", node });
+    if (supports(placement.clusterVersion, "forgetBroadcast"))
+      transport.post(EVERYONE, { kind: "forget", node });
   }
 
   #checkAlive(node: string): void {

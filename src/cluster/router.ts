@@ -23,6 +23,7 @@ import {
   type SendResult,
   type SendTicket,
 } from "../actors/index.ts";
+import { supports } from "../base/cluster-version.ts";
 import type { Clock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { SeededRandom } from "../base/random.ts";
@@ -84,7 +85,7 @@ export class Router implements PartitionCalls {
     const partition = this.partitionOf(input);
     const withId = { ...input, id: input.id ?? randomUUID() };
     // Older nodes know no tickets. They remember the id instead, which takes the space of a client's id.
-    const hasTicket = input.id === undefined && placement.clusterVersion >= 2;
+    const hasTicket = input.id === undefined && supports(placement.clusterVersion, "sendTickets");
     const ticket = hasTicket ? this.newTicket(partition) : undefined;
     try {
       const build = () => ({ partition, version: placement.version, input: withId, ticket });

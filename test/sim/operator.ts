@@ -2,7 +2,7 @@
  * Simulated operators. They suspend, quarantine, reset, delete, deploy, roll out, roll back, pin, set flags, remove and retry at
  * random, and repair everything at the end.
  */
-import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
+import { supports } from "../../src/base/cluster-version.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
@@ -134,7 +134,7 @@ export class Operator {
     const { random, swarm } = this.ports;
     const partition = random.below(swarm.partitions);
     const state = this.ports.at(partition)?.processor(partition)?.state;
-    if (state === undefined || state.clusterVersion < HISTORY_CLUSTER_VERSION) return;
+    if (state === undefined || !supports(state.clusterVersion, "erasure")) return;
     const actors = [...state.actors];
     const busy = actors.filter(({ phase, handlers }) => phase.kind !== "idle" || handlers.size > 0);
     for (const among of [busy, actors].filter(({ length }) => length > 0)) {
@@ -179,7 +179,7 @@ export class Operator {
     const { random, swarm } = this.ports;
     const partition = random.below(swarm.partitions);
     const state = this.ports.at(partition)?.processor(partition)?.state;
-    if (state === undefined || state.clusterVersion < 3) return;
+    if (state === undefined || !supports(state.clusterVersion, "rollouts")) return;
     const actors = [...state.actors].filter(({ hasMemory }) => hasMemory);
     if (actors.length === 0) return;
     const upgraded = actors.filter(({ restorePoint }) => restorePoint !== undefined);
@@ -218,7 +218,7 @@ export class Operator {
     const { random, swarm } = this.ports;
     const partition = random.below(swarm.partitions);
     const state = this.ports.at(partition)?.processor(partition)?.state;
-    if (state === undefined || state.clusterVersion < 4) return;
+    if (state === undefined || !supports(state.clusterVersion, "namespaces")) return;
     const lists = [[], [], ["*"], ["sim", "other"], [WORK], [FOREIGN]];
     const rules = ["sim", "other"]
       .filter(() => random.chance(0.8))

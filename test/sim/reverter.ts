@@ -1,5 +1,5 @@
 /** A simulated operator who remembers states of actors, and later reverts the actors to them or forks them. */
-import { HISTORY_CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
+import { supports } from "../../src/base/cluster-version.ts";
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
 import { packMemory } from "../../src/actors/partition/replacement/replacement.ts";
 import type {
@@ -49,7 +49,8 @@ export class Reverter {
   #remember(partition: number): void {
     const { random } = this.#ports;
     const processor = this.#ports.at(partition)?.processor(partition);
-    if (processor === undefined || processor.state.clusterVersion < HISTORY_CLUSTER_VERSION) return;
+    if (processor === undefined || !supports(processor.state.clusterVersion, "revertsAndForks"))
+      return;
     const actors = [...processor.state.actors].filter(isQuiet);
     if (actors.length === 0) return;
     const actor = pick(random, actors);

@@ -24,3 +24,10 @@ new RuleTester().run("no-list-as-arguments", plugin.rules["no-list-as-arguments"
     "list.push.apply(list, many)",
   ].map((code) => ({ code, errors: 1 })),
 });
+
+new RuleTester().run("no-bare-cluster-version", plugin.rules["no-bare-cluster-version"] as never, {
+  valid: ["state.clusterVersion >= version", "checkpointVersion >= 8"],
+  invalid: ["state.clusterVersion < 3", "2 <= clusterVersion", "clusterVersionOf(api) >= 5"].map(
+    (code) => ({ code, errors: 1 }),
+  ),
+});

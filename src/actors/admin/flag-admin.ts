@@ -53,7 +53,7 @@ export class FlagAdmin implements FlagOperations {
     const { registry, controller } = this.#ports;
     return controller.alone(async () => {
       const record = registry.get(namespace, agent);
-      controller.requireGenerations(record, "Setting a flag");
+      controller.require(record, "rollouts", "Setting a flag");
       const overrides = record.flags?.rules ?? [];
       const declared = this.#declared(record).find((rule) => rule.name === name);
       const before = overrides.find((rule) => rule.name === name) ?? declared;

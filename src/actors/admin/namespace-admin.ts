@@ -2,7 +2,7 @@
  * Declares and removes namespaces. A change is written to the record first, and then to the log of every partition. If the
  * node fails in between, the check of each node finishes the change for its own partitions.
  */
-import { requireClusterVersion, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError, ensureError, shorten } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
@@ -93,7 +93,7 @@ export class NamespaceAdmin extends PeriodicCheck implements NamespaceOperations
     await this.#change(isDryRun === true, () => {
       // A record shows that the cluster has the version, possibly before this node has heard it.
       if (namespaces.generation === 0) {
-        requireClusterVersion("A namespace", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
+        requireFeature(controller.clusterVersion, "namespaces", "A namespace");
       }
       const known = namespaces.find(name);
       before = known === undefined ? "" : namespaceText(known);

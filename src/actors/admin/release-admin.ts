@@ -66,7 +66,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     return controller.alone(async () => {
       const before = this.#recordOf(request);
       const agent = fullName(before);
-      controller.requireGenerations(before, "A rollback");
+      controller.require(before, "rollouts", "A rollback");
       const next = this.#rolledBack(before, request);
       const changed = next !== before;
       // Writes the record even if a partition does not answer. A repeated request finishes an interrupted one.
@@ -170,7 +170,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     await controller.prepare();
     const { namespace, agent: name } = parsePlainAddress(address);
     const record = this.#recordOf({ namespace, name });
-    controller.requireGenerations(record, "A pin");
+    controller.require(record, "rollouts", "A pin");
     return { actor, record };
   }
 

@@ -7,7 +7,7 @@
  * revert the partition does too. A fork is in another partition than its source, so it is checked again after its write.
  */
 import { randomInt } from "node:crypto";
-import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
+import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { ErasureOperations } from "../contract/erasure.ts";
 import type { ActorOperations } from "../contract/kernel.ts";
@@ -114,7 +114,7 @@ export class ReplacementAdmin implements ReplacementOperations {
   /** Returns the escaped address of an actor whose past can be copied. */
   async #source(plain: string, feature: string): Promise<string> {
     const { actors, registry } = this.#ports;
-    requireClusterVersion(feature, HISTORY_CLUSTER_VERSION, this.#ports.clusterVersion());
+    requireFeature(this.#ports.clusterVersion(), "revertsAndForks", feature);
     const { address } = await actors.get(plain);
     if (!registry.ephemeral().includes(agentOf(address))) return address;
     const text = `${agentOf(address)} is ephemeral, so its actors have no history.`;

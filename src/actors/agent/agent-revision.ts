@@ -35,7 +35,7 @@ export interface AgentRevision extends Descendant {
    */
   readonly carriesTrace?: boolean;
   /**
-   * Whether turns may send to clients and WebSockets. Set from WEB_CLUSTER_VERSION on, because a replay of such a turn would trap on
+   * Whether turns may send to clients and WebSockets. Set if the cluster has the feature `streams`, because a replay of such a turn would trap on
    * an older node.
    */
   readonly sendsOutside?: boolean | undefined;

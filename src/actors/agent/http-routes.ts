@@ -185,7 +185,7 @@ export function issuersOf({ users }: HttpRoute): readonly string[] {
   return Array.isArray(users) ? users : [];
 }
 
-/** Returns the first setting that nodes before WEB_CLUSTER_VERSION would ignore or misread, if there is one. */
+/** Returns the first setting that nodes without the feature `streams` would ignore or misread, if there is one. */
 export function firstWebSetting(routes: readonly HttpRoute[]): string | undefined {
   for (const [index, route] of routes.entries()) {
     const isUsed = {

@@ -30,7 +30,7 @@ export interface Following {
 
 /**
  * Actors are named as clients write them. A position is a short text of letters, digits, `-` and `_`. It is valid on every node, and
- * clients may hold it, because it is signed. Needs WEB_CLUSTER_VERSION. Ephemeral agents have no log, and so no outputs.
+ * clients may hold it, because it is signed. Needs the cluster feature `streams`. Ephemeral agents have no log, and so no outputs.
  */
 export interface OutputOperations {
   /** Returns a recent position. All outputs that a later message causes come after it. Rejects while the partition has no owner. */

@@ -2,7 +2,12 @@
  * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
  * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
  */
-import { requireClusterVersion } from "../../base/cluster-version.ts";
+import {
+  type ClusterFeature,
+  requireFeature,
+  SINCE,
+  supports,
+} from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { KernelWatcher } from "../contract/kernel-watcher.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
@@ -13,9 +18,6 @@ import { type AgentRecord, fullName } from "./agent-records.ts";
 import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { reconcile } from "./reconcile.ts";
 import { rolloutEvent } from "./record-changes.ts";
-
-/** The first cluster version in which the actors of an agent can have different targets. */
-const SIDE_BY_SIDE_CLUSTER_VERSION = 3;
 
 export interface AgentControllerPorts {
   readonly registry: AgentRegistry;
@@ -102,15 +104,19 @@ export class AgentController {
     return this.save(before, { ...record, generation }, change);
   }
 
-  /** Whether all nodes can run versions side by side. A record may show that before this node has heard it. */
+  /** Whether all nodes can run versions side by side. */
   hasGenerations(record: AgentRecord | undefined): boolean {
-    return this.clusterVersion >= SIDE_BY_SIDE_CLUSTER_VERSION || record?.generation !== undefined;
+    return supports(this.#versionFor(record), "rollouts");
   }
 
-  /** `feature` begins the text of the error. */
-  requireGenerations(record: AgentRecord | undefined, feature: string): void {
-    if (this.hasGenerations(record)) return;
-    requireClusterVersion(feature, SIDE_BY_SIDE_CLUSTER_VERSION, this.clusterVersion);
+  /** Throws CLUSTER_VERSION_TOO_OLD if the agent can't use the feature yet. `subject` begins the text of the error. */
+  require(record: AgentRecord | undefined, feature: ClusterFeature, subject: string): void {
+    requireFeature(this.#versionFor(record), feature, subject);
+  }
+
+  /** A record with a generation shows that the cluster version has risen, perhaps before this node has heard it. */
+  #versionFor(record: AgentRecord | undefined): number {
+    return Math.max(this.clusterVersion, record?.generation === undefined ? 0 : SINCE.rollouts);
   }
 
   async remove(record: AgentRecord): Promise<void> {

@@ -2,14 +2,8 @@
  * Deploys agents: builds the uploaded code, registers it, and announces it to all partitions. Builds run in other
  * processes, one at a time per agent. Registrations run one at a time per node.
  */
-import {
-  HISTORY_CLUSTER_VERSION,
-  requireClusterVersion,
-  SPEED_CLUSTER_VERSION,
-  TEAMS_CLUSTER_VERSION,
-  WEB_CLUSTER_VERSION,
-} from "../../base/cluster-version.ts";
-import { firstWebSetting } from "../agent/http-routes.ts";
+import { supports } from "../../base/cluster-version.ts";
+import { neededFeatures } from "../agent/manifest-features.ts";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
@@ -126,6 +120,7 @@ export class Deployer {
     const outcome = await this.build(request, manifest, before, deployedVersion);
     if (outcome.kind === "unchanged")
       return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
+    for (const [feature, key] of neededFeatures(manifest)) controller.require(before, feature, key);
     // Runs outside of `alone`, because it may take many seconds.
     const rehearsal = await this.rehearse(request, outcome);
     return { ...(await controller.alone(() => this.register(request, outcome))), rehearsal };
@@ -160,12 +155,10 @@ export class Deployer {
     request: DeployRequest,
     outcome: BuildOutcome & { kind: "built" },
   ): Promise<RehearsalReport | undefined> {
-    const { registry, controller, rollouts } = this.ports;
+    const { registry, rollouts } = this.ports;
     const { manifest } = outcome;
     const sample = manifest.upgrade.rehearse;
     if (sample === undefined) return undefined;
-    const { clusterVersion } = controller;
-    requireClusterVersion("spec.upgrade.rehearse", HISTORY_CLUSTER_VERSION, clusterVersion);
     const before = registry.find(manifest.namespace, manifest.name);
     if (before === undefined) return undefined;
     const trial = await this.trialOf(request, outcome);
@@ -207,19 +200,14 @@ export class Deployer {
       outcome.kind === "built" &&
       outcome.built.code.features?.includes(VECTORS_FEATURE) === true
     ) {
-      const { clusterVersion } = this.ports.controller;
-      requireClusterVersion(
-        "An agent that searches vectors",
-        SPEED_CLUSTER_VERSION,
-        clusterVersion,
-      );
+      this.ports.controller.require(before, "vectors", "An agent that searches vectors");
     }
     return outcome;
   }
 
   private async libraryFor(before: AgentRecord | undefined): Promise<BuildRequest["library"]> {
     const { registry, controller } = this.ports;
-    if (controller.clusterVersion < WEB_CLUSTER_VERSION) return undefined;
+    if (!supports(controller.clusterVersion, "pythonLibraries")) return undefined;
     const stored = before && registry.revision(newestRevision(before)).library;
     return { earlier: stored && (await registry.blob(stored.sha256)) };
   }
@@ -252,22 +240,6 @@ export class Deployer {
     const { source } = request;
     const agent = fullName(manifest);
     const before = registry.find(manifest.namespace, manifest.name);
-    if (manifest.variantFlags !== undefined) {
-      controller.requireGenerations(before, "A flag with variants (spec.flags)");
-    }
-    if (manifest.callers !== undefined) {
-      requireClusterVersion("spec.callers", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
-    }
-    if (manifest.quota !== undefined) {
-      requireClusterVersion("spec.quota", TEAMS_CLUSTER_VERSION, controller.clusterVersion);
-    }
-    if (manifest.history !== undefined) {
-      requireClusterVersion("spec.history", HISTORY_CLUSTER_VERSION, controller.clusterVersion);
-    }
-    const webSetting = firstWebSetting(manifest.http);
-    if (webSetting !== undefined) {
-      requireClusterVersion(webSetting, WEB_CLUSTER_VERSION, controller.clusterVersion);
-    }
     // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
     await controller.reconcile(agent);
     const existing = await controller.sharesOf(agent);
@@ -283,7 +255,7 @@ export class Deployer {
     const candidate = { ...request, version: added.version, manifest };
     if (before !== undefined) rollouts.checkDeployment(before, candidate);
     const language = source.kind === "source" ? source.language : "wasm";
-    const sendsOutside = controller.clusterVersion >= WEB_CLUSTER_VERSION || undefined;
+    const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
     const revision = await registry.addVersion({ ...added, sendsOutside });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);

@@ -53,9 +53,9 @@ export class Rollouts {
     }
     // Nodes of earlier releases would ignore these keys, and upgrade actors without them.
     const key = UPGRADE_KEYS.find((each) => manifest.upgrade[each] !== undefined);
-    if (key !== undefined) controller.requireGenerations(before, `spec.upgrade.${key}`);
+    if (key !== undefined) controller.require(before, "rollouts", `spec.upgrade.${key}`);
     if (stepsOf(candidate).length === 0) return;
-    controller.requireGenerations(before, "A rollout (spec.upgrade.steps)");
+    controller.require(before, "rollouts", "A rollout (spec.upgrade.steps)");
     const findings = rolloutFindings(manifest, registry.revision(before.revision).manifest);
     if (findings.length > 0) throw new CaxtonError("INVALID_MANIFEST", undefined, { findings });
   }

@@ -3,7 +3,7 @@
  *
  * Every node erases its own files. The node with partition 0 also completes interrupted marks, and drives the rounds.
  */
-import { HISTORY_CLUSTER_VERSION, requireClusterVersion } from "../../base/cluster-version.ts";
+import { requireFeature, supports } from "../../base/cluster-version.ts";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { PeriodicCheck } from "../../base/periodic-check.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -113,7 +113,7 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
   async deleteActor(written: string): Promise<DeletedActor> {
     const { partitions, clusterVersion } = this.#ports;
     const actor = escapeAddress(written);
-    requireClusterVersion("Deleting an actor", HISTORY_CLUSTER_VERSION, clusterVersion());
+    requireFeature(clusterVersion(), "erasure", "Deleting an actor");
     const partition = partitions.of(actor);
     const existed = await this.#ports.actors.get(written).then(
       () => true,
@@ -140,18 +140,16 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     remove: () => Promise<void>,
   ): Promise<ErasureTimes> {
     const { partitions, clusterVersion, log } = this.#ports;
-    if (erases)
-      requireClusterVersion("Erasing an agent", HISTORY_CLUSTER_VERSION, clusterVersion());
+    if (erases) requireFeature(clusterVersion(), "erasure", "Erasing an agent");
     const id = erases ? markIdOf(agent) : keptIdOf(agent);
     // Deleting an agent is a way to free space, so it must work without.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
     };
-    const pending =
-      clusterVersion() < HISTORY_CLUSTER_VERSION
-        ? undefined
-        : await beginMark(this.#markPorts, id, partitions.ids).catch(unlessFull);
+    const pending = supports(clusterVersion(), "erasure")
+      ? await beginMark(this.#markPorts, id, partitions.ids).catch(unlessFull)
+      : undefined;
     await remove();
     if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
     if (pending !== undefined) await completeMark(this.#markPorts, id, pending).catch(unlessFull);

@@ -2,7 +2,7 @@
  * Applies control entries of the log, such as deployments and quarantines, to a partition's state. Both live processing
  * and recovery use these functions.
  */
-import { checkClusterVersion, LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -153,7 +153,7 @@ function takeDeadLetter(
   const record = state.deadLetters.remove(seq);
   if (kind === "dead-letter-drop") return;
   // Earlier releases also logged a retry that had come twice.
-  if (record === undefined && state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+  if (record === undefined && !supports(state.clusterVersion, "loggedLimits")) return;
   invariant(record !== undefined, `the retried dead letter ${seq} exists`);
   const { envelope, logPosition } = record;
   if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) !== 0) {

@@ -1,5 +1,5 @@
 /** Applies the control entries that decide which revision each actor of an agent runs. */
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { supports } from "../../base/cluster-version.ts";
 import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import { deployedSchedules } from "./apply-schedule.ts";
 import type { Control } from "./control.ts";
@@ -64,7 +64,7 @@ export function deploy(
 
 /** The log has nothing of the ephemeral actors, so their later turns could not be replayed. They start empty instead. */
 function becomeDurable(state: PartitionState, share: AgentShare, follow: ControlFollowUp): void {
-  if (state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+  if (!supports(state.clusterVersion, "unloggedActorsRemoved")) return;
   const reason = "a deployment made the agent durable, and its actors start empty";
   removeActors(state, share, { code: "AGENT_FAILED", reason }, follow);
   share.messagesHandled = 0;

@@ -1,4 +1,4 @@
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { supports } from "../../base/cluster-version.ts";
 import { type Actor, type RootMessage, rootOf } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import type { Delivery, PartitionState } from "./state/partition-state.ts";
@@ -78,7 +78,7 @@ export function removeActors(
   }
   // Sorts the messages by their numbers, so that the oldest are evicted first.
   letters.sort((a, b) => a.message.seq - b.message.seq);
-  const isOld = state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION;
+  const isOld = !supports(state.clusterVersion, "unloggedActorsRemoved");
   for (const { sender, message } of letters) {
     // A recovery does not know which messages an ephemeral actor has. Earlier releases kept those that it knows.
     const isKept = !share.isEphemeral || (isOld && message.logPosition >= 0);

@@ -1,4 +1,4 @@
-import { HISTORY_CLUSTER_VERSION, TEAMS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import type { ClusterFeature } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import type { StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
@@ -14,7 +14,7 @@ export type Control =
       readonly revision: number;
       /** Only acts if the stable revision changes. */
       readonly resetMemory: boolean;
-      /** Rises with each change of the agent's versions. This field and the next two need cluster version 3. */
+      /** Rises with each change of the agent's versions. This field and the next two need the feature `rollouts`. */
       readonly generation?: number | undefined;
       /** The revision for a share of the keys. */
       readonly canary?: { readonly revision: number; readonly percent: number } | undefined;
@@ -25,7 +25,7 @@ export type Control =
     }
   /** Allows the formats of this cluster version in all later entries and checkpoints. */
   | { readonly kind: "cluster-version"; readonly version: number }
-  /** Written when an owner has other settings than the log. This kind and the next need cluster version 8. */
+  /** Written when an owner has other settings than the log. */
   | { readonly kind: "settings"; readonly settings: StateSettings }
   /** Has the digest of the owner's state at this entry. Precedes the entry of each checkpoint, and changes no state. */
   | { readonly kind: "digest"; readonly digest: StateDigest }
@@ -34,7 +34,7 @@ export type Control =
   | { readonly kind: "remove"; readonly agent: string }
   | { readonly kind: "suspend"; readonly agent: string; readonly reason: string }
   | { readonly kind: "resume"; readonly agent: string }
-  /** Replaces the flags that operators have set. Needs cluster version 3. */
+  /** Replaces the flags that operators have set. */
   | ({ readonly kind: "flags"; readonly agent: string } & FlagOverrides)
   | TurnControl
   /** Quarantines the actor. */
@@ -53,7 +53,7 @@ export type Control =
       readonly reason: string;
     }
   | { readonly kind: "release"; readonly actor: string }
-  /** Keeps the actor on a revision, by default on its present one. This kind and the next need cluster version 3. */
+  /** Keeps the actor on a revision, by default on its present one. */
   | { readonly kind: "pin"; readonly actor: string; readonly revision?: number | undefined }
   | { readonly kind: "unpin"; readonly actor: string }
   /**
@@ -62,7 +62,7 @@ export type Control =
    */
   | { readonly kind: "clock-set" }
   | { readonly kind: "reset"; readonly actor: string }
-  /** Removes the actor with all its data. Needs cluster version 6. */
+  /** Removes the actor with all its data. */
   | { readonly kind: "delete"; readonly actor: string }
   /**
    * Written before an HTTP request leaves that must not be repeated. `ask` is the number of the actor's ask. After a
@@ -101,7 +101,7 @@ export type Control =
   | { readonly kind: "dead-letter-retry"; readonly seq: number }
   /** `isEvicted` says that the letter has exceeded the owner's limits. Releases that lack this field count it as dropped. */
   | { readonly kind: "dead-letter-drop"; readonly seq: number; readonly isEvicted?: true }
-  /** Drops the dead letters of a deleted agent. Needs cluster version 6. */
+  /** Drops the dead letters of a deleted agent. */
   | { readonly kind: "dead-letters-drop"; readonly deletedAgent: string }
   /**
    * Written when the stream that clients publish to was replaced or lost its newest messages. The partition then treats
@@ -122,7 +122,7 @@ export type Control =
 /**
  * Written when the operator has accepted that the log may have lost its end. `received` and `sent` have, by other partition,
  * the number of the newest message that the lost frames had accepted from it or sent to it. Later messages of actors get ids
- * from `sendNoMin` on. Needs cluster version 2.
+ * from `sendNoMin` on.
  */
 export interface SkipLost {
   readonly kind: "skip-lost";
@@ -131,13 +131,47 @@ export interface SkipLost {
   readonly sendNoMin: number;
 }
 
-/** Returns the first cluster version whose checkpoints can store the change, or undefined if all can. */
-export function clusterVersionFor(control: Control): number | undefined {
-  if (control.kind === "delete" || control.kind === "dead-letters-drop")
-    return HISTORY_CLUSTER_VERSION;
-  if (control.kind === "namespaces") return TEAMS_CLUSTER_VERSION;
-  const hasGeneration = "generation" in control && control.generation !== undefined;
-  return control.kind === "pin" || hasGeneration ? 3 : undefined;
+/** The feature that each kind needs. A new kind does not compile without an entry. "always" marks those of the first cluster version. */
+const FEATURES: Readonly<Record<Control["kind"], ClusterFeature | "always">> = {
+  deploy: "always",
+  remove: "always",
+  suspend: "always",
+  resume: "always",
+  hold: "always",
+  release: "always",
+  reset: "always",
+  "end-handlers": "always",
+  "clock-set": "always",
+  "http-leaving": "always",
+  "schedule-run": "always",
+  "schedule-trigger": "always",
+  "schedule-pause": "always",
+  "dead-letter-retry": "always",
+  "dead-letter-drop": "always",
+  "stream-begin": "always",
+  "stream-wait": "always",
+  "stream-done": "always",
+  // Its frame has a version that earlier releases refuse.
+  "cluster-version": "always",
+  "skip-lost": "skippedLogEnds",
+  pin: "rollouts",
+  unpin: "rollouts",
+  restore: "rollouts",
+  flags: "rollouts",
+  "flag-usage": "rollouts",
+  "upgrade-failed": "upgradesInParts",
+  namespaces: "namespaces",
+  delete: "erasure",
+  "dead-letters-drop": "erasure",
+  settings: "loggedLimits",
+  digest: "stateDigests",
+};
+
+/** Returns the feature that a partition needs for the entry, or undefined if every cluster version can store it. */
+export function featureOf(control: Control): ClusterFeature | undefined {
+  if (control.kind === "deploy" && control.generation !== undefined) return "rollouts";
+  const feature = FEATURES[control.kind];
+  return feature === "always" ? undefined : feature;
 }
 
 /** A deployment as the log stores it. The id of the agent revision is in the field `environment`. */

@@ -4,7 +4,7 @@
  *
  * Before cluster version 8, the log can't have the settings. They then apply only to the live state, and a recovery keeps more ids.
  */
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { supports } from "../../base/cluster-version.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import type { PartitionProcessor } from "./processor.ts";
@@ -25,7 +25,7 @@ export class OwnerLimits {
   applySettings(): void {
     const processor = this.#processor;
     const settings = stateSettingsOf(processor.ports.limits);
-    const isLogged = processor.state.clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION;
+    const isLogged = supports(processor.state.clusterVersion, "loggedLimits");
     if (isLogged) processor.control({ kind: "settings", settings });
     else processor.state.clients.configure(settings);
   }

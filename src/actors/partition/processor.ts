@@ -8,8 +8,9 @@
  *    entry is durable.
  * 2. A partition has only one processor at a time, and a processor writes frames of only one epoch.
  */
+import { type ClusterFeature, SINCE, supports } from "../../base/cluster-version.ts";
 import type { NodeCounts } from "../contract/counts.ts";
-import { clusterVersionFor, encodeControl } from "./control.ts";
+import { encodeControl, featureOf } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -319,9 +320,8 @@ export class PartitionProcessor {
    * was nothing to change.
    */
   control(control: Control, done?: (isWritten: boolean) => void): void {
-    // The sender knows that the cluster version has risen. This partition may not have heard that yet.
-    const version = clusterVersionFor(control);
-    if (version !== undefined) this.control({ kind: "cluster-version", version });
+    const feature = featureOf(control);
+    if (feature !== undefined) this.enable(feature);
     // Earlier releases evict a letter as soon as it exceeds the limits, and would skip its retry.
     if (control.kind === "dead-letter-retry") this.ownerLimits.evictDeadLetters();
     const json = encodeControl(control);
@@ -358,6 +358,12 @@ export class PartitionProcessor {
       if (done !== undefined) this.frames.afterCommit(() => done(true));
       if (control.kind === "cluster-version") this.ownerLimits.applySettings();
     });
+  }
+
+  /** Called for a request that uses the feature. Its sender knows that the cluster version has risen, but this partition may not. */
+  enable(feature: ClusterFeature): void {
+    if (supports(this.state.clusterVersion, feature)) return;
+    this.control({ kind: "cluster-version", version: SINCE[feature] });
   }
 
   /** Returns the asks of the actors whose rules or availability a control entry may change. */

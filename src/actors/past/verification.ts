@@ -3,7 +3,7 @@
  * the owner had, and on request that each turn has the logged effects when it runs again.
  */
 import type { VerifyItem, VerifyRequest } from "../../base/backup-verification.ts";
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { supports } from "../../base/cluster-version.ts";
 import { type ErrorCode, CaxtonError, hasCode } from "../../base/errors.ts";
 import { ENTRY_CHECKPOINT, ENTRY_CONTROL, ENTRY_UPGRADE } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntryAt } from "../../storage/frame-entries.ts";
@@ -107,7 +107,7 @@ class SpanCheck {
    * state, so only this one can show that the frames before that start give a different state.
    */
   async reachDigest(): Promise<void> {
-    if (this.cursor.state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+    if (!supports(this.cursor.state.clusterVersion, "stateDigests")) return;
     await this.cursor.advance({ stopsBefore: (frame, at) => frame[at] === ENTRY_CHECKPOINT });
   }
 

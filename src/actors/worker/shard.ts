@@ -360,11 +360,8 @@ export class Shard {
     invariant(partition.phase === "recovered", "a partition is opened once");
     partition.phase = "opening";
     partition.wasClean = wasClean;
-    if (skip !== undefined) {
-      // The storage was rebuilt by a release that knows this entry, so no older node reads it.
-      partition.processor.control({ kind: "cluster-version", version: 2 });
-      partition.processor.control(skip);
-    }
+    // The storage was rebuilt by a release that knows this entry, so no older node reads it.
+    if (skip !== undefined) partition.processor.control(skip);
     partition.processor.frames.startEpoch(() => {
       // First, because the main thread then handles what the partition requests when it takes up work.
       this.ports.post({ kind: "opened", partition: partition.processor.id }, []);

@@ -1,10 +1,6 @@
 /** The checks for giving a role and for taking it away, which tokens and grants share. */
 import { BUILT_IN_ROLES, type Permission } from "../../base/access/permissions.ts";
-import {
-  CLUSTER_VERSION,
-  requireClusterVersion,
-  TEAMS_CLUSTER_VERSION,
-} from "../../base/cluster-version.ts";
+import { CLUSTER_VERSION, requireFeature } from "../../base/cluster-version.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import type { Policy } from "../auth/policy.ts";
@@ -21,7 +17,7 @@ export function clusterVersionOf({ cluster, config }: ApiContext): number {
 
 /** Throws CLUSTER_VERSION_TOO_OLD while nodes of an earlier release may run. They would take every token for an admin. */
 export function requireRoles(api: ApiContext, feature: string): void {
-  requireClusterVersion(feature, TEAMS_CLUSTER_VERSION, clusterVersionOf(api));
+  requireFeature(clusterVersionOf(api), "roles", feature);
 }
 
 export function checkedScope(text: string): Scope {

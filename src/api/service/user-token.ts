@@ -1,6 +1,6 @@
 /** The method CreateUserToken. */
 import { escapeAddress, plainAddress } from "../../actors/index.ts";
-import { requireClusterVersion, WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { requireFeature } from "../../base/cluster-version.ts";
 import type { Finding } from "../../base/errors.ts";
 import type { CreateUserTokenRequest, CreateUserTokenResponse } from "../../gen/caxton/v1/token.ts";
 import type { Caller } from "../auth/caller.ts";
@@ -23,7 +23,7 @@ export async function createUserToken(
   refuse(findingsOf(request));
   const actor = plainAddress(escapeAddress(address));
   // Earlier nodes would not recognise the token, and pass it to public routes.
-  requireClusterVersion("A token for a user", WEB_CLUSTER_VERSION, clusterVersionOf(api));
+  requireFeature(clusterVersionOf(api), "userTokens", "A token for a user");
   const { namespace, agent } = actorAt(actor);
   const rights = gate.rightsOf(caller);
   if (caller.kind === "login" && !rights.allows("messages.send", { namespace, agent })) {

@@ -6,7 +6,7 @@ import {
   STREAM_MS_HEADER,
   streamMsOf,
 } from "../../actors/index.ts";
-import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { supports } from "../../base/cluster-version.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { STREAM_HEADERS } from "../http/server-sent-events.ts";
@@ -129,7 +129,7 @@ export class RouteAsker {
 
   async #answer(exchange: Exchange): Promise<AgentAnswer | StreamedAnswer> {
     const { target, message } = exchange;
-    this.#hasStreams ||= clusterVersionOf(this.#api) >= WEB_CLUSTER_VERSION;
+    this.#hasStreams ||= supports(clusterVersionOf(this.#api), "streams");
     if (!this.#hasStreams || !target.isDurable) return answerOf(await this.#ask(exchange), target);
     const seen = parseResponseOffset(message.headers?.["last-event-id"]);
     const takesOnlyEvents = ONLY_EVENTS.test(message.headers?.["accept"] ?? "");

@@ -18,7 +18,7 @@ import {
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
 } from "../../actors/index.ts";
-import { WEB_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { SINCE, supports } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
@@ -36,8 +36,8 @@ export function bodyLimitOf(api: ApiContext, target: RouteTarget): BodyLimit {
   if (route.bodyBytesMax === bytes) return { bytes, name: "bodyBytesMax" };
   if (route.bodyBytesMax === undefined || !kernel.agents.hasFeature(agent, LARGE_BODIES_FEATURE))
     return { bytes, name: "limits.messageBytesMax" };
-  if (clusterVersionOf(api) < WEB_CLUSTER_VERSION)
-    return { bytes, name: `limits.messageBytesMax, below cluster version ${WEB_CLUSTER_VERSION}` };
+  if (!supports(clusterVersionOf(api), "streams"))
+    return { bytes, name: `limits.messageBytesMax, below cluster version ${SINCE.streams}` };
   const { memoryPagesMax } = kernel.agents.manifestOf(agent)!.limits;
   return [
     { bytes: route.bodyBytesMax, name: "bodyBytesMax" },

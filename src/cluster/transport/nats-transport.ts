@@ -8,7 +8,7 @@
  */
 import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/index.ts";
-import { checkClusterVersion, SPEED_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
@@ -154,7 +154,7 @@ export class NatsTransport implements Transport {
   /** `bytes` is the size of the message's content. */
   private sendCall(to: string, kind: NodeRequestKind, call: CallContent, bytes: number): void {
     const isMessage = kind === "send" || kind === "ask";
-    if (isMessage && this.handler.clusterVersion() >= SPEED_CLUSTER_VERSION)
+    if (isMessage && supports(this.handler.clusterVersion(), "callBatches"))
       this.batches.add(to, call, bytes);
     else this.send(to, call);
   }
@@ -262,7 +262,7 @@ export class NatsTransport implements Transport {
     } catch (thrown) {
       const failure = failureOf(id, asCaxtonError(thrown));
       // A node that is refused for its version could not read a batch.
-      if (versionMax < SPEED_CLUSTER_VERSION) this.send(from, failure);
+      if (!supports(versionMax, "callBatches")) this.send(from, failure);
       else this.sendCall(from, kind, failure, 0);
     } finally {
       this.working.delete(key);

@@ -2,7 +2,7 @@
  * Writes a partition's state as a checkpoint, which checkpoint-reader.ts reads. docs/storage-format.md describes the
  * format. Ephemeral actors are left out, because they have no state after a restart.
  */
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { type ClusterFeature, supports } from "../../../base/cluster-version.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { writeHandlers, writeState } from "./actor-image.ts";
@@ -20,11 +20,13 @@ import { writeFlags } from "./flag-checkpoint.ts";
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
 export const CHECKPOINT_VERSION = 11;
 
-/** Returns the version that a cluster version from 2 on allows. Cluster version 1 writes 7 with short requests, and otherwise 6. */
-function versionFor(clusterVersion: number): number {
-  if (clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION) return CHECKPOINT_VERSION;
-  return Math.min(clusterVersion + 6, 10);
-}
+/** The version that is written with each feature, newest first. Without any, it is 7 if there are short requests, and otherwise 6. */
+const VERSIONS = [
+  ["loggedLimits", CHECKPOINT_VERSION],
+  ["namespaces", 10],
+  ["rollouts", 9],
+  ["storedVersion", 8],
+] as const;
 
 const PHASE_FREE = 0;
 export const PHASE_BACKOFF = 1;
@@ -67,8 +69,9 @@ class CheckpointWriter {
     const agents = [...state.agents.values()];
     const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
-    if (state.clusterVersion >= 2) {
-      writer.u32(versionFor(state.clusterVersion));
+    const [, version] = VERSIONS.find(([feature]) => this.has(feature)) ?? [];
+    if (version !== undefined) {
+      writer.u32(version);
       writer.u32(state.clusterVersion);
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
@@ -101,14 +104,14 @@ class CheckpointWriter {
         writer.f64(lastRunMs);
         writer.u8(isPaused ? 1 : 0);
       });
-      if (state.clusterVersion >= 3) this.rollout(share);
+      if (this.has("rollouts")) this.rollout(share);
     });
     const agentIndex = new Map(agents.map((share, i) => [share, i]));
     const packIndex = new Map(packs.map((pack, i) => [pack, i]));
     writer.list(actors, (actor) => {
       writer.u32(agentIndex.get(actor.agent)!);
       this.actor(actor, packIndex);
-      if (state.clusterVersion >= 3) this.versions(actor, packIndex);
+      if (this.has("rollouts")) this.versions(actor, packIndex);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));
     writer.list(
@@ -125,8 +128,8 @@ class CheckpointWriter {
       },
     );
     this.rest();
-    if (state.clusterVersion >= 3) writeFlags(writer, agents, actors);
-    if (state.clusterVersion >= 4) this.namespaces();
+    if (this.has("rollouts")) writeFlags(writer, agents, actors);
+    if (this.has("namespaces")) this.namespaces();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
   }
@@ -296,9 +299,13 @@ class CheckpointWriter {
     writer.block(message.bytes.subarray(message.offset, message.offset + message.length));
   }
 
+  private has(feature: ClusterFeature): boolean {
+    return supports(this.state.clusterVersion, feature);
+  }
+
   private rest(): void {
     const { state, writer } = this;
-    if (state.clusterVersion >= LOGGED_LIMITS_CLUSTER_VERSION) {
+    if (this.has("loggedLimits")) {
       this.optional(state.settings, (settings) => writer.utf8(JSON.stringify(settings)));
     }
     writer.list(state.clients.values(), (entry) => this.client(entry));
@@ -308,7 +315,7 @@ class CheckpointWriter {
       writer.latin1(code);
       this.message(message);
     });
-    if (state.clusterVersion < 2) return;
+    if (!this.has("sendTickets")) return;
     writer.list(state.clients.routed.routers, ([key, { floor, newestMs, accepted }]) => {
       for (const number of [key, floor, newestMs]) writer.f64(number);
       writer.list(accepted, (n) => writer.f64(n));

@@ -10,7 +10,7 @@
  * 2. When the log entry is durable, the checkpoint is reported. Older frames and blobs are then only history, except the
  *    turns that no image includes, and the messages that the receiving partitions have not committed.
  */
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import type { SnapshotConfig } from "../../../base/config/config-schema.ts";
 import type { Actor } from "../state/actor.ts";
 import type { ActorImages, BlobPorts } from "./actor-images.ts";
@@ -316,7 +316,7 @@ export class Checkpointer {
   }
 
   private readonly logDigest = (): void => {
-    if (this.state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION) return;
+    if (!supports(this.state.clusterVersion, "stateDigests")) return;
     this.frames.writer.control(encodeControl({ kind: "digest", digest: digestOf(this.state) }));
   };
 

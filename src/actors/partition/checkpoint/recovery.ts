@@ -14,7 +14,7 @@ import { decodeControl } from "../control.ts";
 import type { RecoveredPartition } from "../processor.ts";
 import { invariant, InvariantError } from "../../../base/assert.ts";
 import { copyOf } from "../../../base/bytes.ts";
-import { LOGGED_LIMITS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
   ACCEPTED_DISCARDED,
@@ -319,7 +319,7 @@ export class PartitionRecovery implements EntryVisitor {
     const { state } = this;
     const control = decodeControl(json);
     if (control.kind === "digest") this.compare(control.digest);
-    const isOld = state.clusterVersion < LOGGED_LIMITS_CLUSTER_VERSION;
+    const isOld = !supports(state.clusterVersion, "loggedLimits");
     this.hasUnloggedChanges ||= isOld && state.lastSeq > 0;
     if (isOld && control.kind === "dead-letter-retry") {
       this.skippedRetries ??= new SkippedRetries(state, this.located);

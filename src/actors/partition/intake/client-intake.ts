@@ -107,10 +107,7 @@ export class ClientIntake {
     const { isLookup = false, isImpatient = false } = submission;
     const message =
       chosenId || wantsReply ? clientMessageOf(envelope, 0, this.processor.state) : undefined;
-    // The router has seen this cluster version before this node has.
-    if (ticket !== undefined && this.processor.state.clusterVersion < 2) {
-      this.processor.control({ kind: "cluster-version", version: 2 });
-    }
+    if (ticket !== undefined) this.processor.enable("sendTickets");
     const waitsUntilMs =
       submission.waitsForMailbox === true
         ? this.processor.clock.servedMs() + MAILBOX_WAIT_MS

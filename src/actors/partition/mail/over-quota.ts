@@ -2,7 +2,7 @@
  * Refuses messages of agents and schedules that would create an actor over a quota. The use of a quota is not logged, so
  * the entry of such a message gets a flag, from which recovery learns the decision.
  */
-import { TEAMS_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import { ACCEPTED_OVER_ACTORS, ACCEPTED_OVER_STORAGE } from "../../../storage/frame-codec.ts";
 import { agentOf } from "../../message/address.ts";
 import { envelopeParts, receiverHash } from "../../message/envelope.ts";
@@ -13,7 +13,7 @@ import type { QuotaCode, QuotaRefusal } from "../state/quota-use.ts";
 /** Returns the flag for the entry or the effect that has the message, or 0 if no quota refuses it. */
 export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: number): number {
   const isLimited = state.limitsNewActors || state.sizeRefusal !== undefined;
-  if (!isLimited || state.clusterVersion < TEAMS_CLUSTER_VERSION) return 0;
+  if (!isLimited || !supports(state.clusterVersion, "quotas")) return 0;
   const { actor, share } = receiverAt(state, bytes, offset);
   const refusal = actor === undefined ? share && newActorRefusal(share, state) : undefined;
   if (refusal === undefined) return 0;

@@ -5,7 +5,6 @@
  * 2. A request names what its sender has seen of the actor. So a request that arrives twice takes effect once, and a revert
  *    never reaches a later actor with the same address.
  */
-import { HISTORY_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
 import { agentOf, hashAddressText } from "../../message/address.ts";
@@ -107,7 +106,7 @@ export class Replacements {
       answer(this.#describe(query.address));
       return;
     }
-    host.control({ kind: "cluster-version", version: HISTORY_CLUSTER_VERSION });
+    host.enable("revertsAndForks");
     // An entry that waits for space may add another one about the same message. That one must come before the parts too.
     host.frames.whenSpace(0, () => host.frames.whenSpace(0, () => this.#write(query, answer)));
   }

@@ -6,7 +6,7 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { uint16At } from "../../../base/bytes.ts";
-import { SPEED_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import {
@@ -47,7 +47,7 @@ interface KeyContext {
 /** Returns the key of a client's message. Without `state`, returns the key that it has in cluster version 1. */
 export function clientKeyOf(bytes: Buffer, offset: number, state?: KeyContext): string {
   const key = keyWithoutRoute(bytes, offset);
-  if (state === undefined || state.clusterVersion < 2) return key;
+  if (state === undefined || !supports(state.clusterVersion, "routeScopedIds")) return key;
   const path = findHeader(bytes, offset, "http-path");
   if (path === undefined) return key;
   const route = `${findHeader(bytes, offset, "http-method") ?? ""} ${path}`;
@@ -111,7 +111,7 @@ export function placeIn(
   { clusterVersion }: Pick<KeyContext, "clusterVersion">,
   key: string,
 ): SeriesPlace | undefined {
-  const place = clusterVersion >= SPEED_CLUSTER_VERSION ? seriesPlaceOf(key) : undefined;
+  const place = supports(clusterVersion, "idSeries") ? seriesPlaceOf(key) : undefined;
   return place && (isSeriesOfReceiver(key) || key === withoutReceiver(key)) ? place : undefined;
 }
 

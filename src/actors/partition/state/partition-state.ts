@@ -11,7 +11,7 @@
  */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
-import { FIRST_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { FIRST_CLUSTER_VERSION, supports } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
@@ -587,7 +587,7 @@ export class PartitionState {
   resetMemory(actor: Actor): void {
     actor.forgetMemory();
     // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
-    const endsAll = actor.hasPromises && this.clusterVersion >= 2;
+    const endsAll = actor.hasPromises && supports(this.clusterVersion, "resetEndsPromises");
     if (endsAll) for (const ask of actor.asks.values()) this.takeAsk(ask);
     for (const { id, rootSeq } of actor.timers.values()) {
       if (rootSeq === 0 || endsAll) this.takeTimer(actor, id);

@@ -5,6 +5,7 @@
  * Live processing may drop a restore point without a log entry. Recovery then has a point that nothing uses, because each
  * use is an entry of its own.
  */
+import { supports } from "../../../base/cluster-version.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
 import { type Actor, IDLE } from "./actor.ts";
@@ -26,7 +27,7 @@ export function keepRestorePoint(
   nowMs: number,
 ): void {
   // A rollback keeps the point from before the version that it takes back.
-  if (state.clusterVersion < 3 || next.id < actor.revision.id) return;
+  if (!supports(state.clusterVersion, "rollouts") || next.id < actor.revision.id) return;
   dropRestorePoint(actor);
   const { keepPreviousMs = KEEP_PREVIOUS_MS } = next.manifest.upgrade;
   // The work of a busy actor ends with the upgrade. Memory without images would keep the log from being trimmed.

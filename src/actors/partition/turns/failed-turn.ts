@@ -1,5 +1,5 @@
 /** Describes failed turns for the agent's log and for the partition's. */
-import { HISTORY_CLUSTER_VERSION } from "../../../base/cluster-version.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import type { FailureFields } from "../../../storage/frame-codec.ts";
 import type { TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
@@ -16,7 +16,7 @@ export function inputsOfTurn(
   i: number,
   clusterVersion: number,
 ): Pick<FailureFields, "inputs"> {
-  if (clusterVersion < HISTORY_CLUSTER_VERSION) return {};
+  if (!supports(clusterVersion, "history")) return {};
   const {
     nowMs = batch.nowMs,
     sendNo = batch.sendNoBase[i]!,

@@ -12,7 +12,7 @@ import type { HostFailures } from "./host-failures.ts";
 import type { TurnExecutor } from "./turn-batch.ts";
 import type { Upgrades } from "./upgrades.ts";
 
-/** The control entries that this folder writes (see ../control.ts). All of them need cluster version 3. */
+/** The control entries that this folder writes (see ../control.ts). */
 export type TurnControl =
   /** Counts for an actor's variants what no entry of a turn has: the fuel of a failed turn, or the tokens of a model. */
   | {

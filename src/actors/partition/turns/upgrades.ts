@@ -8,6 +8,7 @@
  * 2. If the upgrade fails, the actor continues with its old version and its old memory.
  * 3. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
+import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
@@ -75,7 +76,7 @@ export class Upgrades {
   /** Returns the data for an upgrade that happens now. */
   requestFor({ id }: AgentRevision): UpgradeRequest {
     const { state, clock, ports } = this.host;
-    const isLimited = state.clusterVersion < 3;
+    const isLimited = !supports(state.clusterVersion, "upgradesInParts");
     return { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id, isLimited };
   }
 
