@@ -44,18 +44,24 @@ export function backupResumeCommand(): Command {
         const question = repeatCalls ? "Resume, and repeat calls?" : "Resume?";
         if (waiting.paused || repeatCalls) await confirm(question, options);
         const report = (await client.backups.resumeServer({ stoppedAtMs, repeatCalls })).report!;
-        const { agents, callsInDoubt } = waiting;
+        const { agents, callsInDoubt, rollouts } = waiting;
         const text = stateText(report, waiting.paused ? "Resumed." : undefined);
-        printer.sentence(text, { ...report, agents, callsInDoubt });
+        printer.sentence(text, { ...report, agents, callsInDoubt, rollouts });
       }),
     );
 }
 
 function printWaiting(printer: Printer, report: PauseReport): void {
-  const { pausedAtMs, reason, agents, callsInDoubt } = report;
+  const { pausedAtMs, reason, agents, callsInDoubt, rollouts } = report;
   printer.lines([`Paused since ${exactTimeText(pausedAtMs)}: ${reason}.`]);
   if (agents.length === 0) printer.lines(["No message, timer, schedule or HTTP call waits."]);
   else printer.drawn(["", ...tableLines(agents, COLUMNS), ""]);
+  if (rollouts.length > 0) {
+    printer.lines([
+      "The rollouts of these agents go on, even if the old server has aborted them later. 'caxton rollout abort' ends one:",
+      ...rollouts.map((agent) => `  ${agent}`),
+    ]);
+  }
   if (callsInDoubt.length === 0) return;
   const more = agents.reduce((sum, each) => sum + each.callsInDoubt, 0) - callsInDoubt.length;
   printer.lines([

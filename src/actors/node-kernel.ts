@@ -1,6 +1,7 @@
 /** The kernel of one node: the operations that it offers to the API, on the partitions that node-runtime.ts runs. */
 import { systemClock } from "../base/clock.ts";
 import { systemScheduler } from "../base/scheduler.ts";
+import type { Tasks } from "../base/tasks.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import { VERSION } from "../base/version.ts";
 import { ClusterHold } from "../storage/index.ts";
@@ -59,6 +60,7 @@ export class LocalKernel implements RunningKernel {
   readonly history: LogHistory;
   readonly past: PastAdmin;
   readonly rehearsals: Rehearser;
+  readonly tasks: Tasks;
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
@@ -92,16 +94,16 @@ export class LocalKernel implements RunningKernel {
       reported: (message) => this.#reported(message),
       relieve: () => builds.endIdle(),
     });
-    const { pool, local: own, cluster, health, announcer, streams } = this.#runtime;
+    const { pool, local: own, cluster, health, announcer, streams, tasks } = this.#runtime;
     const partitions = new PartitionAccess(cluster.calls, config.partitions.count);
     const agentBlobs = (): Promise<string[]> => announcer.currentBlobs();
     const blobSweep = new BlobSweep({ storage, partitions, log, agentBlobs });
     const { limits, snapshots } = config;
     const nowMs = (): number => systemClock.wallMs();
-    const shared = { registry, partitions, announcer, nowMs, faultPoint, log };
+    const shared = { registry, partitions, announcer, nowMs, faultPoint, log, tasks };
     const clusterVersion = (): number => pool.clusterVersion;
     const controller = new AgentController({ ...shared, health, watcher, clusterVersion });
-    const rollouts = new Rollouts({ ...shared, controller });
+    const rollouts = new Rollouts({ ...shared, controller, isPaused: tasks.role.isPaused });
     const changes = { ...shared, controller, rollouts };
     const rehearse: DeployerPorts["rehearse"] = (trial, sample) =>
       this.rehearsals.before(trial, sample);
@@ -111,10 +113,11 @@ export class LocalKernel implements RunningKernel {
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer, erasure }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
-    this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool });
+    const isDriver = tasks.role.runsSingletons;
+    this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool, isDriver });
     const checkpointMs = snapshots.intervalMs;
-    this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, log });
-    this.#rolloutDriver = new RolloutDriver({ ...changes, isDriver: () => pool.isReady(0) });
+    this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, tasks });
+    this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());
     this.messages = {
@@ -126,6 +129,7 @@ export class LocalKernel implements RunningKernel {
       resumeToken: () => subscriptions.resumeToken,
     };
     this.outputs = this.#createOutputs(partitions);
+    this.tasks = tasks;
     this.events = this.#runtime.events;
     [this.secrets, this.archive] = [this.#runtime.secrets, this.#runtime.archiver];
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
@@ -139,13 +143,13 @@ export class LocalKernel implements RunningKernel {
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
     this.node = new NodeAdmin(
-      { ...options, pause: this.#runtime.pause, erasure },
+      { ...options, pause: this.#runtime.pause, erasure, tasks },
       pool,
       own,
       health,
       cluster,
     );
-    this.pause = new PauseAdmin(this.#runtime.pause, partitions, systemClock);
+    this.pause = new PauseAdmin(this.#runtime.pause, partitions, registry, systemClock);
     this.backups = this.#createBackups();
   }
 
@@ -211,7 +215,7 @@ export class LocalKernel implements RunningKernel {
       faultPoint = () => undefined,
     } = this.#options;
     const { registry, marks } = this.#data;
-    const { pool } = this.#runtime;
+    const { pool, tasks } = this.#runtime;
     return new Erasure({
       ...{ storage, marks, partitions, log, faultPoint, actors: this.actors },
       directory: config.storage.directory,
@@ -222,7 +226,7 @@ export class LocalKernel implements RunningKernel {
       dataId: `${storage.engine} ${positionIdentityOf(this.#data.identity)}`,
       keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),
       clusterVersion: () => pool.clusterVersion,
-      isDriver: () => pool.isReady(0),
+      isDriver: tasks.role.runsSingletons,
       nowMs: () => systemClock.wallMs(),
       eraseLines: (isDeleted) => this.agentLogs.erase(isDeleted),
     });
@@ -239,27 +243,21 @@ export class LocalKernel implements RunningKernel {
   }
 
   async start(): Promise<void> {
-    const { pool, local } = this.#runtime;
+    const { pool, local, tasks } = this.#runtime;
     await this.#runtime.start();
     const { open } = pool;
     await Promise.all(open.map((partition) => reconcile(this.#data.registry, partition, local)));
     if (open.length > 0) await this.agents.removeUnused();
     this.namespaces.start();
     this.#runtime.runSchedules();
-    this.node.processWatch.start();
+    this.node.processWatch.start(tasks);
     this.#upkeep.start();
-    this.erasure.start();
+    this.erasure.start(tasks);
     this.#rolloutDriver.start();
-    this.quotas.keeper.start();
+    this.quotas.keeper.start(tasks);
   }
 
   async stop(): Promise<void> {
-    this.namespaces.stop();
-    this.node.processWatch.stop();
-    this.#upkeep.stop();
-    this.erasure.stop();
-    this.#rolloutDriver.stop();
-    this.quotas.keeper.stop();
     const stopped = this.#runtime.stop();
     this.#subscriptions.close();
     this.outputs.close();

@@ -7,6 +7,7 @@ import { supports } from "../base/cluster-version.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { Rates } from "../base/rates/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
+import { Tasks } from "../base/tasks.ts";
 import {
   type NodeIdentity,
   repeatUntil,
@@ -69,6 +70,7 @@ export interface RuntimePorts extends Pick<PartitionHost, "kernel" | "sweepBlobs
 }
 
 export class NodeRuntime {
+  readonly tasks: Tasks;
   readonly appender: LogAppender;
   readonly events: EventFeed;
   readonly archiver: Archiver | undefined;
@@ -100,6 +102,7 @@ export class NodeRuntime {
     const partitions = config.partitions.count;
     [this.#options, this.#ports] = [options, ports];
     this.#failing.promise.catch(() => undefined);
+    const tasks = (this.tasks = this.#createTasks());
     const availability = options.availability ?? new StorageAvailability();
     const appender = (this.appender = new LogAppender(hold.log, log, availability));
     const events = (this.events = new EventFeed({
@@ -134,7 +137,7 @@ export class NodeRuntime {
       refreshAgents: () => this.announcer.refresh(),
       agentChanged: (partition) => this.#schedules.check(partition),
     }));
-    this.#schedules = new ScheduleRunner({ own, log, ...TIME });
+    this.#schedules = new ScheduleRunner({ own, tasks, ...TIME });
     this.feed = new MessageFeed(
       (observation) => pool.threads.set({ kind: "observe", observation }),
       (partition) => pool.partition(partition).isOwned,
@@ -164,11 +167,11 @@ export class NodeRuntime {
 
   /** A node that runs alone opens all partitions here. A node of a cluster gets its partitions when it joins. */
   async start(): Promise<void> {
-    await this.pause.open();
-    this.#memory.start();
-    this.#clock.start();
+    await this.pause.open(this.tasks);
+    this.#memory.start(this.tasks);
+    this.#clock.start(this.tasks);
     await this.secrets.list();
-    this.secrets.start();
+    this.secrets.start(this.tasks);
     this.pool.threads.start();
     if (this.cluster instanceof SingleNode) {
       await Promise.race([this.cluster.start(), this.#failing.promise]);
@@ -188,15 +191,21 @@ export class NodeRuntime {
 
   async stop(): Promise<void> {
     this.health.isStopping = true;
-    this.pause.stop();
+    const tasksStopped = this.tasks.stop();
     this.#schedules.stop();
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
     this.outputs.lost(this.pool.owned);
-    this.#memory.stop();
-    this.#clock.stop();
-    this.secrets.stop();
-    await Promise.all([this.pool.stop(), this.#gateway.stop()]);
+    await Promise.all([this.pool.stop(), this.#gateway.stop(), tasksStopped]);
     await this.archiver?.stop();
+  }
+
+  #createTasks(): Tasks {
+    const tasks = new Tasks(this.#options.log);
+    tasks.role = {
+      runsSingletons: () => this.pool.isReady(0),
+      isPaused: () => this.pause.pause !== undefined,
+    };
+    return tasks;
   }
 
   #createHttpRequests({ registry, identity }: KernelData): HttpRequests {

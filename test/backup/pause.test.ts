@@ -6,10 +6,12 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { connect } from "../../sdk/client-ts/index.ts";
 import { systemClock } from "../../src/base/clock.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { fixtureModule, manifest } from "../support/wire.ts";
 import { restore } from "./restore-support.ts";
 
 const SETS = ["egress.allowedAddresses=127.0.0.1"];
@@ -242,3 +244,28 @@ test("a pause holds events, schedules and the deadlines of asks, and the operato
   await node.kernel.pause.resume({ repeatsCalls: true });
   await expect.poll(() => node.ask("pay/b", "outcomes"), POLL).toBe("200");
 }, 120_000);
+
+test("a pause holds a rollout whose step has ended, and lists it", async () => {
+  const old = await start("rolling");
+  const client = connect({ endpoint: old.endpoint });
+  onTestFinished(() => client.close());
+  const source = { $case: "module", value: fixtureModule("adder") } as const;
+  await client.deploy({ manifest: manifest("shop"), source });
+  // Keeps the old server from passing the step.
+  await caxton(old, "agent", "suspend", "shop");
+  const steps = "{upgrade: {steps: [{percent: 1, holdMs: 0}]}}";
+  await client.deploy({ manifest: manifest("shop", steps), source });
+
+  const restored = await startRestored(
+    await backUp(old, "rolling"),
+    "rolling-restored",
+    "--paused",
+  );
+  await caxton(restored, "agent", "resume", "shop");
+  const status = () => caxton(restored, "rollout", "status", "shop");
+  expect(await status()).toContain("the server is paused");
+  expect(await caxton(restored, "backup", "resume", "--yes")).toContain(
+    "ends one:\n  default/shop",
+  );
+  await expect.poll(status, POLL).toContain("all steps have passed");
+});

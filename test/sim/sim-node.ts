@@ -22,6 +22,7 @@ import type { Clock } from "../../src/base/clock.ts";
 import { ensureError, hasCode } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/log/log.ts";
 import type { Scheduler } from "../../src/base/scheduler.ts";
+import { Tasks } from "../../src/base/tasks.ts";
 import type { Outside } from "./outside.ts";
 import type { Writer } from "./sim-log.ts";
 import { type Membership, SimMember } from "./sim-member.ts";
@@ -123,7 +124,12 @@ export class SimNode implements Writer {
       if (text === "became the leader") coverage.hit("node elected");
       coverage.hitNamed(`log: ${text}`);
     };
-    return { info: report, warn: report, error: report } as unknown as Logger;
+    return {
+      debug: () => undefined,
+      info: report,
+      warn: report,
+      error: report,
+    } as unknown as Logger;
   }
 
   private createPool(): WorkerPool {
@@ -247,7 +253,7 @@ export class SimNode implements Writer {
       ...{ clock, scheduler, isNeeded: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
       query: (query) => (this.member?.forKernel.calls ?? this).query(query),
-    }).start();
+    }).start(new Tasks(this.log, { clock, scheduler }));
   }
 
   /** Ends the process. */

@@ -3,9 +3,8 @@
  * node fails in between, the check of each node finishes the change for its own partitions.
  */
 import { requireFeature } from "../../base/cluster-version.ts";
-import { CaxtonError, ensureError, shorten } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import { CaxtonError, shorten } from "../../base/errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
 import { compileNamespace, type DeclaredNamespace, namespaceText } from "../agent/namespace.ts";
 import type {
@@ -23,6 +22,7 @@ import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
 
+const TASK = "reading the namespaces";
 const CHECK_MS = 1000;
 const SHOWN_LENGTH_MAX = 63;
 
@@ -36,19 +36,17 @@ export interface NamespaceAdminPorts {
   readonly own: Pick<PartitionCalls, "control">;
   /** Maximum size of all namespaces as JSON. They must fit into one record and one entry of the log. */
   readonly bytesMax: number;
-  readonly log: Logger;
+  readonly tasks: Tasks;
   nowMs(): number;
   faultPoint(name: string): void;
 }
 
-export class NamespaceAdmin extends PeriodicCheck implements NamespaceOperations {
+export class NamespaceAdmin implements NamespaceOperations {
   readonly #ports: NamespaceAdminPorts;
   /** For each open partition, the newest generation that this node's check has written to it. */
   readonly #written = new Map<number, number>();
-  #unwatch = (): void => undefined;
 
   constructor(ports: NamespaceAdminPorts) {
-    super(CHECK_MS);
     this.#ports = ports;
   }
 
@@ -156,36 +154,33 @@ export class NamespaceAdmin extends PeriodicCheck implements NamespaceOperations
     return { kind: "namespaces", generation, rules };
   }
 
-  override start(): void {
-    super.start();
-    this.#unwatch = this.#ports.pool.watch((open) => {
+  start(): void {
+    const { namespaces, pool, tasks } = this.#ports;
+    tasks.every(TASK, CHECK_MS, this.#check);
+    pool.watch((open) => {
       for (const partition of this.#written.keys()) {
         if (!open.has(partition)) this.#written.delete(partition);
       }
-      if (this.#ports.namespaces.generation > 0) void this.check();
+      if (namespaces.generation > 0) void tasks.attempt(TASK, this.#check);
     });
   }
 
-  override stop(): void {
-    super.stop();
-    this.#unwatch();
-  }
-
   /** Reads the changes of other nodes, and writes the namespaces to the partitions of this node that may lack them. */
-  readonly check = sharingRuns(async () => {
-    const { namespaces, registry, pool, own, log } = this.#ports;
-    try {
-      if (registry.isShared) await namespaces.refresh();
-      const behind = pool.open.filter((id) => (this.#written.get(id) ?? 0) < namespaces.generation);
-      if (behind.length === 0) return;
-      const control = this.#control();
-      // Does not wait, so that a partition that can't write does not keep this node from reading the next change.
-      for (const partition of behind) {
-        this.#written.set(partition, control.generation);
-        own.control(partition, control).catch(() => this.#written.delete(partition));
-      }
-    } catch (error) {
-      log.debug({ err: ensureError(error) }, "delayed the check for changed namespaces");
+  readonly #check = sharingRuns(async () => {
+    const { namespaces, registry, pool, own, tasks } = this.#ports;
+    if (registry.isShared) await namespaces.refresh();
+    const behind = pool.open.filter((id) => (this.#written.get(id) ?? 0) < namespaces.generation);
+    if (behind.length === 0) return;
+    const control = this.#control();
+    // Does not wait, so that a partition that can't write does not keep this node from reading the next change.
+    for (const partition of behind) {
+      this.#written.set(partition, control.generation);
+      const write = (): Promise<void> =>
+        own.control(partition, control).catch((error: unknown) => {
+          this.#written.delete(partition);
+          throw error;
+        });
+      void tasks.attempt(`updating the namespaces of partition ${partition}`, write);
     }
   });
 }

@@ -7,6 +7,7 @@ import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { NodeRates, RatesReport } from "../../base/rates/node-rates.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -52,6 +53,7 @@ export interface NodeAdminOptions {
   readonly limits?: () => NodeLimits;
   readonly rates?: NodeRates;
   readonly pause: Pick<ServerPause, "pause">;
+  readonly tasks: Pick<Tasks, "warnings">;
   readonly erasure?: { readonly warning: string | undefined };
 }
 
@@ -69,13 +71,14 @@ export class NodeAdmin implements NodeOperations {
   private readonly nodeRates: NodeRates | undefined;
   private readonly pause: NodeAdminOptions["pause"];
   private readonly erasure: NodeAdminOptions["erasure"];
+  private readonly tasks: NodeAdminOptions["tasks"];
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    { config, storage, limits, rates, pause, erasure }: NodeAdminOptions,
+    { config, storage, limits, rates, pause, erasure, tasks }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
@@ -84,6 +87,7 @@ export class NodeAdmin implements NodeOperations {
     this.config = config;
     this.pause = pause;
     this.erasure = erasure;
+    this.tasks = tasks;
     this.storage = storage;
     this.limits = limits ?? (() => config.limits);
     this.nodeRates = rates;
@@ -149,9 +153,13 @@ export class NodeAdmin implements NodeOperations {
       startedAtMs: this.startedAtMs,
       ready: notReady.length === 0,
       notReady,
-      warnings: [this.nodeRates?.alert, paused, this.erasure?.warning, this.divergence].filter(
-        (text) => text !== undefined,
-      ),
+      warnings: [
+        this.nodeRates?.alert,
+        paused,
+        this.erasure?.warning,
+        this.divergence,
+        ...this.tasks.warnings,
+      ].filter((text) => text !== undefined),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
       partitions,
       counts: nodeCounts(this.counts.sums),

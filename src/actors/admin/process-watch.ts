@@ -1,24 +1,22 @@
 /** Watches how much processor time and memory the node's process needs at most. */
 import { usableCores } from "../../base/config/usable-cores.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { ProcessPeaks } from "../contract/observations.ts";
 import { peakResidentBytes } from "../pool/health/resident-bytes.ts";
 
 const MINUTE_MS = 60_000;
 
-export class ProcessWatch extends PeriodicCheck {
+export class ProcessWatch {
   readonly #usableCores = usableCores();
   /** Begins when the kernel is created, so that loading the program is left out. */
   #last = times();
   #busiest: number | undefined;
 
-  constructor() {
-    super(MINUTE_MS);
-  }
-
-  check(): void {
-    this.#busiest = Math.max(this.#busiest ?? 0, this.#busyCores());
-    this.#last = times();
+  start(tasks: Tasks): void {
+    tasks.every("measuring the CPU time", MINUTE_MS, () => {
+      this.#busiest = Math.max(this.#busiest ?? 0, this.#busyCores());
+      this.#last = times();
+    });
   }
 
   peaks(): ProcessPeaks {

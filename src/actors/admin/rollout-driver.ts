@@ -4,9 +4,7 @@
  * Keeps no state that matters: the step is in the agent's record, and the counts are in the partitions. So any node can continue
  * after a crash, and of two nodes that both drive for a moment, only one can write the record.
  */
-import { ensureError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
 import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
@@ -19,35 +17,30 @@ export interface RolloutDriverPorts {
   readonly registry: AgentRegistry;
   readonly controller: AgentController;
   readonly rollouts: Rollouts;
-  readonly log: Logger;
-  isDriver(): boolean;
+  readonly tasks: Tasks;
   nowMs(): number;
   faultPoint(name: string): void;
 }
 
-export class RolloutDriver extends PeriodicCheck {
+export class RolloutDriver {
   readonly #ports: RolloutDriverPorts;
-  /** Agents whose check is in flight. */
-  readonly #checking = new Set<string>();
 
   constructor(ports: RolloutDriverPorts) {
-    super(CHECK_MS);
     this.#ports = ports;
   }
 
+  start(): void {
+    // Does not wait, so that one agent does not delay the others. `Rollouts` holds the steps while the server is paused.
+    const begin = (): void => void this.check();
+    this.#ports.tasks.every("checking rollouts", CHECK_MS, begin, { singleton: true });
+  }
+
+  /** Never rejects. */
   async check(): Promise<void> {
-    const { registry, log } = this.#ports;
-    if (!this.#ports.isDriver()) return;
-    const checks = registry.all().map(async (record) => {
-      const agent = fullName(record);
-      if (!isRolling(record) || this.#checking.has(agent)) return;
-      this.#checking.add(agent);
-      await this.#drive(record).catch((error: unknown) => {
-        log.debug({ err: ensureError(error), agent }, "delayed the check of a rollout");
-      });
-      this.#checking.delete(agent);
-    });
-    await Promise.all(checks);
+    const { registry, tasks } = this.#ports;
+    const drive = (record: RollingRecord): Promise<void> =>
+      tasks.run(`checking the rollout of ${fullName(record)}`, () => this.#drive(record));
+    await Promise.all(registry.all().filter(isRolling).map(drive));
   }
 
   async #drive(record: RollingRecord): Promise<void> {

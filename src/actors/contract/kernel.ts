@@ -5,6 +5,7 @@
 import type { Activity, ActorWait } from "./activity.ts";
 import type { CgroupUsage } from "../../base/cgroup/cgroup-usage.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { TextField } from "../message/envelope-codes.ts";
 import type { Message } from "../message/message.ts";
@@ -475,6 +476,8 @@ export interface NodeKernel {
   readonly agents: AgentOperations;
   readonly namespaces: NamespaceOperations;
   readonly pause: PauseOperations;
+  /** Background tasks that end with the kernel. Their lasting failures are warnings of the node. */
+  readonly tasks: Pick<Tasks, "every" | "run">;
   readonly quotas: QuotaOperations;
   readonly releases: ReleaseOperations;
   readonly agentLogs: AgentLogOperations;

@@ -39,6 +39,8 @@ export const CALLS_LISTED_MAX = 100;
 
 export interface PauseState extends WaitingWork {
   readonly pause: Pause | undefined;
+  /** Agents whose rollouts wait for the end of the pause. */
+  readonly rollouts: readonly string[];
   /** Time to which the data was restored. */
   readonly cutMs: number | undefined;
   /** Time until which calls of old work get OUTCOME_UNKNOWN. Undefined during the pause, and after that time. */

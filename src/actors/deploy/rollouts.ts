@@ -24,6 +24,8 @@ export interface RolloutsPorts {
   readonly controller: AgentController;
   readonly partitions: PartitionAccess;
   nowMs(): number;
+  /** Whether a restored server is paused. */
+  isPaused(): boolean;
 }
 
 /** The parts of a deployment that decide whether it may replace the agent's version, and how. */
@@ -90,7 +92,7 @@ export class Rollouts {
     const baseline = record.canary?.percent === 100 ? rollout.baseline : undefined;
     const evidence = { ...counted, stable: baseline ?? counted.stable };
     const verdict = judge(rollbackIf, evidence, this.#ports.nowMs() >= holdUntilMs(record));
-    const reason = obstacle(record, partitions.count - shares.length);
+    const reason = obstacle(record, partitions.count - shares.length, this.#ports.isPaused());
     if (verdict.kind === "roll-back" || reason === undefined) return { evidence, verdict };
     return { evidence, verdict: { kind: "wait", reason } };
   }
@@ -137,8 +139,10 @@ function holdUntilMs({ rollout }: RollingRecord): number {
 function obstacle(
   { rollout, status }: RollingRecord,
   partitionsMissing: number,
+  isServerPaused: boolean,
 ): string | undefined {
   if (rollout.state === "paused") return "an operator has paused the rollout";
+  if (isServerPaused) return "the server is paused until 'caxton backup resume'";
   if (status === "suspended") return "the agent is suspended";
   if (partitionsMissing === 0) return undefined;
   return `partitions that have not reported this step: ${partitionsMissing}`;

@@ -4,9 +4,8 @@
  * Every node erases its own files. The node with partition 0 also completes interrupted marks, and drives the rounds.
  */
 import { requireFeature, supports } from "../../base/cluster-version.ts";
-import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
-import { RateLimiter } from "../../base/rate-limiter.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type {
   DeletedActor,
   ErasureOperations,
@@ -42,7 +41,6 @@ const PENDING_MS_MAX = 60_000;
 const WORK_CHECKPOINTS = 10;
 /** Includes three minutes after which NATS servers have compacted the Raft logs of their streams. */
 const WORK_MS = 300_000;
-const WARN_EVERY_MS = 600_000;
 
 export interface ErasurePorts
   extends Omit<ErasureRoundsPorts, "spacingMs" | "eraseStreams">, NodeFilesPorts {
@@ -58,21 +56,18 @@ export interface ErasurePorts
   readonly isDriver: () => boolean;
 }
 
-export class Erasure extends PeriodicCheck implements ErasureOperations {
+export class Erasure implements ErasureOperations {
   readonly #ports: ErasurePorts;
   readonly #markPorts: MarkPorts;
   readonly #rounds: ErasureRounds;
   readonly #delays: ErasureDelays;
-  readonly #warnings = new RateLimiter(WARN_EVERY_MS);
   readonly #startedMs: number;
   #eraseStreams: ((isDeleted: IsDeleted) => Promise<void>) | undefined;
-  #isChecking = false;
   #nextStepMs = 0;
   /** The round for which this node has erased its files. */
   #erasedRound = 0;
 
   constructor(ports: ErasurePorts) {
-    super(Math.min(CHECK_MS, ports.checkpointMs));
     this.#ports = ports;
     this.#startedMs = ports.nowMs();
     this.#markPorts = { ...ports, log: ports.storage.log };
@@ -187,26 +182,20 @@ export class Erasure extends PeriodicCheck implements ErasureOperations {
     return this.#ports.keepMs() + WORK_CHECKPOINTS * this.#ports.checkpointMs + WORK_MS;
   }
 
+  start(tasks: Tasks): void {
+    const intervalMs = Math.min(CHECK_MS, this.#ports.checkpointMs);
+    tasks.every("erasing deleted actors", intervalMs, () => this.check());
+  }
+
   async check(): Promise<void> {
-    if (this.#isChecking) return;
-    this.#isChecking = true;
-    const { storage, marks, log, nowMs } = this.#ports;
-    try {
-      const progress = await readProgress(storage);
-      const deletions = await marks.read();
-      if (progress.round !== this.#erasedRound)
-        await eraseNodeFiles(this.#ports, deletions, progress);
-      this.#erasedRound = progress.round;
-      if (deletions.marks.size > 0 && this.#ports.isDriver())
-        await this.#drive(deletions, progress);
-      else this.#delays.warning = undefined;
-    } catch (error) {
-      const isPassing = hasCode(error, "NOT_READY") || hasCode(error, "PARTITION_UNAVAILABLE");
-      const level = !isPassing && this.#warnings.isDue(nowMs()) ? "warn" : "debug";
-      log[level]({ err: ensureError(error) }, "delayed the erasure of deleted actors");
-    } finally {
-      this.#isChecking = false;
-    }
+    const { storage, marks } = this.#ports;
+    const progress = await readProgress(storage);
+    const deletions = await marks.read();
+    if (progress.round !== this.#erasedRound)
+      await eraseNodeFiles(this.#ports, deletions, progress);
+    this.#erasedRound = progress.round;
+    if (deletions.marks.size > 0 && this.#ports.isDriver()) await this.#drive(deletions, progress);
+    else this.#delays.warning = undefined;
   }
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {

@@ -9,6 +9,9 @@ import {
   type WaitingAgent,
   type WaitingWork,
 } from "../contract/pause.ts";
+import { fullName } from "../deploy/agent-records.ts";
+import type { AgentRegistry } from "../deploy/agent-registry.ts";
+import { isRolling } from "../deploy/record-changes.ts";
 import { doubtUntilMs } from "../message/old-work.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -19,9 +22,16 @@ const NOTHING: WaitingWork = { agents: [], callsInDoubt: [] };
 export class PauseAdmin implements PauseOperations {
   readonly #pause: ServerPause;
   readonly #partitions: PartitionAccess;
+  readonly #registry: Pick<AgentRegistry, "all">;
   readonly #clock: Clock;
 
-  constructor(pause: ServerPause, partitions: PartitionAccess, clock: Clock) {
+  constructor(
+    pause: ServerPause,
+    partitions: PartitionAccess,
+    registry: Pick<AgentRegistry, "all">,
+    clock: Clock,
+  ) {
+    this.#registry = registry;
     [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
   }
 
@@ -31,6 +41,8 @@ export class PauseAdmin implements PauseOperations {
     const untilMs = restore?.resumed === undefined ? 0 : doubtUntilMs(restore);
     return {
       ...(pause === undefined ? NOTHING : await this.#waiting()),
+      rollouts:
+        pause === undefined ? [] : this.#registry.all().filter(isRolling).map(fullName).sort(),
       pause,
       cutMs: restore?.cutMs,
       doubtUntilMs: untilMs > this.#clock.wallMs() ? untilMs : undefined,

@@ -5,9 +5,9 @@
  * record. Nodes read both in the opposite order, once a second, for as long as any work counts as old.
  */
 import type { Clock } from "../../base/clock.ts";
-import { ensureError, hasCode } from "../../base/errors.ts";
+import { hasCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
 import { checkStoppedAt } from "../../base/stopped-at.ts";
 import { JsonRecord, type NodeIdentity, type Storage } from "../../storage/index.ts";
@@ -29,27 +29,22 @@ export interface ServerPausePorts {
   changed(restore: AfterRestore): void;
 }
 
-export class ServerPause extends PeriodicCheck {
+export class ServerPause {
   readonly #ports: ServerPausePorts;
   pause: Pause | undefined;
   restore: AfterRestore | undefined;
 
   constructor(ports: ServerPausePorts) {
-    super(CHECK_MS);
     this.#ports = ports;
   }
 
   /** Called before any partition is opened. */
-  async open(): Promise<void> {
+  async open(tasks: Tasks): Promise<void> {
     await this.refresh();
-    if (this.restore !== undefined) this.start();
-  }
-
-  async check(): Promise<void> {
-    const { clock, log } = this.#ports;
-    if (clock.wallMs() > doubtUntilMs(this.restore!)) this.stop();
-    await this.refresh().catch((error: unknown) => {
-      log.debug({ err: ensureError(error) }, "delayed the check for the end of the pause");
+    if (this.restore === undefined) return;
+    const end = tasks.every("reading the pause", CHECK_MS, () => {
+      if (this.#ports.clock.wallMs() > doubtUntilMs(this.restore!)) end();
+      return this.refresh();
     });
   }
 

@@ -12,6 +12,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 import { itemsOf } from "../../base/config/setting-types.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
+import { type TaskLog, Tasks } from "../../base/tasks.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { bytesOf, ChainWriter } from "./chain-writer.ts";
 import { type AccessFacts, boundedFacts, factsOf, REFUSALS } from "./entry.ts";
@@ -28,6 +29,7 @@ const ANSWER_WAIT_MS = 2000;
 /** Size of the intents of running changes. They must fit into the head. */
 const INTENT_BYTES_MAX = 512 * 1024;
 const UPKEEP_MS = 10_000;
+const UPKEEP = "maintaining the audit log";
 /** Interval of the upkeep for nodes that are gone. There may be many. */
 const FOREIGN_UPKEEP_MS = 3_600_000;
 const RETRY = { retryAfterMs: 1000 };
@@ -51,7 +53,7 @@ const CHAINS: Record<Kind, { share: number; pace: Pace; allowances: Allowances }
 export interface AuditOptions {
   readonly records: Records;
   readonly config: { readonly current: Pick<Config, "audit" | "node" | "cluster" | "storage"> };
-  readonly log: Pick<Logger, "error" | "warn">;
+  readonly log: Pick<Logger, "error"> & TaskLog;
   readonly revealsToken: (text: string) => boolean;
   readonly now: () => number;
 }
@@ -80,14 +82,14 @@ export class AuditLog implements Audit {
   #intentBytes = 0;
   /** The setting audit.include, and its items. */
   #included = { text: "", items: new Set<string>() };
-  #timer: NodeJS.Timeout | undefined;
-  #upkeep: Promise<void> | undefined;
+  readonly #tasks: Tasks;
   #foreignUpkeepMs = 0;
 
   constructor(options: AuditOptions) {
     const { records, config, now } = options;
     const { cluster, node } = config.current;
     this.#options = options;
+    this.#tasks = new Tasks(options.log);
     this.#writers = new Writers(records, cluster.enabled ? node.id : "", now);
     this.reader = new AuditReader(records, this.#writers);
     const chains = KINDS.map((kind) => [kind, this.#chainOf(kind)]);
@@ -96,13 +98,13 @@ export class AuditLog implements Audit {
 
   start(): this {
     void this.upkeep();
-    this.#timer = setInterval(() => void this.upkeep(), UPKEEP_MS).unref();
+    this.#tasks.every(UPKEEP, UPKEEP_MS, () => this.#keepUp());
     return this;
   }
 
   /** Stores what waits in memory, if the storage answers in time. */
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    void this.#tasks.stop();
     const stopping = Object.values(this.#chains).map(({ repeats, commits }) => {
       if (repeats.close()) void commits.request();
       return commits.stop();
@@ -164,11 +166,7 @@ export class AuditLog implements Audit {
 
   /** Chains the counts of the last minute and deletes old records, also those of nodes that are gone. Never rejects. */
   upkeep(): Promise<void> {
-    this.#upkeep ??= this.#keepUp()
-      // The chains report their own failures, and the next round tries again.
-      .catch(() => undefined)
-      .finally(() => (this.#upkeep = undefined));
-    return this.#upkeep;
+    return this.#tasks.run(UPKEEP, () => this.#keepUp());
   }
 
   async #keepUp(): Promise<void> {

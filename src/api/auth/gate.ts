@@ -16,7 +16,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { PeriodicCheck } from "../../base/periodic-check.ts";
+import { Tasks } from "../../base/tasks.ts";
 import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
 import type { Storage } from "../../storage/index.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
@@ -59,24 +59,25 @@ interface Known {
   expectsLogins?: boolean;
 }
 
-export class Gate extends PeriodicCheck {
+export class Gate {
   readonly tokens: TokenList;
   readonly policy: Policy;
   readonly userTokens: UserTokens;
   readonly endUsers: EndUsers;
   readonly #operatorToken: OperatorToken | undefined;
   readonly #logins: Logins;
+  readonly #tasks: Tasks;
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
   readonly #listeners: (() => void)[] = [];
   #known: Known = { version: -1, callers: new Map(), rights: new WeakMap() };
 
   private constructor(
-    { records, config }: GateOptions,
+    { records, config, log }: GateOptions,
     operatorToken: OperatorToken | undefined,
     logins: Logins,
   ) {
-    super(CHECK_MS);
+    this.#tasks = new Tasks(log);
     this.tokens = tokenList(records);
     this.policy = new Policy(records, config);
     this.#operatorToken = operatorToken;
@@ -104,12 +105,14 @@ export class Gate extends PeriodicCheck {
       );
     }
     checkListeners(config.current, gate.hasOtherLogins || !gate.tokens.isEmpty, log);
-    gate.start();
+    // A task of its own, so that the keys of issuers are also read while the storage does not answer.
+    gate.#tasks.every("reading the keys of issuers", CHECK_MS, () => gate.#logins.check());
+    gate.#tasks.every("checking callers", CHECK_MS, () => gate.check());
     return gate;
   }
 
-  override stop(): void {
-    super.stop();
+  stop(): void {
+    void this.#tasks.stop();
     this.#operatorToken?.stop();
     this.#logins.stop();
   }
@@ -259,10 +262,9 @@ export class Gate extends PeriodicCheck {
     this.#listeners.push(listener);
   }
 
-  override async check(): Promise<void> {
-    this.#logins.check();
-    // Keeps the known tokens while the storage is unavailable. The node reports the outage elsewhere.
-    await this.refresh().catch(() => undefined);
+  async check(): Promise<void> {
+    // Keeps the known tokens while the storage is unavailable.
+    await this.#tasks.attempt("reading the tokens and grants", () => this.refresh());
     for (const listener of this.#listeners) listener();
   }
 

@@ -29,6 +29,7 @@ function encodePause({
   doubtUntilMs,
   agents,
   callsInDoubt,
+  rollouts,
 }: PauseState): PauseReport {
   return {
     paused: pause !== undefined,
@@ -37,6 +38,7 @@ function encodePause({
     restoredToMs: cutMs ?? 0,
     doubtUntilMs: doubtUntilMs ?? 0,
     agents: [...agents],
+    rollouts: [...rollouts],
     callsInDoubt: callsInDoubt.map((call) => ({ ...call, actor: plainAddress(call.actor) })),
   };
 }

@@ -14,7 +14,7 @@ import { minOf } from "../collections/long-lists.ts";
 import type { LiveConfig } from "../config/live-config.ts";
 import { ensureError } from "../errors.ts";
 import type { Logger } from "../log/log.ts";
-import { PeriodicCheck } from "../periodic-check.ts";
+import { Tasks } from "../tasks.ts";
 import * as files from "./cgroup-files.ts";
 import { CGROUP_PARTS, type CgroupPart, type HardLimits, limitsOfParts } from "./cgroup-limits.ts";
 import { type CgroupUsage, oomKillsIn, readUsage, troublesBetween } from "./cgroup-usage.ts";
@@ -36,7 +36,7 @@ export interface BuildCgroup {
   remove(): Promise<void>;
 }
 
-class DividedCgroup extends PeriodicCheck {
+class DividedCgroup {
   readonly #path: string;
   readonly #config: LiveConfig;
   readonly #log: Logger;
@@ -48,7 +48,6 @@ class DividedCgroup extends PeriodicCheck {
 
   /** Moves this process. Throws if the kernel refuses a step. */
   constructor(path: string, config: LiveConfig, log: Logger) {
-    super(CHECK_MS);
     this.#path = path;
     this.#config = config;
     this.#log = log;
@@ -178,7 +177,8 @@ export function enterCgroup(config: LiveConfig, log: Logger): void {
       return;
     }
     divided = new DividedCgroup(facts!.path!, config, log);
-    divided.start();
+    const cgroup = divided;
+    new Tasks(log).every("watching the cgroup", CHECK_MS, () => cgroup.check());
   } catch (error) {
     log.warn({ why: ensureError(error).message }, message);
   }

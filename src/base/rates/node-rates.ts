@@ -3,6 +3,7 @@ import { systemClock } from "../clock.ts";
 import type { Config } from "../config/config-schema.ts";
 import type { Logger } from "../log/log.ts";
 import { systemScheduler } from "../scheduler.ts";
+import { Tasks } from "../tasks.ts";
 import { LedgerExchange } from "./ledger-exchange.ts";
 import { type AgentMessages, MessageMeter } from "./message-meter.ts";
 import { Rates } from "./rates.ts";
@@ -32,7 +33,7 @@ export class NodeRates {
   readonly #log: Logger;
   readonly #redis: RedisLedger | undefined;
   readonly #exchange: LedgerExchange | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #tasks: Tasks;
   #hasWarned = false;
 
   /** Does not wait for Redis. Throws INVALID_CONFIG if a file of the configuration can't be read. */
@@ -45,6 +46,7 @@ export class NodeRates {
 
   constructor(log: Logger, redis?: RedisLedger) {
     [this.#log, this.#redis] = [log, redis];
+    this.#tasks = new Tasks(log);
     this.#exchange = redis && new LedgerExchange(this.buckets, redis, systemScheduler);
   }
 
@@ -74,14 +76,16 @@ export class NodeRates {
       this.buckets.sweep();
       this.meter.endSecond((agent) => surroundings.hasAgent(agent));
       this.#logAlert();
-      void this.#countOtherUsers(surroundings);
+      void this.#tasks.run("reading the rates of other nodes", () =>
+        this.#countOtherUsers(surroundings),
+      );
     };
     check();
-    this.#timer = setInterval(check, CHECK_MS).unref();
+    this.#tasks.every("measuring the rates", CHECK_MS, check);
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    void this.#tasks.stop();
     this.#exchange?.stop();
     this.#redis?.close();
   }

@@ -9,7 +9,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { ensureError, invalidConfig } from "../errors.ts";
 import type { Logger } from "../log/log.ts";
-import { PeriodicCheck } from "../periodic-check.ts";
+import { Tasks } from "../tasks.ts";
 import { WatchedFiles, type WatchedFilesOptions } from "./watched-files.ts";
 
 const DAY_MS = 86_400_000;
@@ -36,21 +36,22 @@ export interface CertificateOptions extends Pick<WatchedFilesOptions<unknown>, "
   readonly check?: (pem: CertificateAndKey) => void;
 }
 
-export class ServerCertificate extends PeriodicCheck {
+export class ServerCertificate {
   /** Paths of the files. */
   readonly paths: CertificateAndKey;
   readonly #files: WatchedFiles<CertificateAndKey>;
   readonly #log: Logger;
+  readonly #tasks: Tasks;
 
   private constructor(
     paths: CertificateAndKey,
     files: WatchedFiles<CertificateAndKey>,
     log: Logger,
   ) {
-    super(DAY_MS);
     this.paths = paths;
     this.#files = files;
     this.#log = log;
+    this.#tasks = new Tasks(log);
     files.onChange(() => this.check());
   }
 
@@ -71,7 +72,7 @@ export class ServerCertificate extends PeriodicCheck {
     const watched = await WatchedFiles.open({ files, make, config, log });
     const opened = new ServerCertificate(options.files, watched, log);
     opened.check();
-    opened.start();
+    opened.#tasks.every("checking the certificate", DAY_MS, () => opened.check());
     return opened;
   }
 
@@ -83,13 +84,13 @@ export class ServerCertificate extends PeriodicCheck {
     this.#files.onChange(listener);
   }
 
-  override stop(): void {
-    super.stop();
+  stop(): void {
+    void this.#tasks.stop();
     this.#files.stop();
   }
 
   /** Logs a warning if the certificate has expired or expires soon. */
-  override check(): void {
+  check(): void {
     const { validFromDate, validToDate, subject } = new X509Certificate(this.current.cert);
     const [fromMs, toMs] = [validFromDate.getTime(), validToDate.getTime()];
     const warnFromMs = Math.max(toMs - WARN_BEFORE_MS, fromMs + (toMs - fromMs) * RENEWED_AFTER);

@@ -20,7 +20,7 @@ import {
 } from "../errors.ts";
 import { failureOf } from "../failure-text.ts";
 import type { Logger } from "../log/log.ts";
-import { PeriodicCheck } from "../periodic-check.ts";
+import { Tasks } from "../tasks.ts";
 
 const CHECK_MS = 1000;
 
@@ -37,17 +37,18 @@ export interface WatchedFilesOptions<T> {
 /** Content of the files, or the error of reading them. */
 type Reading = readonly string[] | CaxtonError;
 
-export class WatchedFiles<T> extends PeriodicCheck {
+export class WatchedFiles<T> {
   readonly #options: WatchedFilesOptions<T>;
   readonly #listeners: ((value: T) => void)[] = [];
+  readonly #tasks: Tasks;
   #value: T;
   /** Last reading from which a value was made, or could not be made. */
   #used: Reading;
   #last: Reading;
 
   private constructor(options: WatchedFilesOptions<T>, texts: readonly string[]) {
-    super(CHECK_MS);
     this.#options = options;
+    this.#tasks = new Tasks(options.log);
     this.#value = options.make(texts);
     this.#used = texts;
     this.#last = texts;
@@ -57,7 +58,7 @@ export class WatchedFiles<T> extends PeriodicCheck {
   static async open<T>(options: WatchedFilesOptions<T>): Promise<WatchedFiles<T>> {
     const opened = new WatchedFiles(options, await readAll(options.files));
     options.config?.onReload(() => void opened.#reload());
-    opened.start();
+    opened.#tasks.every("reading files that may change", CHECK_MS, () => opened.#check());
     return opened;
   }
 
@@ -70,7 +71,11 @@ export class WatchedFiles<T> extends PeriodicCheck {
     this.#listeners.push(listener);
   }
 
-  override async check(): Promise<void> {
+  stop(): void {
+    void this.#tasks.stop();
+  }
+
+  async #check(): Promise<void> {
     const reading = await this.#read();
     const isComplete = isDeepStrictEqual(reading, this.#last);
     this.#last = reading;

@@ -22,7 +22,8 @@ export interface QuotaAdminPorts {
   readonly namespaces: Pick<NamespaceRegistry, "all">;
   readonly partitions: PartitionAccess;
   readonly own: PartitionCalls;
-  readonly pool: Pick<WorkerPool, "open" | "isReady">;
+  readonly pool: Pick<WorkerPool, "open">;
+  readonly isDriver: () => boolean;
 }
 
 export class QuotaAdmin implements QuotaOperations {
@@ -33,9 +34,9 @@ export class QuotaAdmin implements QuotaOperations {
   #onNode: { readonly partitions: string; readonly read: UseReader } | undefined;
 
   constructor(ports: QuotaAdminPorts) {
-    const { partitions, pool } = (this.#ports = ports);
+    const { partitions, isDriver } = (this.#ports = ports);
     const cluster = through(partitions);
-    const isNeeded = (): boolean => pool.isReady(0) && this.#hasQuotas;
+    const isNeeded = (): boolean => isDriver() && this.#hasQuotas;
     this.keeper = new QuotaKeeper({
       ...cluster,
       partitions: partitions.ids,

@@ -3,6 +3,7 @@
  * sends each its grants. It stores nothing: another node that takes over begins with new reports.
  */
 import type { Clock } from "../../../base/clock.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import { type CollectorPorts, UseCollector } from "./use-collector.ts";
 
 const ROUND_MS = 100;
@@ -21,24 +22,13 @@ export class QuotaKeeper {
   #collector: UseCollector | undefined;
   /** Workers that have not acknowledged their grants yet. */
   readonly #granting = new Set<number>();
-  /** Undefined unless the keeper runs. */
-  #cancel: (() => void) | undefined;
 
   constructor(ports: QuotaKeeperPorts) {
     this.#ports = ports;
   }
 
-  start(): void {
-    this.#cancel = this.#ports.scheduler.after(ROUND_MS, () => {
-      void this.#round().finally(() => {
-        if (this.#cancel !== undefined) this.start();
-      });
-    });
-  }
-
-  stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
+  start(tasks: Tasks): void {
+    tasks.every("dividing the quotas", ROUND_MS, () => this.#round());
   }
 
   async #round(): Promise<void> {

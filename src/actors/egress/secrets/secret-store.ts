@@ -5,7 +5,7 @@
 import type { EgressConfig } from "../../../base/config/config-egress.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import { SharedList, type Storage } from "../../../storage/index.ts";
 import type { AgentRefusal } from "../../message/agent-refusal.ts";
 import { namespaceOf } from "../../message/address.ts";
@@ -34,7 +34,7 @@ const CHECK_MS = 1000;
 /** Maximum length of all encrypted values together. The list must fit into one record. */
 export const SECRETS_LENGTH_MAX = 500_000;
 
-export class SecretStore extends PeriodicCheck {
+export class SecretStore {
   readonly #list: SharedList<StoredSecret>;
   readonly #keyFile: string | undefined;
   readonly #secrets: Secrets;
@@ -48,7 +48,6 @@ export class SecretStore extends PeriodicCheck {
     sharing: SecretSharing,
     log?: Logger,
   ) {
-    super(CHECK_MS);
     this.#list = new SharedList<StoredSecret>({ records, key: "egress/secrets", idOf: secretId });
     this.#keyFile = config.encryptionKeyFile;
     this.#secrets = new Secrets(config, log);
@@ -78,9 +77,9 @@ export class SecretStore extends PeriodicCheck {
     }
   }
 
-  /** Reads the list again. Keeps the known secrets while the storage is unavailable, which the node reports elsewhere. */
-  override async check(): Promise<void> {
-    await this.#list.refresh().catch(() => undefined);
+  /** Reads the changes of other nodes from now on. Keeps the known secrets while the storage is unavailable. */
+  start(tasks: Tasks): void {
+    tasks.every("reading the secrets", CHECK_MS, () => this.#list.refresh());
   }
 
   /** Returns the secrets of all namespaces, oldest change first. */

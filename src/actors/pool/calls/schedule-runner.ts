@@ -6,9 +6,9 @@
  */
 import type { Clock } from "../../../base/clock.ts";
 import { minOf } from "../../../base/collections/long-lists.ts";
-import type { Logger } from "../../../base/log/log.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
 import { sharingRuns } from "../../../base/sharing-runs.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import { Calendar } from "../../agent/calendar.ts";
 import type { Schedule } from "../../agent/schedules.ts";
 import type { ScheduleShare } from "../../partition/queries.ts";
@@ -28,7 +28,7 @@ export interface ScheduleRunnerPorts {
   readonly own: Pick<PartitionCalls, "query" | "control">;
   readonly clock: Pick<Clock, "wallMs">;
   readonly scheduler: Scheduler;
-  readonly log: Logger;
+  readonly tasks: Tasks;
 }
 
 export class ScheduleRunner {
@@ -84,10 +84,8 @@ class PartitionSchedules {
   readonly check = sharingRuns(async () => {
     this.cancelTimer();
     if (this.isStopped) return;
-    const sleepMs = await this.run().catch((error: unknown) => {
-      this.ports.log.debug({ err: error, partition: this.partition }, "schedules have to wait");
-      return RETRY_MS;
-    });
+    const task = `running the schedules of partition ${this.partition}`;
+    const sleepMs = (await this.ports.tasks.attempt(task, () => this.run())) ?? RETRY_MS;
     if (sleepMs !== Infinity) this.wakeAfter(sleepMs);
   });
 

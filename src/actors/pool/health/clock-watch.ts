@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 
 const CHECK_MS = 1000;
 /** The smallest jump that is reported. Time synchronisation corrects the clock in smaller steps. */
@@ -16,14 +16,17 @@ export interface ClockWatchPorts {
   jumped(): void;
 }
 
-export class ClockWatch extends PeriodicCheck {
+export class ClockWatch {
   private readonly ports: ClockWatchPorts;
   private offsetMs: number;
 
   constructor(ports: ClockWatchPorts) {
-    super(CHECK_MS);
     this.ports = ports;
     this.offsetMs = this.measure();
+  }
+
+  start(tasks: Tasks): void {
+    tasks.every("watching the wall clock", CHECK_MS, () => this.check());
   }
 
   check(): void {

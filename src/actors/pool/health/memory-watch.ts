@@ -11,7 +11,7 @@
  * While memory is scarce, workers unload idle actors. While memory is full, the node also refuses new messages.
  */
 import type { Logger } from "../../../base/log/log.ts";
-import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 
 type State = "ample" | "scarce" | "full";
 
@@ -40,7 +40,7 @@ export interface MemoryPorts {
   collectGarbage(): void;
 }
 
-export class MemoryWatch extends PeriodicCheck {
+export class MemoryWatch {
   private readonly ports: MemoryPorts;
   private state: State = "ample";
   private sinceRelief = Infinity;
@@ -48,7 +48,6 @@ export class MemoryWatch extends PeriodicCheck {
   private droppedBytes = 0;
 
   constructor(ports: MemoryPorts) {
-    super(CHECK_MS);
     this.ports = ports;
   }
 
@@ -59,6 +58,10 @@ export class MemoryWatch extends PeriodicCheck {
   /** Called after buffers of this size were dropped. V8 would collect them too late on a small machine. */
   dropped(bytes: number): void {
     this.droppedBytes += bytes;
+  }
+
+  start(tasks: Tasks): void {
+    tasks.every("watching the memory", CHECK_MS, () => this.check());
   }
 
   check(): void {

@@ -10,7 +10,7 @@ import { STEP, IS_BUSY } from "../../worker/step-report.ts";
 import type { Worker } from "node:worker_threads";
 import { ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { PeriodicCheck } from "../../../base/periodic-check.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 
 export interface WatchedSlot {
   readonly index: number;
@@ -36,12 +36,11 @@ interface Watched {
   unanswered: number;
 }
 
-export class HangWatchdog extends PeriodicCheck {
+export class HangWatchdog {
   private readonly watched: Watched[];
   private readonly log: Logger;
 
   constructor(slots: readonly WatchedSlot[], log: Logger) {
-    super(CHECK_MS);
     this.watched = slots.map((slot) => ({
       slot,
       step: 0,
@@ -50,6 +49,11 @@ export class HangWatchdog extends PeriodicCheck {
       unanswered: 0,
     }));
     this.log = log;
+  }
+
+  start(tasks: Tasks): void {
+    // Does not wait: a thread that hangs may never answer, and the later checks count that.
+    tasks.every("watching the workers", CHECK_MS, () => void this.check());
   }
 
   async check(): Promise<void> {

@@ -10,6 +10,7 @@ import { replayBytesMax } from "../../../base/config/memory-shares.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { pause, type Scheduler } from "../../../base/scheduler.ts";
+import { Tasks } from "../../../base/tasks.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import { WorkerCrashed } from "../../log/restart-recovery.ts";
@@ -72,6 +73,7 @@ export class WorkerThreads {
   readonly #suspects = new SharedArrayBuffer(4);
   readonly #mailboxLevels: SharedArrayBuffer;
   readonly #actorCounts: SharedArrayBuffer;
+  readonly #tasks: Tasks;
   readonly #watchdog: HangWatchdog;
   #isStopping = false;
 
@@ -81,17 +83,18 @@ export class WorkerThreads {
     this.#mailboxLevels = new SharedArrayBuffer(mailboxLevelsBytes(options.start.partitions));
     this.#actorCounts = new SharedArrayBuffer(actorCountsBytes(options.start.partitions));
     this.slots = Array.from({ length: options.workers }, (_, index) => createSlot(index));
+    this.#tasks = new Tasks(options.log);
     this.#watchdog = new HangWatchdog(this.slots, options.log);
   }
 
   start(): void {
     for (const slot of this.slots) this.#spawn(slot);
-    this.#watchdog.start();
+    this.#watchdog.start(this.#tasks);
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    this.#watchdog.stop();
+    void this.#tasks.stop();
     for (const { worker } of this.slots) if (worker !== undefined) await untilIdle(worker);
     await Promise.all(this.slots.map(async ({ thread }) => thread?.terminate()));
   }

@@ -23,8 +23,7 @@ export function serveSockets(server: Server, api: ApiContext): () => void {
     upgrades ??= import("./upgrades.ts").then(({ Upgrades }) => new Upgrades(api, table));
     void upgrades.then((loaded) => loaded.answer(request, stream, head));
   });
-  sweep.start();
-  return () => sweep.stop();
+  return sweep.start();
 }
 
 /** A stream that fails is also closed, which its users notice. */

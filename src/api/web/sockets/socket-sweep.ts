@@ -14,7 +14,6 @@ import {
 } from "../../../actors/index.ts";
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
-import { PeriodicCheck } from "../../../base/periodic-check.ts";
 import type { ApiContext } from "../../request.ts";
 import { type HeldSocket, LOST } from "./held-socket.ts";
 import type { CloseSender } from "./socket-events.ts";
@@ -25,48 +24,42 @@ const SWEEP_MS_MAX = 5000;
 /** Time for which a living process of a cluster may be silent: twice the time between its requests for outputs. */
 const SILENT_MS_MAX = 10_000;
 
-export class SocketSweep extends PeriodicCheck {
+export class SocketSweep {
   readonly #api: ApiContext;
   readonly #table: SocketTable;
   readonly #closes: CloseSender;
   #owned: ReadonlySet<number> = new Set();
-  /** Partitions whose sweep has not ended. One without an owner must not delay the others. */
-  readonly #running = new Set<number>();
   /** The newest durable event for each socket that the last sweep of a partition has found, by holder and generation. */
   readonly #sent = new Map<number, ReadonlyMap<string, "close" | "forget" | undefined>>();
-  #unwatch: (() => void) | undefined;
 
   constructor(api: ApiContext, table: SocketTable, closes: CloseSender) {
-    super(Math.min(SWEEP_MS_MAX, api.config.current.api.socketPingMs));
     this.#api = api;
     this.#table = table;
     this.#closes = closes;
   }
 
-  override start(): void {
-    super.start();
-    this.#unwatch = this.#api.kernel.messages.watchPartitions((open) => (this.#owned = open));
+  /** Returns the function that stops the sweeps. */
+  start(): () => void {
+    const { kernel, config } = this.#api;
+    const intervalMs = Math.min(SWEEP_MS_MAX, config.current.api.socketPingMs);
+    const end = kernel.tasks.every("checking sockets", intervalMs, () => this.#check());
+    const unwatch = kernel.messages.watchPartitions((open) => (this.#owned = open));
+    return () => {
+      end();
+      unwatch();
+    };
   }
 
-  override stop(): void {
-    super.stop();
-    this.#unwatch?.();
-  }
-
-  check(): void {
+  #check(): void {
     const { count } = this.#api.config.current.partitions;
     for (const socket of this.#table.all) this.#checkRoute(socket);
     const held = Map.groupBy(this.#table.all, ({ facts }) =>
       partitionOfReceiver(facts.actor, count),
     );
     for (const partition of new Set([...this.#owned, ...held.keys(), ...this.#sent.keys()])) {
-      if (this.#running.has(partition)) continue;
-      this.#running.add(partition);
-      this.#sweep(partition, held.get(partition) ?? [])
-        .catch((err: unknown) =>
-          this.#api.log.debug({ partition, err }, "skipped sweep of sockets"),
-        )
-        .finally(() => this.#running.delete(partition));
+      // Does not wait, so that a partition without an owner does not delay the others.
+      const sweep = (): Promise<void> => this.#sweep(partition, held.get(partition) ?? []);
+      void this.#api.kernel.tasks.run(`checking the sockets of partition ${partition}`, sweep);
     }
   }
 

@@ -97,6 +97,8 @@ export interface PauseReport {
   agents: WaitingAgent[];
   /** At most 100. */
   callsInDoubt: CallInDoubt[];
+  /** Agents whose rollouts wait for the end of the pause, as namespace/name. */
+  rollouts: string[];
 }
 
 export interface WaitingAgent {
@@ -840,7 +842,16 @@ export const ResumeServerResponse: MessageFns<ResumeServerResponse> = {
 };
 
 function createBasePauseReport(): PauseReport {
-  return { paused: false, pausedAtMs: 0, reason: "", restoredToMs: 0, doubtUntilMs: 0, agents: [], callsInDoubt: [] };
+  return {
+    paused: false,
+    pausedAtMs: 0,
+    reason: "",
+    restoredToMs: 0,
+    doubtUntilMs: 0,
+    agents: [],
+    callsInDoubt: [],
+    rollouts: [],
+  };
 }
 
 export const PauseReport: MessageFns<PauseReport> = {
@@ -865,6 +876,9 @@ export const PauseReport: MessageFns<PauseReport> = {
     }
     for (const v of message.callsInDoubt) {
       CallInDoubt.encode(v!, writer.uint32(58).fork()).join();
+    }
+    for (const v of message.rollouts) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -938,6 +952,14 @@ export const PauseReport: MessageFns<PauseReport> = {
             message.callsInDoubt.push(CallInDoubt.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.rollouts.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -962,6 +984,7 @@ export const PauseReport: MessageFns<PauseReport> = {
     message.doubtUntilMs = object.doubtUntilMs ?? 0;
     message.agents = object.agents?.map((e) => WaitingAgent.fromPartial(e)) || [];
     message.callsInDoubt = object.callsInDoubt?.map((e) => CallInDoubt.fromPartial(e)) || [];
+    message.rollouts = object.rollouts?.map((e) => e) || [];
     return message;
   },
 };

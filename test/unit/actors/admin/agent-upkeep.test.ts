@@ -1,10 +1,11 @@
 import { setImmediate as untilIdle } from "node:timers/promises";
 import { pino } from "pino";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { AgentUpkeep, type AgentUpkeepPorts } from "../../../../src/actors/admin/agent-upkeep.ts";
 import { AgentRegistry } from "../../../../src/actors/deploy/agent-registry.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
 import type { Storage } from "../../../../src/storage/index.ts";
+import { Tasks } from "../../../../src/base/tasks.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 
 const RUNNING = {
@@ -54,13 +55,12 @@ beforeEach(async () => {
     control: async (_: number, { kind }: Control) => void written.push(kind),
   };
   const announcer = { refresh: async () => undefined };
-  const log = pino({ level: "silent" });
-  const ports = { registry, announcer, pool, own, log, checkpointMs: 3_600_000 };
+  const tasks = new Tasks(pino({ level: "silent" }));
+  onTestFinished(() => tasks.stop());
+  const ports = { registry, announcer, pool, own, tasks, checkpointMs: 3_600_000 };
   upkeep = new AgentUpkeep(ports as unknown as AgentUpkeepPorts);
   upkeep.start();
 });
-
-afterEach(() => upkeep.stop());
 
 test("compares an opened partition with the agents until that succeeds", async () => {
   share.suspended = "interrupted";
@@ -68,8 +68,8 @@ test("compares an opened partition with the agents until that succeeds", async (
   await setOpen([0]);
   expect(queries).toBe(1);
   isReachable = true;
-  await upkeep.check();
-  await upkeep.check();
+  await upkeep.check().then(untilIdle);
+  await upkeep.check().then(untilIdle);
   expect(written).toEqual(["resume"]);
   expect(queries).toBe(2);
 });
@@ -88,6 +88,6 @@ test("notices a change of an agent that was reverted between two checks", async 
   share.suspended = "maintenance";
   // The node that resumes the agent fails before it has notified the partition.
   await registry.put(RUNNING);
-  await upkeep.check();
+  await upkeep.check().then(untilIdle);
   expect(written).toEqual(["resume"]);
 });

@@ -14,6 +14,7 @@ import { Rollouts } from "../../../../src/actors/deploy/rollouts.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
 import { Usage } from "../../../../src/actors/partition/state/usage.ts";
 import type { Storage } from "../../../../src/storage/index.ts";
+import { Tasks } from "../../../../src/base/tasks.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 
 const STABLE = {
@@ -67,7 +68,8 @@ function startNode() {
     health: { changeRefusal: () => undefined },
     log: pino({ level: "silent" }),
     clusterVersion: () => 3,
-    isDriver: () => true,
+    tasks: new Tasks(pino({ level: "silent" })),
+    isPaused: () => isPaused,
     nowMs: () => nowMs,
     faultPoint: () => undefined,
   };
@@ -80,11 +82,13 @@ function startNode() {
   return { controller, driver, record, abort };
 }
 
+let isPaused: boolean;
 let node: ReturnType<typeof startNode>;
 
 beforeEach(async () => {
   storage = { records: recordsInMemory() } as Storage;
   nowMs = 1000;
+  isPaused = false;
   shares = [0, 1].map(() => ({ failures: 0, isDown: false }));
   node = startNode();
   const before = await node.controller.retarget(undefined, STABLE, "");
@@ -134,6 +138,15 @@ test("a paused rollout does not pass its step", async () => {
   await node.controller.save(before, { ...before, rollout }, "");
   await node.driver.check();
   expect(node.record().rollout).toMatchObject({ state: "paused", step: 0 });
+});
+
+test("a paused server passes no step, but takes a bad version back", async () => {
+  isPaused = true;
+  await node.driver.check();
+  expect(node.record().rollout.step).toBe(0);
+  shares[0]!.failures = 20;
+  await node.driver.check();
+  expect(node.record().rollout.state).toBe("rolled-back");
 });
 
 test("compares a step of 100 % with the old version in the step before", async () => {

@@ -39,7 +39,7 @@ const useKeys = (...keys: string[]): void => writeFileSync(keyFile, `${keys.join
 
 /** Reads a secret on the other node. */
 async function read(namespace: string, name: string, storedAs = name): Promise<string> {
-  await other.check();
+  await other.list();
   const encrypted = other.find("shop", storedAs);
   const stored = new Map(encrypted === undefined ? [] : [[name, encrypted]]);
   return (await new Secrets(egress).read(namespace, [name], stored, undefined)).get(name)!;

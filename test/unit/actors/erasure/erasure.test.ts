@@ -16,6 +16,7 @@ import {
   markIdOf,
 } from "../../../../src/actors/history/deletion-marks.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
+import type { Query } from "../../../../src/actors/partition/queries.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const HOUR_MS = 3_600_000;
@@ -31,7 +32,10 @@ async function nodeWith(id: string, mark: DeletionMark = { atMs: HOUR_MS, positi
   await marks.change([id], () => mark);
   const ports = {
     ...{ storage, marks, directory, dataId: "data", backup: {}, checkpointMs: 1000 },
-    partitions: { ids: [0], query: () => Promise.resolve(undefined) },
+    partitions: {
+      ids: [0],
+      query: ({ kind }: Query) => Promise.resolve(kind === "renewal-obstacles" ? [] : undefined),
+    },
     log: pino({ level: "silent" }),
     keepMs: () => HOUR_MS,
     isDriver: () => true,

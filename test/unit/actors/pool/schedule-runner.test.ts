@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { ScheduleRunner } from "../../../../src/actors/pool/calls/schedule-runner.ts";
 import type { ScheduleShare } from "../../../../src/actors/partition/queries.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
+import { Tasks } from "../../../../src/base/tasks.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const moduleOf = (name: string): Buffer =>
@@ -78,7 +79,7 @@ class Scheduled {
           return () => void (this.timers = this.timers.filter((other) => other !== timer));
         },
       },
-      log: createLogger({ level: "silent", format: "json" }),
+      tasks: new Tasks(createLogger({ level: "silent", format: "json" })),
     });
     this.runner = runner;
     runner.follow(new Set([0]));

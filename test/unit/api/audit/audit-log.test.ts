@@ -1,5 +1,6 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { pino } from "pino";
 import { AuditLog } from "../../../../src/api/audit/audit-log.ts";
 import type { AuditedAccess } from "../../../../src/api/audit/port.ts";
 import type { AuditQuery, Cursor } from "../../../../src/api/audit/reading.ts";
@@ -75,7 +76,7 @@ function node(id = "a", settings = {}, records: Records = store): AuditLog {
   return new AuditLog({
     records,
     config: { current },
-    log: { warn: () => undefined, error: () => undefined },
+    log: pino({ level: "silent" }),
     revealsToken: (text) => revealsToken(text, undefined),
     now: () => Date.now(),
   });

@@ -1,0 +1,168 @@
+/**
+ * Runs background tasks. They don't keep the process alive.
+ *
+ * 1. Two runs of a task never overlap.
+ * 2. A failed run ends nothing: the next run tries again. A task that keeps failing, or whose run does not end, becomes a warning.
+ * 3. No run begins after `stop`.
+ *
+ * The name of a task is what it does, such as "checking rollouts". Warnings begin with it.
+ */
+import { type Clock, systemClock } from "./clock.ts";
+import { ensureError } from "./errors.ts";
+import type { Logger } from "./log/log.ts";
+import type { Scheduler } from "./scheduler.ts";
+import { withTimeout } from "./with-timeout.ts";
+
+/** Time for which a task may fail without a warning. Takeovers and elections are shorter. */
+const FAILING_MS_MAX = 30_000;
+/** Time after which a failure is forgotten if the task has not run again, for example because its partition has moved. */
+const FORGET_MS = 120_000;
+const RUN_MS_MAX = 600_000;
+const WARN_EVERY_MS = 600_000;
+/** Time for which `stop` waits for the runs in flight. They may wait for a storage that is unreachable. */
+const STOP_MS_MAX = 1000;
+
+export interface TaskPolicy {
+  /** Runs on one node of a cluster. After a takeover, two nodes may both run it for a moment. */
+  readonly singleton?: boolean;
+  /** Does not run while a restored server is paused. */
+  readonly waitsInPause?: boolean;
+}
+
+/** The state of the node that policies depend on. */
+export interface TaskRole {
+  readonly runsSingletons: () => boolean;
+  readonly isPaused: () => boolean;
+}
+
+export type TaskLog = Pick<Logger, "debug" | "info" | "warn">;
+
+export interface TaskTime {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly scheduler: Pick<Scheduler, "after">;
+}
+
+const BACKGROUND: TaskTime = {
+  clock: systemClock,
+  scheduler: {
+    after: (delayMs, run) => {
+      const timer = setTimeout(run, delayMs).unref();
+      return () => clearTimeout(timer);
+    },
+  },
+};
+
+interface Failure {
+  readonly sinceMs: number;
+  readonly lastMs: number;
+  readonly reason: string;
+  readonly warnedMs: number;
+}
+
+export class Tasks {
+  role: TaskRole = { runsSingletons: () => true, isPaused: () => false };
+  readonly #log: TaskLog;
+  readonly #time: TaskTime;
+  readonly #running = new Map<string, { readonly sinceMs: number; readonly end: Promise<void> }>();
+  readonly #failures = new Map<string, Failure>();
+  /** Cancels the next run of each periodic task. */
+  readonly #timers = new Set<{ cancel?: () => void }>();
+  #isStopped = false;
+
+  constructor(log: TaskLog, time: TaskTime = BACKGROUND) {
+    this.#log = log;
+    this.#time = time;
+  }
+
+  /** Runs `work` again and again, with `intervalMs` before each run. Returns a function that ends that. */
+  every(
+    name: string,
+    intervalMs: number,
+    work: () => Promise<void> | void,
+    { singleton = false, waitsInPause = false }: TaskPolicy = {},
+  ): () => void {
+    const timer: { cancel?: () => void } = {};
+    const wait = (): void => {
+      if (this.#isStopped || !this.#timers.has(timer)) return;
+      timer.cancel = this.#time.scheduler.after(intervalMs, () => {
+        const { role } = this;
+        if ((singleton && !role.runsSingletons()) || (waitsInPause && role.isPaused())) wait();
+        else void this.run(name, work).then(wait);
+      });
+    };
+    this.#timers.add(timer);
+    wait();
+    return () => {
+      this.#timers.delete(timer);
+      timer.cancel?.();
+    };
+  }
+
+  /** Runs `work` now, unless a run with this name is in flight. Resolves when that run has ended. Never rejects. */
+  run(name: string, work: () => Promise<void> | void): Promise<void> {
+    const running = this.#running.get(name);
+    if (running !== undefined) return running.end;
+    const end = this.attempt(name, work).then(() => void this.#running.delete(name));
+    this.#running.set(name, { sinceMs: this.#time.clock.monotonicMs(), end });
+    return end;
+  }
+
+  /** Like `run`, for work that keeps its own runs apart. Resolves with its result, or with undefined if it has failed. */
+  async attempt<T>(name: string, work: () => Promise<T> | T): Promise<T | undefined> {
+    if (this.#isStopped) return undefined;
+    try {
+      const result = await work();
+      this.#succeeded(name);
+      return result;
+    } catch (thrown) {
+      this.#failed(name, ensureError(thrown));
+      return undefined;
+    }
+  }
+
+  get warnings(): string[] {
+    const nowMs = this.#time.clock.monotonicMs();
+    const seconds = (sinceMs: number): number => Math.round((nowMs - sinceMs) / 1000);
+    this.#forget(nowMs);
+    const failing = [...this.#failures].filter(([, { warnedMs }]) => warnedMs > -Infinity);
+    const stuck = [...this.#running].filter(([, { sinceMs }]) => nowMs - sinceMs >= RUN_MS_MAX);
+    return [
+      ...failing.map(([name, { sinceMs, reason }]) => {
+        return `${name} has failed for ${seconds(sinceMs)} s: ${reason}`;
+      }),
+      ...stuck.map(([name, { sinceMs }]) => `${name} has not ended for ${seconds(sinceMs)} s`),
+    ];
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const { cancel } of this.#timers) cancel?.();
+    if (this.#running.size === 0) return;
+    const ends = Array.from(this.#running.values(), ({ end }) => end);
+    await withTimeout(STOP_MS_MAX, Promise.all(ends));
+  }
+
+  #succeeded(task: string): void {
+    const { warnedMs = -Infinity } = this.#failures.get(task) ?? {};
+    if (warnedMs > -Infinity) this.#log.info({ task }, "resumed a background task");
+    this.#failures.delete(task);
+  }
+
+  #failed(task: string, err: Error): void {
+    if (this.#isStopped) return;
+    const nowMs = this.#time.clock.monotonicMs();
+    this.#forget(nowMs);
+    const { sinceMs = nowMs, warnedMs = -Infinity } = this.#failures.get(task) ?? {};
+    const mustWarn = nowMs - sinceMs >= FAILING_MS_MAX && nowMs - warnedMs >= WARN_EVERY_MS;
+    this.#log[mustWarn ? "warn" : "debug"]({ task, err }, "delayed a background task");
+    const failure = { sinceMs, lastMs: nowMs, reason: err.message };
+    this.#failures.set(task, { ...failure, warnedMs: mustWarn ? nowMs : warnedMs });
+  }
+
+  /** A task whose run is in flight keeps its failure, because each attempt may take long to fail. */
+  #forget(nowMs: number): void {
+    for (const [name, { lastMs }] of this.#failures) {
+      if (nowMs - lastMs > FORGET_MS && !this.#running.has(name)) this.#failures.delete(name);
+    }
+  }
+}
