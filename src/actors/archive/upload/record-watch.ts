@@ -101,10 +101,15 @@ export class RecordWatch {
       for (const record of await this.#records.list("")) found.set(record.key, record);
       return found;
     }
-    for (const key of written) {
-      written.delete(key);
-      found.set(key, await this.#records.get(key));
+    // Takes the keys out first, so that a write during the reading is noticed.
+    const keys = [...written];
+    written.clear();
+    try {
+      for (const key of keys) found.set(key, await this.#records.get(key));
+      return found;
+    } catch (error) {
+      for (const key of keys) written.add(key);
+      throw error;
     }
-    return found;
   }
 }

@@ -1,0 +1,24 @@
+import { expect, test, vi } from "vitest";
+import { RecordWatch } from "../../../../src/actors/archive/upload/record-watch.ts";
+import { recordsInMemory } from "../../../support/records-in-memory.ts";
+
+test("notes all changes that a failed read has interrupted", async () => {
+  const stored = recordsInMemory();
+  const get = vi.fn(stored.get);
+  let written = (_key: string): void => undefined;
+  const watch = (listener: typeof written) => {
+    written = listener;
+    return () => undefined;
+  };
+  const records = new RecordWatch({ ...stored, get, watch }, () => 1000);
+  await records.look();
+  for (const key of ["agents/a", "tokens", "secrets"]) {
+    await stored.put(key, Buffer.from("changed"), null);
+    written(key);
+  }
+  get.mockImplementationOnce(stored.get).mockRejectedValueOnce(new Error("can't read"));
+  await expect(records.look()).rejects.toThrow("can't read");
+  await records.look();
+  const keys = records.pending.flatMap(({ values }) => [...values.keys()]);
+  expect(keys).toEqual(["agents/a", "tokens", "secrets"]);
+});
