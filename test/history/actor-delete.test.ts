@@ -137,7 +137,7 @@ test("an agent that is deleted without --erase leaves its past, but not to the n
   expect(await caxton("agent", "delete", "plain", "--yes")).toBe("plain is deleted\n");
   await deployNotes(server, "plain");
   await plant(client, address, "NEW-P");
-  expect(await showing(address, "OLD-P")).toEqual(ALL.filter((each) => each !== "actor history"));
+  expect(await showing(address, "OLD-P")).toEqual(ALL.filter((each) => !each.endsWith(" history")));
   expect(await showing(address, "NEW-P")).toEqual(ALL);
 
   await caxton("agent", "delete", "plain", "--yes");

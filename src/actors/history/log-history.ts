@@ -100,7 +100,7 @@ export class LogHistory implements HistoryOperations {
     const after = parseToken(page.pageToken);
     const found: { change: StateChange; ordinal: number }[] = [];
     let [frame, ordinal] = [0, 0];
-    const deleted = (await this.marks.read()).positionOf(canonical, partition);
+    const deleted = (await this.marks.read()).beginningOf(canonical, partition);
     const history = new StateHistory(canonical, prefix, deleted, (change) => {
       ordinal = change.frame === frame ? ordinal + 1 : 0;
       frame = change.frame;
