@@ -9,6 +9,7 @@ import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
 import {
   CHECKPOINT_4,
+  CHECKPOINT_11,
   launcherOf,
   MISREAD_COMMENTS,
   OLDEST,
@@ -52,6 +53,7 @@ const CASES = [
     engine,
     signal: "SIGKILL" as const,
   })),
+  { commit: CHECKPOINT_11, engine: "embedded", signal: "SIGKILL" as const },
 ];
 
 const keepers = (wire: Wire, text: "add" | "show"): Promise<KeeperMemory[]> =>

@@ -25,8 +25,10 @@ export const PREVIOUS_CLUSTER_VERSION = 7;
 export const UNLOGGED_EVICTIONS = "34f44d5d";
 /** The last release without batches of messages. */
 export const WITHOUT_BATCHES = "118b8a33";
-/** The first commit with the archive, failed turns that can be run again, and reverts (cluster version 6). */
-export const HISTORY_FORMATS = "c39d8216";
+/** The release with the first format of the archive, failed turns that can be run again, and reverts. */
+export const HISTORY_FORMATS = "34f44d5d";
+/** The first commit with checkpoints of version 11, and with settings and digests in the log (cluster version 8). */
+export const CHECKPOINT_11 = "63d99d8b";
 export const RELEASES = [
   OLDEST,
   CLUSTER_VERSION_1,
