@@ -36,12 +36,12 @@ export async function checkSharedSettings(
   isAlone: () => boolean,
 ): Promise<void> {
   const own = sharedOf(config);
-  const { value: found = {}, revision } = await SETTINGS.read(storage);
-  const findings = differences(own, found);
-  if (findings.length > 0 && !isAlone()) throw invalidConfig(findings);
-  if (Object.entries(own).every(([at, value]) => found[at] === value)) return;
-  const written = await SETTINGS.write(storage, { ...found, ...own }, revision);
-  if (written === undefined) await checkSharedSettings(storage, config, isAlone);
+  await SETTINGS.update(storage, (found = {}) => {
+    const findings = differences(own, found);
+    if (findings.length > 0 && !isAlone()) throw invalidConfig(findings);
+    const isStored = Object.entries(own).every(([at, value]) => found[at] === value);
+    return isStored ? undefined : { ...found, ...own };
+  });
 }
 
 /** Settings that one of the two does not have are no difference: nodes of a newer version may share more settings. */

@@ -24,6 +24,8 @@ export { ClusterHold } from "./cluster-hold.ts";
 export { beginRestore, checkRestoreTarget } from "./embedded/restore-mark.ts";
 export { withCheckpointFrame } from "./frame-header-edit.ts";
 export { restoreBackup, RESTORING_RECORD } from "./restore-backup.ts";
+export { CachedRecord } from "./cached-record.ts";
+export { policyOf, type RecordKey } from "./record-kinds.ts";
 export { SharedList } from "./shared-list.ts";
 export { type Hold, StorageHold } from "./storage-hold.ts";
 export { repeatUntil, withRetries } from "./retrying-storage.ts";

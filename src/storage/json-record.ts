@@ -1,6 +1,7 @@
 /** Records whose values are JSON. Only Caxton writes them, so their form is not checked. */
 import { asBuffer } from "../base/bytes.ts";
 import type { Storage } from "./port.ts";
+import type { RecordKey } from "./record-kinds.ts";
 
 type WithRecords = Pick<Storage, "records">;
 
@@ -8,7 +9,7 @@ type WithRecords = Pick<Storage, "records">;
 export class JsonRecord<T> {
   readonly #key: string;
 
-  constructor(key: string) {
+  constructor(key: RecordKey) {
     this.#key = key;
   }
 
@@ -26,6 +27,23 @@ export class JsonRecord<T> {
   ): Promise<number | undefined> {
     const { kind, revision } = await records.put(this.#key, encodeJson(value), expected);
     return kind === "written" ? revision : undefined;
+  }
+
+  /**
+   * Stores what `change` makes of the value, unless that is undefined. Calls it again if another writer was faster. Resolves with
+   * the record as it is afterwards.
+   */
+  async update(
+    storage: WithRecords,
+    change: (value: T | undefined, revision: number) => T | undefined,
+  ): Promise<{ value: T | undefined; revision: number }> {
+    for (;;) {
+      const before = await this.read(storage);
+      const value = change(before.value, before.revision);
+      if (value === undefined) return before;
+      const revision = await this.write(storage, value, before.revision);
+      if (revision !== undefined) return { value, revision };
+    }
   }
 }
 

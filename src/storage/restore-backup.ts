@@ -12,10 +12,9 @@ import { AppendWindow, hasFrame } from "./append-window.ts";
 import { refuseUnlessEmpty } from "./copy-storage.ts";
 import { decodeJson, encodeJson } from "./json-record.ts";
 import { type Log, type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
+import { policyOf } from "./record-kinds.ts";
 
 export const RESTORING_RECORD = "node/restoring";
-/** Records about the nodes of the old server, its deployments in flight, and its place in an archive. */
-const OF_OLD_SERVER = /^(?:(?:cluster|deploying|backup)\/|node\/resumed$)/;
 
 export interface RestoreRequest {
   readonly partitions: number;
@@ -42,7 +41,8 @@ export async function restoreBackup(
   for await (const { head, body } of entries) {
     if (head.kind === "blob") await to.blobs.put(body);
     if (head.kind === "frame") await frames.add(head.partition, head.sequence, body);
-    if (head.kind === "record" && !OF_OLD_SERVER.test(head.key)) records.set(head.key, body);
+    if (head.kind === "record" && policyOf(head.key).restored !== "never")
+      records.set(head.key, body);
     faultPoint?.(`restore.after-${head.kind}`);
   }
   await frames.finish();

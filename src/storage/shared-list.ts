@@ -4,27 +4,27 @@
  * Owns a copy of the list. The list is one record, so that two nodes can't change it at the same time, and so that a node
  * finds a change with one read.
  */
-import { JsonRecord } from "./json-record.ts";
+import { CachedRecord } from "./cached-record.ts";
 import type { Records } from "./port.ts";
+import type { RecordKey } from "./record-kinds.ts";
 
 export interface SharedListOptions<T> {
   readonly records: Records;
   /** Key of the record. Its last part is also the name of the list in the record. */
-  readonly key: string;
+  readonly key: RecordKey;
   idOf(item: T): string;
 }
 
 export class SharedList<T> {
-  readonly #options: SharedListOptions<T>;
   readonly #name: string;
-  readonly #record: JsonRecord<Record<string, readonly T[]>>;
-  #revision = 0;
+  readonly #record: CachedRecord<Record<string, readonly T[]>>;
   #byId: ReadonlyMap<string, T> = new Map();
 
   constructor(options: SharedListOptions<T>) {
-    this.#options = options;
     this.#name = options.key.slice(options.key.lastIndexOf("/") + 1);
-    this.#record = new JsonRecord(options.key);
+    this.#record = new CachedRecord(options, options.key, (value) => {
+      this.#byId = new Map(value[this.#name]!.map((item) => [options.idOf(item), item]));
+    });
   }
 
   /** All items, oldest first. */
@@ -34,7 +34,7 @@ export class SharedList<T> {
 
   /** Rises with each change. */
   get revision(): number {
-    return this.#revision;
+    return this.#record.revision;
   }
 
   get isEmpty(): boolean {
@@ -46,29 +46,12 @@ export class SharedList<T> {
   }
 
   /** Reads the changes of other nodes. */
-  async refresh(): Promise<void> {
-    const { value, revision } = await this.#record.read(this.#options);
-    if (value !== undefined) this.#keep(value[this.#name]!, revision);
+  refresh(): Promise<void> {
+    return this.#record.refresh();
   }
 
   /** Changes the list. Calls `update` again if another node has changed the list meanwhile. */
-  async change(update: (items: readonly T[]) => readonly T[]): Promise<void> {
-    for (;;) {
-      await this.refresh();
-      const items = update(this.all);
-      const value = { [this.#name]: items };
-      const revision = await this.#record.write(this.#options, value, this.#revision);
-      if (revision !== undefined) {
-        this.#keep(items, revision);
-        return;
-      }
-    }
-  }
-
-  /** Ignores older revisions, because a read can overtake a write. */
-  #keep(items: readonly T[], revision: number): void {
-    if (revision <= this.#revision) return;
-    this.#revision = revision;
-    this.#byId = new Map(items.map((item) => [this.#options.idOf(item), item]));
+  change(update: (items: readonly T[]) => readonly T[]): Promise<void> {
+    return this.#record.change(() => ({ [this.#name]: update(this.all) }));
   }
 }

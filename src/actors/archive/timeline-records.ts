@@ -2,8 +2,7 @@
 import { JsonRecord } from "../../storage/index.ts";
 import type { Timeline, TimelineParent } from "./layout.ts";
 
-export const ARCHIVE_RECORD_PREFIX = "backup/";
-export const TIMELINE_PARENT_KEY = `${ARCHIVE_RECORD_PREFIX}parent`;
+export const TIMELINE_PARENT_KEY = "backup/parent";
 
 /** Written by a restore from an archive. The restored server moves it into its new timeline. */
 export const TIMELINE_PARENT = new JsonRecord<TimelineParent>(TIMELINE_PARENT_KEY);
@@ -20,4 +19,4 @@ export interface OwnTimeline {
   };
 }
 
-export const OWN_TIMELINE = new JsonRecord<OwnTimeline>(`${ARCHIVE_RECORD_PREFIX}timeline`);
+export const OWN_TIMELINE = new JsonRecord<OwnTimeline>("backup/timeline");

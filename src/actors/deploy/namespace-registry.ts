@@ -4,7 +4,7 @@
  * 1. All namespaces are one record, which is changed by compare-and-set.
  * 2. The record's generation rises with each change. So a partition can ignore a change that arrives after a later one.
  */
-import { JsonRecord, type Storage } from "../../storage/index.ts";
+import { CachedRecord, type Storage } from "../../storage/index.ts";
 import type { DeclaredNamespace } from "../agent/namespace.ts";
 
 interface Stored {
@@ -12,17 +12,18 @@ interface Stored {
   readonly namespaces: readonly DeclaredNamespace[];
 }
 
-const RECORD = new JsonRecord<Stored>("namespaces");
-
 export class NamespaceRegistry {
-  readonly #storage: Pick<Storage, "records">;
+  readonly #record: CachedRecord<Stored>;
   readonly #listeners = new Set<() => void>();
   #byName: ReadonlyMap<string, DeclaredNamespace> = new Map();
-  #revision = 0;
   #generation = 0;
 
   constructor(storage: Pick<Storage, "records">) {
-    this.#storage = storage;
+    this.#record = new CachedRecord(storage, "namespaces", ({ generation, namespaces }) => {
+      this.#generation = generation;
+      this.#byName = new Map(namespaces.map((each) => [each.name, each]));
+      for (const listener of this.#listeners) listener();
+    });
   }
 
   /** 0 if no namespace was ever declared. */
@@ -46,34 +47,17 @@ export class NamespaceRegistry {
   }
 
   /** Reads the changes of other nodes. */
-  async refresh(): Promise<void> {
-    const { value, revision } = await RECORD.read(this.#storage);
-    if (value !== undefined) this.#keep(value, revision);
+  refresh(): Promise<void> {
+    return this.#record.refresh();
   }
 
   /** Stores what `update` returns, unless that is undefined. Calls it again if another node was faster. */
-  async change(
-    nowMs: number,
-    update: () => readonly DeclaredNamespace[] | undefined,
-  ): Promise<void> {
-    for (;;) {
-      await this.refresh();
+  change(nowMs: number, update: () => readonly DeclaredNamespace[] | undefined): Promise<void> {
+    return this.#record.change(() => {
       const namespaces = update();
-      if (namespaces === undefined) return;
       // The time keeps the generation above that of the partitions if the record comes from an older backup.
-      const value = { generation: Math.max(this.#generation + 1, Math.floor(nowMs)), namespaces };
-      const revision = await RECORD.write(this.#storage, value, this.#revision);
-      if (revision === undefined) continue;
-      this.#keep(value, revision);
-      return;
-    }
-  }
-
-  /** Ignores older revisions, because a read can overtake a write. */
-  #keep({ generation, namespaces }: Stored, revision: number): void {
-    if (revision <= this.#revision) return;
-    [this.#revision, this.#generation] = [revision, generation];
-    this.#byName = new Map(namespaces.map((each) => [each.name, each]));
-    for (const listener of this.#listeners) listener();
+      const generation = Math.max(this.#generation + 1, Math.floor(nowMs));
+      return namespaces && { generation, namespaces };
+    });
   }
 }

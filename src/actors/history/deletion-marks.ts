@@ -132,12 +132,11 @@ export class DeletionMarks {
     change: (mark: DeletionMark | undefined, id: string) => DeletionMark | undefined,
   ): Promise<void> {
     for (const [digits, own] of Map.groupBy(ids, (id) => id.slice(0, 2))) {
-      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(PREFIX + digits);
-      for (let written: number | undefined; written === undefined;) {
-        const { value: bucket = {}, revision } = await record.read(this.#storage);
+      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(`${PREFIX}${digits}`);
+      await record.update(this.#storage, (bucket = {}) => {
         for (const id of own) bucket[id] = change(bucket[id], id);
-        written = await record.write(this.#storage, bucket, revision);
-      }
+        return bucket;
+      });
     }
   }
 }

@@ -36,7 +36,7 @@ export interface HistoryRecord {
 }
 
 export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
-  return new JsonRecord(HISTORY_PREFIX + String(partition).padStart(5, "0"));
+  return new JsonRecord(`${HISTORY_PREFIX}${String(partition).padStart(5, "0")}`);
 }
 
 /** Returns the blobs and the revisions that the kept starts of all partitions reference, also those of other nodes. */

@@ -5,7 +5,7 @@
  * deletion from after the cut, and would undo one that the record lacks. So the partitions' logs choose among the forms of a record.
  */
 import { maxOf } from "../../base/collections/long-lists.ts";
-import { decodeJson, encodeJson } from "../../storage/index.ts";
+import { decodeJson, encodeJson, policyOf, type RecordKey } from "../../storage/index.ts";
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
 import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
 import { keptOf } from "../deploy/record-changes.ts";
@@ -16,18 +16,18 @@ import type { LoggedAgent } from "./partition-ends.ts";
 /** Values by key. */
 export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
-const NAMESPACES_KEY = "namespaces";
-const MARKS_PREFIX = "erasure/marks/";
+const NAMESPACES_KEY: RecordKey = "namespaces";
+const MARKS_PREFIX: RecordKey = "erasure/marks/";
 const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
-/** Revisions are added by the caller. Kept history references frames and blobs that the cut lacks. */
-const LEFT_OUT = /^(agents|environments|retired|history)\//;
 
-/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. */
+/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. The caller adds the revisions. */
 export function fitRecords(
   partitions: readonly Pick<CutPartition, "end">[],
   listings: readonly RecordValues[],
 ): { readonly records: Map<string, Uint8Array>; readonly agents: readonly AgentRecord[] } {
-  const records = new Map([...listings[0]!].filter(([key]) => !LEFT_OUT.test(key)));
+  const records = new Map(
+    [...listings[0]!].filter(([key]) => policyOf(key).restored !== "with whole logs"),
+  );
   const logged = partitions.map(({ end }) => end.dependencies);
   const formsOf = (key: string): Uint8Array[] => listings.flatMap((each) => each.get(key) ?? []);
   const agents: AgentRecord[] = [];

@@ -36,19 +36,17 @@ export class Writers {
 
   /** Returns the number of this node. Takes or renews it if necessary. */
   async own(): Promise<number> {
-    while (this.#own === undefined || Math.abs(this.#now() - this.#own.renewedMs) > RENEW_MS) {
-      const { value: all = [], revision } = await WRITERS.read(this.#storage);
-      const renewedMs = this.#now();
-      const places = [
-        all.findIndex(({ node }) => node === this.#node),
-        all.findIndex((writer) => this.#hasLapsed(writer)),
-      ];
+    const own = this.#own;
+    if (own !== undefined && Math.abs(this.#now() - own.renewedMs) <= RENEW_MS) return own.number;
+    const isOwn = ({ node }: Writer): boolean => node === this.#node;
+    const { value: writers = [] } = await WRITERS.update(this.#storage, (all = []) => {
+      const places = [all.findIndex(isOwn), all.findIndex((writer) => this.#hasLapsed(writer))];
       const number = places.find((place) => place >= 0) ?? all.length;
-      const next = all.toSpliced(number, 1, { node: this.#node, renewedMs });
-      const written = await WRITERS.write(this.#storage, next, revision);
-      if (written !== undefined) this.#own = { number, renewedMs };
-    }
-    return this.#own.number;
+      return all.toSpliced(number, 1, { node: this.#node, renewedMs: this.#now() });
+    });
+    const number = writers.findIndex(isOwn);
+    this.#own = { number, renewedMs: writers[number]!.renewedMs };
+    return number;
   }
 
   async all(): Promise<{ number: number; isOwn: boolean; hasLapsed: boolean }[]> {

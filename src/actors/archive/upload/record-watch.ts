@@ -4,13 +4,8 @@
  * `archived` with all of `pending` applied is the state of the records at the last `look`.
  */
 import { sharingRuns } from "../../../base/sharing-runs.ts";
-import type { Storage, StoredRecord } from "../../../storage/index.ts";
-import { ARCHIVE_RECORD_PREFIX } from "../timeline-records.ts";
+import { policyOf, type Storage, type StoredRecord } from "../../../storage/index.ts";
 
-/** Records that describe this copy of the data, not what a restore brings back. */
-const LEFT_OUT = [ARCHIVE_RECORD_PREFIX, "history/", "retired/", "deploying/"];
-/** Records that change while nothing happens. They wait for the next other change. */
-const QUIET = new Set(["audit/writers", "cluster/witness"]);
 /** Size of the pending changes above which they are joined. They lose their exact times then. */
 const PENDING_BYTES_MAX = 32 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES = 256;
@@ -46,11 +41,11 @@ export class RecordWatch {
     const [afterMs, atMs] = [this.lookedAtMs, Math.floor(this.#nowMs())];
     const changed = [...(await this.#candidates())].filter(
       ([key, record]) =>
-        record?.revision !== this.#revisions.get(key) &&
-        !LEFT_OUT.some((prefix) => key.startsWith(prefix)),
+        record?.revision !== this.#revisions.get(key) && policyOf(key).archived !== "never",
     );
     this.lookedAtMs = atMs;
-    const isQuiet = afterMs > 0 && changed.every(([key]) => QUIET.has(key));
+    const isQuiet =
+      afterMs > 0 && changed.every(([key]) => policyOf(key).archived === "with others");
     for (const [key, record] of changed) {
       if (isQuiet) this.#written?.add(key);
       else if (record === undefined) this.#revisions.delete(key);
