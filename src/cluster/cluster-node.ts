@@ -344,8 +344,7 @@ export class ClusterNode implements Cluster {
 
   async #cleanUp(nowMs: number): Promise<void> {
     // Checked each time, because each node that has fetched the data writes the record, also after the others have opened.
-    if (this.durable(this.#options.config.partitions.count) !== undefined)
-      await this.#takeovers.endAcceptedLoss();
+    await this.#takeovers.endAcceptedLoss(this.#options.config.partitions.count);
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + SWEEP_MS;
     await this.#host.sweepBlobs();

@@ -1,7 +1,7 @@
 /** The requests to other nodes with which this node takes over a partition. */
 import type { HostedPartitions, LogEndEvidence } from "../actors/index.ts";
 import { pause } from "../base/scheduler.ts";
-import { LOSS_ACCEPTED_RECORD } from "../storage/index.ts";
+import { LOSS_ACCEPTED_RECORD, type StoredRecord } from "../storage/index.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import type { Members } from "./membership/members.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
@@ -19,11 +19,21 @@ export interface TakeoverParts {
   readonly transport: Transport;
 }
 
+interface Collected extends Pick<LogEndEvidence, "others"> {
+  /** The record of an accepted loss, if there is one. */
+  readonly accepted: StoredRecord | undefined;
+}
+
+/** Returns the partitions that have been open since the loss was accepted. */
+function openedIn({ value }: StoredRecord): number[] {
+  return (/^opened (.+)$/.exec(Buffer.from(value).toString())?.[1]?.split(",") ?? []).map(Number);
+}
+
 export class Takeovers {
   readonly #options: ClusterOptions;
   readonly #parts: TakeoverParts;
   /** The collection of log ends in flight. All partitions that need one meanwhile share it. */
-  #collecting: Promise<LogEndEvidence> | undefined;
+  #collecting: Promise<Collected> | undefined;
 
   constructor(options: ClusterOptions, parts: TakeoverParts) {
     this.#options = options;
@@ -48,17 +58,36 @@ export class Takeovers {
   async evidence(partition: number): Promise<LogEndEvidence> {
     const frameNo = this.#parts.members.newestFrame(partition);
     if (frameNo !== undefined) return { others: [], frameNo, isLossAccepted: false };
-    return (this.#collecting ??= this.#collect().finally(() => (this.#collecting = undefined)));
+    const collected = (this.#collecting ??= this.#collect().finally(
+      () => (this.#collecting = undefined),
+    ));
+    const { others, accepted } = await collected;
+    const isLossAccepted = accepted !== undefined && !openedIn(accepted).includes(partition);
+    return { others, frameNo: 0, isLossAccepted };
   }
 
-  /** Ends the operator's acceptance of lost frames. The leader calls this when all partitions have been open. */
-  async endAcceptedLoss(): Promise<void> {
+  /**
+   * Ends the operator's acceptance of lost frames for the partitions that have been open since. A damaged partition must not
+   * extend it for the others. The leader calls this regularly.
+   */
+  async endAcceptedLoss(count: number): Promise<void> {
     const { records } = this.#options.storage;
     const record = await records.get(LOSS_ACCEPTED_RECORD);
-    if (record !== undefined) await records.delete(LOSS_ACCEPTED_RECORD, record.revision);
+    if (record === undefined) return;
+    const before = openedIn(record);
+    const opened = Array.from({ length: count }, (_, partition) => partition).filter(
+      (each) => before.includes(each) || this.#parts.members.newestFrame(each) !== undefined,
+    );
+    if (opened.length === count) await records.delete(LOSS_ACCEPTED_RECORD, record.revision);
+    else if (opened.length > before.length)
+      await records.put(
+        LOSS_ACCEPTED_RECORD,
+        Buffer.from(`opened ${opened.join()}`),
+        record.revision,
+      );
   }
 
-  async #collect(): Promise<LogEndEvidence> {
+  async #collect(): Promise<Collected> {
     const { storage, scheduler } = this.#options;
     const { partitions, transport, placement } = this.#parts;
     const request = { version: placement.version };
@@ -71,8 +100,7 @@ export class Takeovers {
       pause(scheduler, LOG_ENDS_MS_MAX).then(() => []),
     ]);
     const others = (await Promise.all([own, ...asked])).flat();
-    const isLossAccepted = (await storage.records.get(LOSS_ACCEPTED_RECORD)) !== undefined;
-    return { others, frameNo: 0, isLossAccepted };
+    return { others, accepted: await storage.records.get(LOSS_ACCEPTED_RECORD) };
   }
 
   #others(): ReturnType<Members["alive"]> {
