@@ -244,6 +244,9 @@ export class Deployer {
     await controller.reconcile(agent);
     const existing = await controller.sharesOf(agent);
     const stable = before && registry.revision(before.revision);
+    if (stable?.manifest.durability === "ephemeral" && manifest.durability === "durable") {
+      controller.require(before, "unloggedActorsRemoved", "Making an ephemeral agent durable");
+    }
     const succession = new Succession(registry, this.ports.partitions, {
       revision: stable,
       shares: request.resetMemory ? [] : existing,
