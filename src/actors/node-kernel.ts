@@ -103,7 +103,8 @@ export class LocalKernel implements RunningKernel {
     const shared = { registry, partitions, announcer, nowMs, faultPoint, log, tasks };
     const clusterVersion = (): number => pool.clusterVersion;
     const controller = new AgentController({ ...shared, health, watcher, clusterVersion });
-    const rollouts = new Rollouts({ ...shared, controller, isPaused: tasks.role.isPaused });
+    const isPaused = (): boolean => this.#runtime.pause.pause !== undefined;
+    const rollouts = new Rollouts({ ...shared, controller, isPaused });
     const changes = { ...shared, controller, rollouts };
     const rehearse: DeployerPorts["rehearse"] = (trial, sample) =>
       this.rehearsals.before(trial, sample);
@@ -113,10 +114,18 @@ export class LocalKernel implements RunningKernel {
     const agents = (this.agents = new AgentAdmin({ ...changes, deployer, erasure }));
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
-    const isDriver = tasks.role.runsSingletons;
+    const isDriver = tasks.runsSingletons;
     this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool, isDriver });
     const checkpointMs = snapshots.intervalMs;
-    this.#upkeep = new AgentUpkeep({ registry, announcer, agents, pool, own, checkpointMs, tasks });
+    this.#upkeep = new AgentUpkeep({
+      registry,
+      announcer,
+      controller,
+      pool,
+      own,
+      checkpointMs,
+      tasks,
+    });
     this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());
@@ -226,7 +235,7 @@ export class LocalKernel implements RunningKernel {
       dataId: `${storage.engine} ${positionIdentityOf(this.#data.identity)}`,
       keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),
       clusterVersion: () => pool.clusterVersion,
-      isDriver: tasks.role.runsSingletons,
+      isDriver: tasks.runsSingletons,
       nowMs: () => systemClock.wallMs(),
       eraseLines: (isDeleted) => this.agentLogs.erase(isDeleted),
     });

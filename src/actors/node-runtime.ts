@@ -201,10 +201,7 @@ export class NodeRuntime {
 
   #createTasks(): Tasks {
     const tasks = new Tasks(this.#options.log);
-    tasks.role = {
-      runsSingletons: () => this.pool.isReady(0),
-      isPaused: () => this.pause.pause !== undefined,
-    };
+    tasks.runsSingletons = () => this.pool.isReady(0);
     return tasks;
   }
 

@@ -3,12 +3,13 @@
  *
  * 1. Two runs of a task never overlap.
  * 2. A failed run ends nothing: the next run tries again. A task that keeps failing, or whose run does not end, becomes a warning.
+ *    An unexpected error does so at once.
  * 3. No run begins after `stop`.
  *
  * The name of a task is what it does, such as "checking rollouts". Warnings begin with it.
  */
 import { type Clock, systemClock } from "./clock.ts";
-import { ensureError } from "./errors.ts";
+import { CaxtonError, ensureError, shorten } from "./errors.ts";
 import type { Logger } from "./log/log.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { withTimeout } from "./with-timeout.ts";
@@ -17,6 +18,7 @@ import { withTimeout } from "./with-timeout.ts";
 const FAILING_MS_MAX = 30_000;
 /** Time after which a failure is forgotten if the task has not run again, for example because its partition has moved. */
 const FORGET_MS = 120_000;
+const REASON_LENGTH_MAX = 300;
 const RUN_MS_MAX = 600_000;
 const WARN_EVERY_MS = 600_000;
 /** Time for which `stop` waits for the runs in flight. They may wait for a storage that is unreachable. */
@@ -25,14 +27,6 @@ const STOP_MS_MAX = 1000;
 export interface TaskPolicy {
   /** Runs on one node of a cluster. After a takeover, two nodes may both run it for a moment. */
   readonly singleton?: boolean;
-  /** Does not run while a restored server is paused. */
-  readonly waitsInPause?: boolean;
-}
-
-/** The state of the node that policies depend on. */
-export interface TaskRole {
-  readonly runsSingletons: () => boolean;
-  readonly isPaused: () => boolean;
 }
 
 export type TaskLog = Pick<Logger, "debug" | "info" | "warn">;
@@ -60,7 +54,8 @@ interface Failure {
 }
 
 export class Tasks {
-  role: TaskRole = { runsSingletons: () => true, isPaused: () => false };
+  /** Whether this node runs the singletons now. */
+  runsSingletons = (): boolean => true;
   readonly #log: TaskLog;
   readonly #time: TaskTime;
   readonly #running = new Map<string, { readonly sinceMs: number; readonly end: Promise<void> }>();
@@ -79,14 +74,13 @@ export class Tasks {
     name: string,
     intervalMs: number,
     work: () => Promise<void> | void,
-    { singleton = false, waitsInPause = false }: TaskPolicy = {},
+    { singleton = false }: TaskPolicy = {},
   ): () => void {
     const timer: { cancel?: () => void } = {};
     const wait = (): void => {
       if (this.#isStopped || !this.#timers.has(timer)) return;
       timer.cancel = this.#time.scheduler.after(intervalMs, () => {
-        const { role } = this;
-        if ((singleton && !role.runsSingletons()) || (waitsInPause && role.isPaused())) wait();
+        if (singleton && !this.runsSingletons()) wait();
         else void this.run(name, work).then(wait);
       });
     };
@@ -102,12 +96,14 @@ export class Tasks {
   run(name: string, work: () => Promise<void> | void): Promise<void> {
     const running = this.#running.get(name);
     if (running !== undefined) return running.end;
+    const sinceMs = this.#time.clock.monotonicMs();
+    this.#forget(sinceMs);
     const end = this.attempt(name, work).then(() => void this.#running.delete(name));
-    this.#running.set(name, { sinceMs: this.#time.clock.monotonicMs(), end });
+    this.#running.set(name, { sinceMs, end });
     return end;
   }
 
-  /** Like `run`, for work that keeps its own runs apart. Resolves with its result, or with undefined if it has failed. */
+  /** Reports only the failure of work that keeps its own runs apart. Resolves with its result, or with undefined if it has failed. */
   async attempt<T>(name: string, work: () => Promise<T> | T): Promise<T | undefined> {
     if (this.#isStopped) return undefined;
     try {
@@ -153,9 +149,11 @@ export class Tasks {
     const nowMs = this.#time.clock.monotonicMs();
     this.#forget(nowMs);
     const { sinceMs = nowMs, warnedMs = -Infinity } = this.#failures.get(task) ?? {};
-    const mustWarn = nowMs - sinceMs >= FAILING_MS_MAX && nowMs - warnedMs >= WARN_EVERY_MS;
+    const isBug = !(err instanceof CaxtonError) || err.code === "INTERNAL";
+    const isLasting = nowMs - sinceMs >= FAILING_MS_MAX;
+    const mustWarn = (isBug || isLasting) && nowMs - warnedMs >= WARN_EVERY_MS;
     this.#log[mustWarn ? "warn" : "debug"]({ task, err }, "delayed a background task");
-    const failure = { sinceMs, lastMs: nowMs, reason: err.message };
+    const failure = { sinceMs, lastMs: nowMs, reason: shorten(err.message, REASON_LENGTH_MAX) };
     this.#failures.set(task, { ...failure, warnedMs: mustWarn ? nowMs : warnedMs });
   }
 

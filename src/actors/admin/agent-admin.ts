@@ -62,8 +62,8 @@ export class AgentAdmin implements AgentOperations {
   }
 
   /**
-   * Deletes revisions and modules that nothing needs any more. Called regularly, and
-   * after each deployment or deletion of an agent.
+   * Deletes revisions and modules that nothing needs any more. Called after each deployment or
+   * deletion of an agent. agent-upkeep.ts tries again if this fails.
    */
   async removeUnused(): Promise<void> {
     await this.controller.removeUnused().catch((error: unknown) => {

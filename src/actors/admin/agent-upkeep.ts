@@ -7,11 +7,11 @@
  */
 import type { Tasks } from "../../base/tasks.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
+import type { AgentController } from "../deploy/agent-controller.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import { reconcile } from "../deploy/reconcile.ts";
 import type { PartitionCalls } from "../pool/cluster-port.ts";
 import type { WorkerPool } from "../pool/worker-pool.ts";
-import type { AgentAdmin } from "./agent-admin.ts";
 
 const TASK = "reading the agents";
 const CHECK_MS = 3000;
@@ -19,7 +19,7 @@ const CHECK_MS = 3000;
 export interface AgentUpkeepPorts {
   readonly registry: AgentRegistry;
   readonly announcer: AgentAnnouncer;
-  readonly agents: AgentAdmin;
+  readonly controller: Pick<AgentController, "removeUnused">;
   readonly pool: Pick<WorkerPool, "watch" | "open">;
   readonly own: PartitionCalls;
   /** Time between two checkpoints of a partition. */
@@ -37,14 +37,13 @@ export class AgentUpkeep {
   }
 
   start(): void {
-    const { registry, agents, pool, tasks, checkpointMs } = this.#ports;
+    const { registry, controller, pool, tasks, checkpointMs } = this.#ports;
     tasks.every(TASK, Math.min(CHECK_MS, checkpointMs), () => this.check());
     const removeUnused = async (): Promise<void> => {
-      if (registry.hasReplaced) await agents.removeUnused();
+      if (registry.hasReplaced) await controller.removeUnused();
     };
     tasks.every("deleting replaced versions", checkpointMs, removeUnused, {
       singleton: true,
-      waitsInPause: true,
     });
     pool.watch((open) => {
       for (const partition of this.#compared.keys()) {

@@ -214,11 +214,13 @@ export class Erasure implements ErasureOperations {
     const { round, beganMs } = before;
     if (nowMs() < this.#nextStepMs && this.#nextStepMs - nowMs() <= checkpointMs) return;
     // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
-    this.#nextStepMs =
+    const nextStepMs =
       nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
     const times = { imagesMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
     await this.#delays.review(before, times);
     await this.#rounds.step(deletions);
+    // Set last, so that a step that keeps failing also fails each check, and becomes a warning.
+    this.#nextStepMs = nextStepMs;
   }
 
   /** Drops the marks of agents that were not erased, when all history before them has expired. */

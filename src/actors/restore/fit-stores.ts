@@ -3,7 +3,7 @@
  *
  * `caxton cluster recover` only plans this. Each node plans again and writes before it opens a partition, because the servers may
  * have applied a few more writes by then. Other nodes may be working meanwhile. So each write is conditional on what was read
- * before the blobs were looked for, and data that fits is not written to.
+ * before the blobs were looked for, and data that fits is not written to. Only the progress of erasure is always reset.
  */
 import type { Logger } from "../../base/log/log.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, readFrameHeader } from "../../storage/frame-codec.ts";
@@ -11,6 +11,7 @@ import {
   decodeJson,
   encodeJson,
   type Log,
+  type RecordKey,
   type StoredRecord,
   type Stores,
 } from "../../storage/index.ts";
@@ -32,7 +33,7 @@ import { isDamage } from "./partition-ends.ts";
 import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
 
 const PLANS_MAX = 3;
-const PROGRESS_KEY = "erasure/progress";
+const PROGRESS_KEY: RecordKey = "erasure/progress";
 
 /** A partition whose newest checkpoint can't be used. It replays its frames up to `lastFrameNo` from an older one. */
 interface Fallback {

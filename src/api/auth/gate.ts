@@ -70,6 +70,8 @@ export class Gate {
   /** True if a call without a token could come from another machine, and the operator has not allowed that. */
   readonly #isExposed: boolean;
   readonly #listeners: (() => void)[] = [];
+  /** Number of checks that wait for the storage. */
+  #checks = 0;
   #known: Known = { version: -1, callers: new Map(), rights: new WeakMap() };
 
   private constructor(
@@ -105,9 +107,7 @@ export class Gate {
       );
     }
     checkListeners(config.current, gate.hasOtherLogins || !gate.tokens.isEmpty, log);
-    // A task of its own, so that the keys of issuers are also read while the storage does not answer.
-    gate.#tasks.every("reading the keys of issuers", CHECK_MS, () => gate.#logins.check());
-    gate.#tasks.every("checking callers", CHECK_MS, () => gate.check());
+    gate.#tasks.every("checking callers", CHECK_MS, () => gate.#tick());
     return gate;
   }
 
@@ -262,9 +262,18 @@ export class Gate {
     this.#listeners.push(listener);
   }
 
+  /** Waits for no read, because tokens also expire while the storage does not answer. */
+  #tick(): void {
+    this.#logins.check();
+    if (this.#checks > 0) for (const listener of this.#listeners) listener();
+    void this.#tasks.attempt("notifying of changed callers", () => this.check());
+  }
+
   async check(): Promise<void> {
+    this.#checks++;
     // Keeps the known tokens while the storage is unavailable.
     await this.#tasks.attempt("reading the tokens and grants", () => this.refresh());
+    this.#checks--;
     for (const listener of this.#listeners) listener();
   }
 

@@ -1,6 +1,7 @@
 /** Background tasks, with timers that the test moves. */
 import { pino } from "pino";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { CaxtonError } from "../../../src/base/errors.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
 import { Tasks } from "../../../src/base/tasks.ts";
 
@@ -32,7 +33,7 @@ test("begins no run while another one of the task is in flight, and delays no ot
 test("warns of a lasting failure once, and ends the warning with the next success", async () => {
   let isBroken = true;
   tasks.every("reading", 1000, () => {
-    if (isBroken) throw new Error("no disk");
+    if (isBroken) throw new CaxtonError("NOT_READY", "no disk");
   });
   await pass(20_000);
   expect([tasks.warnings, logged]).toEqual([[], []]);
@@ -46,13 +47,15 @@ test("warns of a lasting failure once, and ends the warning with the next succes
 
 test("does not add up failures between which a run has succeeded", async () => {
   let runs = 0;
-  tasks.every("reading", 1000, () => (++runs % 20 > 0 ? Promise.reject(new Error()) : undefined));
+  tasks.every("reading", 1000, () =>
+    ++runs % 20 > 0 ? Promise.reject(new CaxtonError("NOT_READY")) : undefined,
+  );
   await pass(300_000);
   expect(logged).toEqual([]);
 });
 
 test("forgets the failure of a task that no longer runs", async () => {
-  const end = tasks.every("reading", 1000, () => Promise.reject(new Error()));
+  const end = tasks.every("reading", 1000, () => Promise.reject(new CaxtonError("NOT_READY")));
   await pass(40_000);
   expect(tasks.warnings).toHaveLength(1);
   end();
@@ -66,22 +69,21 @@ test("warns of a run that does not end", async () => {
   expect(tasks.warnings).toEqual(["waiting has not ended for 600 s"]);
 });
 
-test.each([
-  { policy: { singleton: true }, role: { runsSingletons: () => false } },
-  { policy: { waitsInPause: true }, role: { isPaused: () => true } },
-])(
-  "holds a task with the policy $policy until the node's role allows it",
-  async ({ policy, role }) => {
-    const [held, other, before] = [vi.fn(), vi.fn(), tasks.role];
-    tasks.role = { ...before, ...role };
-    tasks.every("held", 100, held, policy);
-    tasks.every("other", 100, other);
-    await pass(500);
-    tasks.role = before;
-    await pass(100);
-    expect([held.mock.calls.length, other.mock.calls.length]).toEqual([1, 6]);
-  },
-);
+test("warns of an unexpected error at once", async () => {
+  await tasks.run("reading", () => Promise.reject(new TypeError("a bug")));
+  expect(logged).toEqual(["delayed a background task"]);
+});
+
+test("runs a singleton only while this node is the one for it", async () => {
+  const [singleton, other] = [vi.fn(), vi.fn()];
+  tasks.runsSingletons = () => false;
+  tasks.every("singleton", 100, singleton, { singleton: true });
+  tasks.every("other", 100, other);
+  await pass(500);
+  tasks.runsSingletons = () => true;
+  await pass(100);
+  expect([singleton.mock.calls.length, other.mock.calls.length]).toEqual([1, 6]);
+});
 
 test("a stop waits for the run in flight, and no run follows", async () => {
   const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
