@@ -1,5 +1,5 @@
 /** The command `auth token` manages the tokens with which clients log in. */
-import { Command, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { ADMIN, EVERYTHING } from "../../src/base/access/permissions.ts";
 import type { Token } from "../../src/gen/caxton/v1/token.ts";
 import { durationMs } from "../arguments.ts";
@@ -36,7 +36,7 @@ export function tokenCommand(): Command {
     .argument("<name>", "name of its user, shown as the sender of messages")
     .addOption(
       new Option("--expires <duration>", "time until it expires, such as 90d")
-        .argParser(durationMs)
+        .argParser(lifetimeMs)
         .default(0, "never"),
     )
     .option("--role <role>", "its role; by default that of the name's newest token, or else admin")
@@ -82,7 +82,7 @@ function forUserCommand(): Command {
     .argument("<user>", "name of the user, which the agent gets")
     .addOption(
       new Option("--expires <duration>", "time until it expires, at most 1d")
-        .argParser(durationMs)
+        .argParser(lifetimeMs)
         .default(0, "1h"),
     )
     .action((address: string, user: string, { expires }: CreateOptions, own: Command) =>
@@ -92,6 +92,15 @@ function forUserCommand(): Command {
         for (const warning of answer.warnings) note(`warning: ${warning}`);
       }),
     );
+}
+
+/** Refuses zero, which the server takes for a lifetime that was not given. */
+function lifetimeMs(text: string): number {
+  const ms = durationMs(text);
+  if (ms > 0) return ms;
+  throw new InvalidArgumentError(
+    "The token would expire at once. Write a longer duration, or leave out --expires for the default.",
+  );
 }
 
 function adviceFor(name: string, validTokens: number): string {
