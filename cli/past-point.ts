@@ -1,6 +1,6 @@
 /** Parses points in the past of an actor, and says how far back its history reaches. */
 import { InvalidArgumentError } from "commander";
-import { isTime, timeMs } from "../src/base/time-arguments.ts";
+import { timeMs } from "../src/base/time-arguments.ts";
 import type { HistoryReach } from "../src/gen/caxton/v1/history.ts";
 import type { PastPoint } from "../src/gen/caxton/v1/past_point.ts";
 import { wholeNumber } from "./arguments.ts";
@@ -21,9 +21,15 @@ export function pastPoint(text: string): PastPoint {
   return { point: { $case: "messageId", value } };
 }
 
+/**
+ * Texts that are times without `time:` before them: a date, or a duration. Others, such as 2w or 14:30, are also likely
+ * ids of messages, and are read as these.
+ */
+const TIME = /^(\d{4}-\d\d-\d\d($|[T ])|[\d.]+(ms|[smhd])$|(\d+(ms|[smhdwy])){2,}$|\d.* ago$)/;
+
 function formOf(text: string): string {
   if (/^-?\d+$/.test(text)) return "turn";
-  return isTime(text) ? "time" : "message";
+  return TIME.test(text) ? "time" : "message";
 }
 
 export { timeMs };

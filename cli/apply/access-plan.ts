@@ -7,6 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
+import { compileNamespace, namespaceText } from "../../src/actors/agent/namespace.ts";
 import { ADMIN, EVERYTHING } from "../../src/base/access/permissions.ts";
 import { canonicalSubject } from "../../src/base/access/subject.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
@@ -104,7 +105,8 @@ async function planNamespace(client: CaxtonClient, manifest: Of<"Namespace">): P
   const { allowed } = await client.access.checkPermission({ permission: "server.configure" });
   if (!allowed) {
     const found = await unless("NAMESPACE_NOT_FOUND", client.namespaces.getNamespace({ name }));
-    const [present, wanted] = [found?.namespace!.manifest ?? "", text].map(settingsIn);
+    const texts = [found?.namespace!.manifest ?? "", namespaceText(compileNamespace(text))];
+    const [present, wanted] = texts.map(settingsIn);
     if (isDeepStrictEqual(present, wanted)) return { change: changeOf(manifest, "none") };
   }
   const request = { manifest: text };

@@ -168,7 +168,11 @@ test("a team applies its agents beside manifests that it may read but not change
   ];
   const folder = write("blog", agent("blog"));
   expect(await applyAs(deployer, folder, "--prune")).toMatchObject({ code: EXIT.ok });
-  const namespace = document("Namespace", "blog", "{callers: [shop], sharedSecrets: []}");
+  const namespace = document(
+    "Namespace",
+    "blog",
+    "{callers: [shop], sharedSecrets: [], quota: {storedBytesMax: 1Gi}}",
+  );
   await apply(
     write("blog", {
       "team.yaml": `${namespace}---\n${document("Role", "peek", "{permissions: [agents.view]}")}`,

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { agentName, collectPair, durationMs, positiveInteger } from "../../cli/arguments.ts";
 import { outputFormat, valueAt } from "../../cli/output-format.ts";
 import { Printer } from "../../cli/output.ts";
+import { pastPoint } from "../../cli/past-point.ts";
 import { plain } from "../../cli/plain.ts";
 
 test.each([
@@ -15,7 +16,7 @@ test.each([
   expect(durationMs(text)).toBe(expected);
 });
 
-test.each(["5", "", "s", "-1s", "1 s", "1w"])("%j is not a duration", (text) => {
+test.each(["5", "", "s", "-1s", "1 x", "1h30"])("%j is not a duration", (text) => {
   expect(() => durationMs(text)).toThrow("Write it like");
 });
 
@@ -25,6 +26,16 @@ test.each(["0", "-1", "1.5", "x", "", "9007199254740993"])(
     expect(() => positiveInteger(text)).toThrow("whole number");
   },
 );
+
+test.each([
+  ...["2h", "1.5d ago", "1h30m", "2 weeks ago", "2026-12-01", "time:2w", "time:14:30Z"].map(
+    (text) => [text, "timeMs"],
+  ),
+  ...["m2", "2w", "1y", "14:30", "5min", "message:1h30m"].map((text) => [text, "messageId"]),
+  ["7", "turn"],
+])("the point %j is a %s", (text, form) => {
+  expect(pastPoint(text).point!.$case).toBe(form);
+});
 
 test("parses names of agents", () => {
   expect(agentName("counter")).toEqual({ namespace: "default", name: "counter" });

@@ -320,7 +320,7 @@ export function compileManifest(
     const message = `has ${bytes} bytes; limits.manifestBytesMax is ${node.manifestBytesMax}`;
     throw invalid([{ at: "manifest", message }]);
   }
-  const parsed = parseMapping(text);
+  const parsed = parseMapping(text, manifestSchema);
   if (!parsed.ok) throw invalid(parsed.findings);
   const checked = checkWith(manifestSchema, parsed.value);
   if (!checked.ok) throw invalid(checked.findings);

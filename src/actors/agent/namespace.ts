@@ -98,7 +98,7 @@ export function compileNamespace(text: string): NamespaceManifest {
     const message = `has ${bytes} bytes; at most ${MANIFEST_BYTES_MAX} are allowed`;
     throw invalid([{ at: "manifest", message }]);
   }
-  const parsed = parseMapping(text);
+  const parsed = parseMapping(text, namespaceSchema);
   if (!parsed.ok) throw invalid(parsed.findings);
   const checked = checkWith(namespaceSchema, parsed.value);
   if (!checked.ok) throw invalid(checked.findings);

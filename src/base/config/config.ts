@@ -21,6 +21,7 @@ import { withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
 import { coresAtStart } from "./usable-cores.ts";
+import { hasUnclearPoint } from "../quantities/amounts.ts";
 import { readText } from "../read-text.ts";
 
 export interface ConfigSources {
@@ -308,7 +309,7 @@ function readConfigFile(file: string): Record<string, unknown> {
   } catch (error) {
     throw invalidConfig(unreadableFile(file, error));
   }
-  const parsed = parseMapping(text);
+  const parsed = parseMapping(text, configSchema);
   if (!parsed.ok)
     throw invalidConfig(parsed.findings.map((f) => ({ ...f, at: `${file} ${f.at}` })));
   return parsed.value;
@@ -383,12 +384,16 @@ function typed(setting: Setting, text: string): unknown {
   switch (setting.type) {
     case "integer":
     case "number":
+      if (setting.type === "integer" && hasUnclearPoint(text)) return text;
       return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text;
     case "boolean":
       return text === "true" ? true : text === "false" ? false : text;
     case "list": {
-      const parsed = parseMapping(`list:\n${text.replaceAll(/^/gm, "  ")}`);
-      return (parsed.ok ? parsed.value["list"] : undefined) ?? text;
+      // Nests the list as a file would, so that the schema applies to its items.
+      const keys = setting.path.split(".").map((key, depth) => `${" ".repeat(depth)}${key}:\n`);
+      const items = text.replaceAll(/^/gm, " ".repeat(keys.length));
+      const parsed = parseMapping(keys.join("") + items, configSchema);
+      return (parsed.ok ? valueAt(parsed.value, setting.path) : undefined) ?? text;
     }
     default:
       return text;

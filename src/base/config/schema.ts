@@ -8,7 +8,9 @@ import {
   type Document,
   isMap,
   isNode,
+  isPair,
   isScalar,
+  isSeq,
   Lexer,
   LineCounter,
   Parser,
@@ -17,6 +19,13 @@ import {
 import * as z from "zod";
 import { type Finding, FINDINGS_MAX, shorten } from "../errors.ts";
 import { settingText } from "../hidden-keys.ts";
+import {
+  hasUnclearPoint,
+  type Quantity,
+  quantityOf,
+  type Refusal,
+  UNCLEAR_POINT,
+} from "../quantities/amounts.ts";
 import { didYouMean } from "./nearest.ts";
 
 export type Checked<T> =
@@ -35,8 +44,11 @@ const SECTIONS: ReadonlySet<string> = new Set(["object", "record", "array"]);
  * The time is linear in the length of the text. With its default options, the library would take longer for many keys,
  * errors or aliases. So this function itself finds duplicate keys and the positions of errors, and limits the number of
  * aliases.
+ *
+ * Pass the `schema` with which the result will be checked. Numbers such as 10.000 then stay texts where it has whole
+ * numbers, so that the check refuses them.
  */
-export function parseMapping(text: string): Checked<Record<string, unknown>> {
+export function parseMapping(text: string, schema?: z.ZodType): Checked<Record<string, unknown>> {
   const lineCounter = new LineCounter();
   const options = { prettyErrors: false, uniqueKeys: false, lineCounter };
   const { stackTraceLimit } = Error;
@@ -60,6 +72,7 @@ export function parseMapping(text: string): Checked<Record<string, unknown>> {
     }
     if (document.contents === null) return { ok: true, value: {} };
     if (!isMap(document.contents)) return unreadable("expected keys with values");
+    if (schema !== undefined) keepUnclearNumbers(document, schema);
     return { ok: true, value: document.toJS({ maxAliasCount: 100 }) as Record<string, unknown> };
   } catch (error) {
     return unreadable((error as Error).message);
@@ -118,18 +131,60 @@ function nodeErrors(document: Document.Parsed): NodeError[] {
   return errors;
 }
 
-/** Validates a parsed mapping. Leaves out the empty sections of `raw`. */
+function keepUnclearNumbers(document: Document.Parsed, schema: z.ZodType): void {
+  let shape: Shape | undefined;
+  visit(document, {
+    Scalar: (role, node, ancestors) => {
+      if (role === "key" || !hasUnclearPoint(node.source ?? "")) return;
+      const path = ancestors.flatMap((each): PropertyKey[] => {
+        if (isSeq(each)) return [0];
+        return isPair(each) && isScalar(each.key) ? [String(each.key.value)] : [];
+      });
+      shape ??= shapeOf(schema);
+      if (shapeAt(shape, path)?.type === "integer") node.value = node.source;
+    },
+  });
+}
+
+/**
+ * Validates a parsed mapping. Changes `raw`: leaves out its empty sections, and replaces sizes and durations by their
+ * numbers. So no code behind this function sees a unit.
+ */
 export function checkWith<S extends z.ZodType>(schema: S, raw: unknown): Checked<z.output<S>> {
+  return checkAgain(schema, raw, new Map());
+}
+
+/** `written` has the texts that were replaced by numbers, by path. */
+function checkAgain<S extends z.ZodType>(
+  schema: S,
+  raw: unknown,
+  written: Map<string, unknown>,
+): Checked<z.output<S>> {
   const result = schema.safeParse(raw, { reportInput: true });
   if (result.success) return { ok: true, value: result.data };
-  const empty = result.error.issues.filter(isEmptySection);
-  if (empty.length > 0) {
-    for (const { path } of empty) leaveOut(raw, path);
-    return checkWith(schema, raw);
-  }
   const shape = shapeOf(schema);
-  const issues = result.error.issues.slice(0, FINDINGS_MAX);
-  return { ok: false, findings: issues.flatMap((issue) => findingsOf(issue, shape)) };
+  let isChanged = false;
+  for (const issue of result.error.issues) {
+    const amount = quantityAt(issue, shape)?.read(issue.input as string);
+    if (typeof amount === "number") written.set(pathText(issue.path), issue.input);
+    else if (!isEmptySection(issue)) continue;
+    replace(raw, issue.path, amount);
+    isChanged = true;
+  }
+  if (isChanged) return checkAgain(schema, raw, written);
+  const findings = result.error.issues.slice(0, FINDINGS_MAX).flatMap((issue) => {
+    const text = written.get(pathText(issue.path));
+    const origin = text === undefined ? "" : ` (written as ${shown(text)})`;
+    return findingsOf(issue, shape).map((each) => ({ ...each, message: each.message + origin }));
+  });
+  return { ok: false, findings };
+}
+
+/** Returns the quantity of a key that has a text in place of its whole number. */
+function quantityAt(issue: z.core.$ZodIssue, shape: Shape): Quantity | undefined {
+  const isText = issue.code === "invalid_type" && typeof issue.input === "string";
+  if (!isText || shapeAt(shape, issue.path)?.type !== "integer") return undefined;
+  return quantityOf(String(issue.path.at(-1)));
 }
 
 /** Returns true for a section whose keys are all comments. YAML has null for it, and it means the same as no section. */
@@ -138,10 +193,10 @@ function isEmptySection(issue: z.core.$ZodIssue): boolean {
   return isSection && issue.input === null && typeof issue.path.at(-1) === "string";
 }
 
-function leaveOut(raw: unknown, path: readonly PropertyKey[]): void {
+function replace(raw: unknown, path: readonly PropertyKey[], value: unknown): void {
   let around = raw as Record<PropertyKey, unknown>;
   for (const part of path.slice(0, -1)) around = around[part] as Record<PropertyKey, unknown>;
-  around[path.at(-1)!] = undefined;
+  around[path.at(-1)!] = value;
 }
 
 /** The part of zod's JSON Schema that this file uses. */
@@ -176,13 +231,26 @@ function findingsOf(issue: z.core.$ZodIssue, shape: Shape): Finding[] {
     return keys.map((key) => unknownKey([...issue.path, key], known));
   }
   if (issue.input === undefined) return [{ at, message: missing(issue) }];
+  const refusal = refusalOf(issue, shape);
+  if (refusal !== undefined) {
+    const message = `can't read ${shown(issue.input)}: ${refusal.reason}`;
+    return [{ at, message, hint: refusal.hint }];
+  }
   const hint =
     issue.code === "invalid_value"
       ? nearestValue(issue)
       : issue.code === "invalid_type"
-        ? otherSpelling(issue.expected, issue.input)
+        ? typeHint(issue.expected, issue.input)
         : undefined;
   return [{ at, message: describeIssue(issue), ...(hint !== undefined && { hint }) }];
+}
+
+function refusalOf(issue: z.core.$ZodIssue, shape: Shape): Refusal | undefined {
+  if (issue.code !== "invalid_type" || typeof issue.input !== "string") return undefined;
+  const isWhole = shapeAt(shape, issue.path)?.type === "integer";
+  if (isWhole && hasUnclearPoint(issue.input)) return UNCLEAR_POINT;
+  const reading = quantityAt(issue, shape)?.read(issue.input);
+  return typeof reading === "object" ? reading : undefined;
 }
 
 function unknownKey(path: readonly PropertyKey[], known: readonly string[]): Finding {
@@ -198,7 +266,7 @@ function nearestValue(issue: z.core.$ZodIssueInvalidValue): string | undefined {
 }
 
 /** Tells how to write a value that YAML has read as another type than its author meant. */
-function otherSpelling(expected: string, found: unknown): string | undefined {
+function typeHint(expected: string, found: unknown): string | undefined {
   if (expected === "string") {
     if (Array.isArray(found)) return "Write one text, with commas between the items.";
     return typeof found === "object" ? undefined : `Put it in quotes: "${JSON.stringify(found)}".`;

@@ -192,7 +192,9 @@ describe("values", () => {
         );
       expect((leaf as string).endsWith(text)).toBe(true);
     } else {
-      expect(findings({ env })).toEqual([expect.stringMatching(`^${setting.path}: expected`)]);
+      expect(findings({ env })).toEqual([
+        expect.stringMatching(`^${setting.path}: (expected|can't read)`),
+      ]);
     }
   });
 
@@ -236,9 +238,9 @@ describe("refusals name the key and the way out", () => {
       'api.grpc.port: expected a number, found "http"',
     ],
     [
-      "a number with a unit",
-      "api: {drainMs: 5s}",
-      'api.drainMs: expected a number, found "5s" | Write only digits, without quotes, unit and separators.',
+      "a count with a unit",
+      "api: {socketsMax: 5k}",
+      'api.socketsMax: expected a number, found "5k" | Write only digits, without quotes, unit and separators.',
     ],
     [
       "a list for a text",
