@@ -1,7 +1,18 @@
 /** Parsers for values on the command line. */
 import { InvalidArgumentError } from "commander";
+import { durationMs } from "../src/base/time-arguments.ts";
 
-export { durationMs } from "../src/base/time-arguments.ts";
+export { durationMs };
+
+/** Timers of Node.js fire at once if their delay is longer than about 24.8 days. */
+const DELAY_DAYS_MAX = 24;
+
+/** Parses a duration for which the command itself sets a timer. */
+export function delayMs(text: string): number {
+  const ms = durationMs(text);
+  if (ms <= DELAY_DAYS_MAX * 86_400_000) return ms;
+  throw new InvalidArgumentError(`It must be at most ${DELAY_DAYS_MAX}d.`);
+}
 
 export function positiveInteger(text: string): number {
   return integerFrom(1, text);

@@ -1,7 +1,7 @@
 /** Gives commands a client and a printer, and ends the process with the right exit code. */
 import { type Command, Option } from "commander";
 import type { CaxtonClient } from "../sdk/client-ts/index.ts";
-import { durationMs } from "./arguments.ts";
+import { delayMs } from "./arguments.ts";
 import { type ConnectionOptions, connectTo } from "./connection.ts";
 import type { Output } from "./output-format.ts";
 import { Printer } from "./output.ts";
@@ -48,7 +48,7 @@ export function withWatch(command: Command): Command {
     .option("-w, --watch", "repeat the request and print changes, until interrupted", false)
     .addOption(
       new Option("--interval <duration>", "time between two requests")
-        .argParser(durationMs)
+        .argParser(delayMs)
         .default(WATCH_INTERVAL_MS, "2s"),
     );
 }

@@ -45,10 +45,7 @@ export type AccessManifest = { readonly file: string; readonly name: string } & 
 
 /** Returns undefined if the file declares none of these kinds. Throws INVALID_MANIFEST. */
 export function accessManifestsIn(file: string, text: string): AccessManifest[] | undefined {
-  const documents = documentsOf(text).map((each) => ({
-    ...each,
-    parsed: parseMapping(each.text, namespaceSchema),
-  }));
+  const documents = documentsOf(text).map((each) => ({ ...each, parsed: parseMapping(each.text) }));
   const declared = documents.filter(
     ({ parsed }) => !parsed.ok || Object.keys(parsed.value).length > 0,
   );

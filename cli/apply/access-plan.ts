@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
-import { compileNamespace, namespaceText } from "../../src/actors/agent/namespace.ts";
+import { quantityOf } from "../../src/base/quantities/amounts.ts";
 import { ADMIN, EVERYTHING } from "../../src/base/access/permissions.ts";
 import { canonicalSubject } from "../../src/base/access/subject.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
@@ -105,8 +105,7 @@ async function planNamespace(client: CaxtonClient, manifest: Of<"Namespace">): P
   const { allowed } = await client.access.checkPermission({ permission: "server.configure" });
   if (!allowed) {
     const found = await unless("NAMESPACE_NOT_FOUND", client.namespaces.getNamespace({ name }));
-    const texts = [found?.namespace!.manifest ?? "", namespaceText(compileNamespace(text))];
-    const [present, wanted] = texts.map(settingsIn);
+    const [present, wanted] = [found?.namespace!.manifest ?? "", text].map(settingsIn);
     if (isDeepStrictEqual(present, wanted)) return { change: changeOf(manifest, "none") };
   }
   const request = { manifest: text };
@@ -121,9 +120,11 @@ async function planNamespace(client: CaxtonClient, manifest: Of<"Namespace">): P
   };
 }
 
-/** Parses a manifest, and leaves out its empty values: they are the defaults. */
+/** Parses a manifest with its units, and leaves out its empty values: they are the defaults. */
 function settingsIn(text: string): unknown {
-  return parse(text, (_, value: unknown) => {
+  return parse(text, (key, value: unknown) => {
+    const quantity = quantityOf(String(key));
+    if (quantity !== undefined && typeof value === "string") return quantity.read(value);
     const isEmpty = typeof value === "object" && Object.keys(value ?? {}).length === 0;
     return isEmpty || value === "" ? undefined : value;
   });

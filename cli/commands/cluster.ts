@@ -3,7 +3,7 @@ import { Command, Option } from "commander";
 import { entryFile } from "../../src/base/assets.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
-import { durationMs } from "../arguments.ts";
+import { delayMs, durationMs } from "../arguments.ts";
 import { balanceOf, balanceText } from "../cluster-balance.ts";
 import { changesBetween } from "../cluster-changes.ts";
 import { clusterLines, headline, NODE_COLUMNS, partitionColumns } from "../cluster-view.ts";
@@ -67,7 +67,7 @@ export function clusterCommand(): Command {
     .description("print changes of nodes, leader and partitions as they happen, until interrupted")
     .addOption(
       new Option("--interval <duration>", "time between two requests")
-        .argParser(durationMs)
+        .argParser(delayMs)
         .default(POLL_MS, "200ms"),
     )
     .action(({ interval }: { interval: number }, own: Command) =>

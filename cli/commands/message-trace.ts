@@ -8,7 +8,7 @@ import {
 } from "../../src/gen/caxton/v1/message.ts";
 import { shorten } from "../../src/base/errors.ts";
 import { printableCell } from "../../src/base/printable.ts";
-import { durationMs } from "../arguments.ts";
+import { delayMs } from "../arguments.ts";
 import { type Column, exactTimeText, note } from "../output.ts";
 import { textOf } from "../plain.ts";
 import { inSession } from "../session.ts";
@@ -56,7 +56,7 @@ export function addTraceCommand(message: Command): void {
     .option("--message <id>", "start from this message instead of a conversation")
     .option("--any <id>", "start from the message, the conversation or the W3C trace with this id")
     .option("--newest-first", "search back from now, and stop when that finds no more")
-    .option("--timeout <duration>", "how long to search", durationMs, TIMEOUT_MS)
+    .option("--timeout <duration>", "how long to search", delayMs, TIMEOUT_MS)
     .action((conversation: string | undefined, options: TraceOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         const { message: messageId = "", any: anyId, newestFirst, timeout: timeoutMs } = options;

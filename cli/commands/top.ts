@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { failureText } from "../../src/base/failure-text.ts";
-import { durationMs } from "../arguments.ts";
+import { delayMs } from "../arguments.ts";
 import { inSession, type Session } from "../session.ts";
 import { topDataOf, type Sample, type TopData } from "../top-data.ts";
 import { type AgentOrder, SORTS, topLines } from "../top-view.ts";
@@ -16,7 +16,7 @@ export function topCommand(): Command {
     .description("show the load of all nodes, live on a terminal and once otherwise")
     .addOption(
       new Option("--interval <duration>", "time between two samples; rates are for this time")
-        .argParser(durationMs)
+        .argParser(delayMs)
         .default(1000, "1s"),
     )
     .addOption(new Option("--sort <column>", "order of agents").choices(SORTS).default("rate"))

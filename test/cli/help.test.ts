@@ -72,6 +72,7 @@ describe("usage errors", () => {
     [["message", "ask", "--to", "a/b", "--timeout", "soon"], "Write it like 500ms, 30s, 1h30m"],
     [["auth", "token", "create", "a", "--expires", "0d"], "would expire at once"],
     [["auth", "token", "for-user", "a/b/c", "ada", "--expires", "0.1ms"], "would expire at once"],
+    [["top", "--interval", "4w"], "It must be at most 24d."],
     [["audit", "list", "--since", "2026-11-31"], "The calendar has no such day."],
     [["agent", "deploy", "/absent.wasm"], "Can't read /absent.wasm"],
     [["server", "--confg", "x"], "Did you mean --config?"],
