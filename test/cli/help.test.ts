@@ -70,8 +70,6 @@ describe("usage errors", () => {
     [["-o", "xml", "agent", "list"], "Allowed are table, wide, json, yaml"],
     [["-o", "custom-columns=NAME", "agent", "list"], "Write a column as TITLE:path"],
     [["message", "ask", "--to", "a/b", "--timeout", "soon"], "Write it like 500ms, 30s, 1h30m"],
-    [["auth", "token", "create", "a", "--expires", "0d"], "would expire at once"],
-    [["auth", "token", "for-user", "a/b/c", "ada", "--expires", "0.1ms"], "would expire at once"],
     [["top", "--interval", "4w"], "It must be at most 24d."],
     [["audit", "list", "--since", "2026-11-31"], "The calendar has no such day."],
     [["agent", "deploy", "/absent.wasm"], "Can't read /absent.wasm"],
@@ -81,6 +79,14 @@ describe("usage errors", () => {
     const { code, stdout, stderr } = await caxton(args);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toContain(expected);
+  });
+
+  test("refuses a token without a lifetime", async () => {
+    // Has no names, so that the command calls no server even if it accepts the option.
+    for (const words of ["create --expires 0d", "for-user --expires 0.1ms"]) {
+      const { code, stderr } = await caxton(["auth", "token", ...words.split(" ")]);
+      expect([code, stderr]).toEqual([2, expect.stringContaining("would expire at once")]);
+    }
   });
 
   test("refuses content from two options", async () => {
