@@ -169,7 +169,7 @@ module.exports = {
       from: { path: "^sdk/client-ts/" },
       to: {
         path: "^(src|cli|sdk|bench|test|scripts|examples)/",
-        pathNot: "^src/gen/|^sdk/client-ts/",
+        pathNot: "^src/gen/|^sdk/(client-ts|content)/",
       },
     },
     {

@@ -25,7 +25,7 @@ export const OWN_FILES = [
   "sdk/agent/*.d.ts",
   "sdk/agent/{node,runtime,templates}/**",
   "sdk/{assemblyscript,c,go,wit}/**",
-  "sdk/browser/*",
+  "sdk/{browser,content}/*",
   "sdk/client-*/README.md",
   "sdk/python/caxton.pyi",
   "sdk/python/{runtime,script}/**/*.py",

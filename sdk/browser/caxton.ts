@@ -1,10 +1,12 @@
 /**
  * Connects a page, or a program on Node.js, to a room, and keeps it connected. The guide is docs/rooms.md. The node serves this file
- * at /agents/caxton.js, so it imports nothing.
+ * at /agents/caxton.js, so it imports only sdk/content.
  *
  * 1. Each message of the actor reaches `onmessage` once and in order, until `onreset` or `onclose`.
  * 2. Each message of `send` reaches the actor at most once and in order.
  */
+import { BlobReads } from "../content/blob-reads.ts";
+import { encode as encodeValue } from "../content/encode.ts";
 
 export interface Close {
   readonly code: number;
@@ -65,6 +67,7 @@ export function connect(urls: string | readonly string[], options: RoomOptions =
 export class Room {
   readonly #urls: readonly string[];
   readonly #options: RoomOptions;
+  readonly #blobs = new BlobReads();
   /** Messages that are not acknowledged yet. */
   #outbox: Outgoing[] = [];
   #connection: WebSocket | undefined;
@@ -102,15 +105,23 @@ export class Room {
   }
 
   /**
-   * Sends a text, bytes, or any other value as JSON, now or after the next reconnect. Resolves with true when the message is durable.
-   * Resolves with false if a reset or a close comes first: the actor may or may not have got the message then.
+   * Sends a text, bytes, a Blob, or any other value as JSON, now or after the next reconnect. Resolves with true when the message is durable.
+   * Resolves with false if a reset or a close comes first: the actor may or may not have got the message then. Throws a
+   * TypeError with the code INVALID_CONTENT for a value of which a part would be lost.
    */
   send(value: unknown): Promise<boolean> {
-    const content = contentOf(value);
+    const { body } = encodeValue(value);
+    // Copies bytes, because they may be sent again later.
+    const own = body instanceof Uint8Array ? new Uint8Array(body) : body;
     const { bytesMax = Infinity } = this.#socket ?? {};
-    const { length } = typeof content === "string" ? encode(content) : content;
+    const sized = typeof own === "string" ? encode(own) : own;
+    const length = sized instanceof Uint8Array ? sized.length : sized.size;
     if (length > bytesMax)
       throw new RangeError(`The message has ${length} bytes, and the route takes ${bytesMax}.`);
+    return this.#blobs.inOrder<string | Uint8Array, boolean>(own, (content) => this.#post(content));
+  }
+
+  #post(content: string | Uint8Array): Promise<boolean> {
     if (this.#isClosed) return Promise.resolve(false);
     return new Promise((done) => {
       const message = { content, done };
@@ -225,17 +236,6 @@ export class Room {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(run, delayMs);
   }
-}
-
-/** Copies bytes, because they may be sent again later. */
-function contentOf(value: unknown): string | Uint8Array {
-  if (typeof value === "string") return value;
-  if (value instanceof ArrayBuffer) return new Uint8Array(value.slice(0));
-  if (ArrayBuffer.isView(value))
-    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  const json = JSON.stringify(value) as string | undefined;
-  if (json === undefined) throw new TypeError(`A value of the type ${typeof value} can't be sent.`);
-  return json;
 }
 
 /** Returns the head of a frame, and its message if it has one. */

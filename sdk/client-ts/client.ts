@@ -32,7 +32,9 @@ import { SupervisorServiceService } from "../../src/gen/caxton/v1/supervisor.ts"
 import { AccessServiceService } from "../../src/gen/caxton/v1/access.ts";
 import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
 import { Channel, type EventStream } from "./channel.ts";
-import { type Content, contentOf, encodeContent } from "./content.ts";
+import { BlobReads } from "../content/blob-reads.ts";
+import { encode } from "../content/encode.ts";
+import { type Content, contentOf } from "./content.ts";
 import type { Token } from "./headers.ts";
 import { MessageCalls } from "./message-calls.ts";
 import { type ResumingStream, resuming } from "./resuming.ts";
@@ -130,6 +132,7 @@ export class CaxtonClient {
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
+  readonly #blobs = new BlobReads();
   readonly #calls: MessageCalls;
   readonly #client: string;
 
@@ -167,14 +170,16 @@ export class CaxtonClient {
   }
 
   /**
-   * Sends a message and resolves when the message is durable. Strings are sent as text, bytes unchanged, and other
-   * values as JSON.
+   * Sends a message and resolves when the message is durable. Strings are sent as text, bytes and blobs unchanged, and
+   * other values as JSON. Rejects a value of which a part would be lost, with the code INVALID_CONTENT.
    */
   send(to: string, content: unknown, options: SendOptions = {}): Promise<SendMessageResponse> {
     // An async function would take three more promises for each message.
     try {
       const { timeoutMs = this.#channel.timeoutMs } = options;
-      return this.#calls.make(this.#outgoing(to, content, options), false, timeoutMs);
+      return this.#call(to, content, options, (message) =>
+        this.#calls.make(message, false, timeoutMs),
+      );
     } catch (error) {
       return Promise.reject(error instanceof Error ? error : new Error(String(error)));
     }
@@ -220,7 +225,9 @@ export class CaxtonClient {
 
   async #ask(to: string, content: unknown, options: SendOptions): Promise<Reply> {
     const { timeoutMs = this.#channel.timeoutMs } = options;
-    const answer = await this.#calls.make(this.#outgoing(to, content, options), true, timeoutMs);
+    const answer = await this.#call(to, content, options, (message) =>
+      this.#calls.make(message, true, timeoutMs),
+    );
     const { id, duplicate } = answer;
     return Object.assign(contentOf(answer.reply!.content), {
       id,
@@ -250,17 +257,25 @@ export class CaxtonClient {
     this.#calls.close();
   }
 
-  #outgoing(receiver: string, content: unknown, fields: Partial<OutgoingMessage>): OutgoingMessage {
+  #call<Answer>(
+    receiver: string,
+    content: unknown,
+    fields: Partial<OutgoingMessage>,
+    make: (message: OutgoingMessage) => Promise<Answer>,
+  ): Promise<Answer> {
     // In UTF-8, all such keys would be the same.
     if (!receiver.isWellFormed()) throw new RangeError("The receiver has half of a surrogate pair");
-    const encoded = encodeContent(content);
+    const { body, type } = encode(content);
     const message = OutgoingMessage.create(fields);
     message.receiver = receiver;
-    // The message is encoded later, and the caller may reuse its bytes meanwhile.
-    message.content = content === encoded.content ? Buffer.from(encoded.content) : encoded.content;
-    message.contentType = fields.contentType ?? encoded.contentType;
+    message.contentType = fields.contentType ?? type;
     message.client = fields.client ?? this.#client;
-    return message;
+    // Copies bytes: the message is encoded later, and the caller may reuse them meanwhile.
+    const own = typeof body === "string" || body instanceof Uint8Array ? Buffer.from(body) : body;
+    return this.#blobs.inOrder<Uint8Array, Answer>(own, (bytes) => {
+      message.content = bytes;
+      return make(message);
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 /** Converts the content of messages between bytes and values of JavaScript. */
+import { encode, refusal } from "../content/encode.ts";
 
 export interface Content {
   readonly bytes: Uint8Array;
@@ -8,15 +9,15 @@ export interface Content {
   json<T = unknown>(): T;
 }
 
-/**
- * Encodes content in the same way as `send` in an agent: strings as text, bytes unchanged, and other values as JSON.
- */
+/** Encodes a content as `send` does (docs/contents.md). Refuses a Blob, because reading it takes time. */
 export function encodeContent(content: unknown): { content: Uint8Array; contentType: string } {
-  if (typeof content === "string") {
-    return { content: Buffer.from(content), contentType: "text/plain" };
-  }
-  if (content instanceof Uint8Array) return { content, contentType: "application/octet-stream" };
-  return { content: Buffer.from(JSON.stringify(content)), contentType: "application/json" };
+  const { body, type: contentType } = encode(content);
+  if (typeof body === "string") return { content: Buffer.from(body), contentType };
+  if (body instanceof Uint8Array) return { content: body, contentType };
+  throw refusal(
+    "a Blob",
+    "Pass it to send or ask, or encode the result of its method arrayBuffer.",
+  );
 }
 
 export function contentOf(bytes: Uint8Array): Content {

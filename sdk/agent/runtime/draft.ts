@@ -16,8 +16,9 @@ import {
   TAG_PROTOCOL,
   TAG_REPLY_WITH,
 } from "../../../src/actors/message/envelope-codes.ts";
+import { BYTES_TYPE, encode, type Encoded, refusal } from "../../content/encode.ts";
 import { host } from "./host.ts";
-import { jsonOf } from "./json.ts";
+import { web } from "./requests.ts";
 
 export interface Draft {
   /**
@@ -36,30 +37,38 @@ const EXTENSION_BYTES_MAX = 0xffff;
 
 /** Creates a draft. `performative` is the code of the performative that is used if the options contain none. */
 export function draftOf(content: Content, performative: number, options?: MessageOptions): Draft {
-  let body: string | Uint8Array;
-  let type: number;
+  let draft: Draft;
   if (typeof content === "string") {
-    body = content;
-    type = PLAIN_TEXT;
-  } else if (content instanceof Uint8Array) {
-    body = content;
-    type = OCTETS | (IS_BYTES >> TYPE_SHIFT);
-  } else if (content instanceof ArrayBuffer) {
-    return draftOf(new Uint8Array(content), performative, options);
+    draft = { codes: performative | (PLAIN_TEXT << TYPE_SHIFT), content, extensions: undefined };
   } else {
-    body = jsonOf(content);
-    type = JSON_TEXT;
+    const { body, type } = encode(content);
+    if (typeof body === "string") {
+      draft = {
+        codes: performative | (JSON_TEXT << TYPE_SHIFT),
+        content: body,
+        extensions: undefined,
+      };
+    } else {
+      const codes = performative | (OCTETS << TYPE_SHIFT) | IS_BYTES;
+      draft = { codes, content: read(body), extensions: undefined };
+      if (type !== BYTES_TYPE)
+        return withOptions(draft, { ...options, contentType: options?.contentType ?? type });
+    }
   }
-  const codes = performative | (type << TYPE_SHIFT);
-  const draft = { codes, content: body, extensions: undefined };
   return options === undefined ? draft : withOptions(draft, options);
 }
 
 /** Returns the bytes of a content, without its type. */
 export function bytesOf(content: Content): Uint8Array {
-  if (content instanceof Uint8Array) return content;
-  if (content instanceof ArrayBuffer) return new Uint8Array(content);
-  return host.encode(typeof content === "string" ? content : jsonOf(content));
+  if (typeof content === "string") return host.encode(content);
+  const { body } = encode(content);
+  return typeof body === "string" ? host.encode(body) : read(body);
+}
+
+function read(body: Exclude<Encoded["body"], string>): Uint8Array {
+  const bytes = body instanceof Uint8Array ? body : web.blobBytes?.(body);
+  if (bytes !== undefined) return bytes;
+  throw refusal("a Blob of a package", "Send the result of its method arrayBuffer.");
 }
 
 function withOptions(draft: Draft, options: MessageOptions): Draft {

@@ -1,32 +1,9 @@
-/**
- * Converts values to JSON. Maps and sets would become empty objects in JSON, so they get another form: a readable one in
- * messages, and one that keeps their type in the state that a program exports for its next version.
- */
+/** Converts the state that a program exports for its next version to JSON, in a form that keeps the types of its values. */
 
 type Form = (value: never) => unknown;
 type Forms = readonly (readonly [object, Form])[];
 
 const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
-
-/** A map is an object, like the maps of other languages. If its keys are objects, it is a list of pairs. */
-const mapForm = (map: ReadonlyMap<unknown, unknown>): unknown =>
-  [...map.keys()].some(isObject) ? [...map] : Object.fromEntries(map);
-
-const MESSAGE_FORMS: Forms = [
-  [Map.prototype, mapForm],
-  [Set.prototype, (set: ReadonlySet<unknown>) => [...set]],
-];
-
-/** Returns the JSON of a message's content. */
-export function jsonOf(content: unknown): string {
-  const json = JSON.stringify(content) as string | undefined;
-  if (json === undefined) throw new TypeError(`a ${typeof content} can't be sent`);
-  // Only a text with an empty object can come from a content with a map or a set.
-  if (!json.includes("{}")) return json;
-  // The program may have defined forms of its own.
-  const forms = MESSAGE_FORMS.filter(([prototype]) => !("toJSON" in prototype));
-  return inForms(forms, () => JSON.stringify(content));
-}
 
 /** Gives the prototypes a function `toJSON` while the code runs. */
 function inForms(forms: Forms, code: () => string): string {

@@ -24,10 +24,11 @@ export interface Room {
   readonly onClose?: (socket: Socket, close: Close, ctx: Context) => unknown;
 }
 
-/** Has `serving` in programs that use fetch, Request or Response, and `socketEvent` in those that use sockets. */
+/** Has `serving` in programs that use fetch, Request or Response, `socketEvent` in those that use sockets, and `blobBytes` in those with Blob. */
 export const web: {
   serving?: Serving;
   socketEvent?: (room: Room, message: Message, ctx: Context) => unknown;
+  blobBytes?: (value: unknown) => Uint8Array | undefined;
 } = {};
 
 /** Returns a header that the node adds to requests. Other actors can set any header, so theirs don't count. */

@@ -1,5 +1,4 @@
 /** Serves the browser client to pages, which need no build then. */
-import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { asset } from "../../base/assets.ts";
 
@@ -26,11 +25,14 @@ export async function sendBrowserClient(response: ServerResponse): Promise<void>
 async function compile(): Promise<string> {
   try {
     const { runBundler } = await import("../../base/bundling/bundling.ts");
-    const stdin = {
-      contents: await readFile(asset("sdk/browser/caxton.ts"), "utf8"),
-      loader: "ts",
-    } as const;
-    const { text } = await runBundler({ stdin, globalName: "caxton" });
+    const { text } = await runBundler({
+      // Keeps the path of the installation out of the script's comments.
+      absWorkingDir: asset("sdk"),
+      entryPoints: ["browser/caxton.ts"],
+      globalName: "caxton",
+      // Ignores the tsconfig.json of any folder around the installation.
+      tsconfigRaw: {},
+    });
     return `${text}export const { connect, Room } = caxton;\n`;
   } catch (error) {
     script = undefined;

@@ -20,8 +20,8 @@ export const REQUEST_ERRORS = define({
     grpc: "INVALID_ARGUMENT",
     http: 400,
     retryable: false,
-    text: "The content does not match its content type.",
-    hint: "Send content that parses as its content type, or use application/octet-stream.",
+    text: "The content does not match its content type, or a library can't send the value whole.",
+    hint: "Send content that parses as its content type, or use application/octet-stream. docs/contents.md lists the values that can be sent.",
   },
   MESSAGE_TOO_LARGE: {
     grpc: "INVALID_ARGUMENT",

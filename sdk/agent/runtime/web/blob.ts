@@ -1,5 +1,6 @@
 /** Defines Blob, File and FormData. */
 import { host } from "../host.ts";
+import { web } from "../requests.ts";
 import { LEAF_MAKERS, LEAVES } from "../variables/contents.ts";
 import { define } from "./define.ts";
 
@@ -186,6 +187,8 @@ export function newStream(source: StreamSource): ReadableStream<Uint8Array> {
   }
   return new Stream(source, { highWaterMark: 0 });
 }
+
+web.blobBytes = (value) => (value instanceof Blob ? contentOf(value) : undefined);
 
 // An upgrade carries objects of the three classes as these items.
 LEAVES.Blob = (blob: Blob) => [contentOf(blob), blob.type];

@@ -23,11 +23,11 @@ import {
   type SocketEvent,
 } from "../../../../src/actors/message/socket-headers.ts";
 import { SOCKET_PREFIX, STATUS_HEADER } from "../../../../src/actors/message/web-headers.ts";
+import { jsonOf } from "../../../content/encode.ts";
 import { HandlerContext, stateKeys } from "../context.ts";
 import { draftOf } from "../draft.ts";
 import { isInTurn } from "../handlers.ts";
 import { host } from "../host.ts";
-import { jsonOf } from "../json.ts";
 import { log } from "../log.ts";
 import { type Room, web } from "../requests.ts";
 import { RUNTIME_CLASSES } from "../variables/classes.ts";
@@ -54,12 +54,14 @@ function entryOf(id: string): Entry | undefined {
 }
 
 function store(id: string, entry: Entry): void {
-  host.statePut(SOCKET_KEY_PREFIX + id, host.encode(jsonOf(entry)));
+  host.statePut(SOCKET_KEY_PREFIX + id, host.encode(JSON.stringify(entry)));
 }
 
 function sendTo(id: string, content: Content, headers?: Headers): void {
   if (!isInTurn()) throw new Error("this is only possible while a message is handled");
-  const draft = draftOf(content, INFORM, headers && { headers });
+  // Drops the type of a blob, with which the node might choose a text frame.
+  const body = typeof content === "string" ? content : (web.blobBytes?.(content) ?? content);
+  const draft = draftOf(body, INFORM, headers && { headers });
   host.send(SOCKET_PREFIX + id, draft.codes, draft.content, draft.extensions);
 }
 
@@ -86,14 +88,16 @@ class ActorSocket implements Socket {
   }
 
   setData(data: unknown): void {
-    const { length } = host.encode(jsonOf(data ?? null));
+    const json = jsonOf(data ?? null);
+    const { length } = host.encode(json);
     if (length > DATA_BYTES_MAX) {
       const text = `The data of a socket has ${length} bytes as JSON, more than ${DATA_BYTES_MAX}.`;
       throw new RangeError(`${text} Keep more in a variable, by socket.id.`);
     }
     this.lastData = data;
     const entry = entryOf(this.id);
-    if (entry !== undefined) store(this.id, { ...entry, data });
+    if (entry !== undefined)
+      store(this.id, { ...entry, data: data === undefined ? data : JSON.parse(json) });
   }
 
   send(content: Content): void {
