@@ -30,8 +30,9 @@ declare module "caxton" {
   }
 
   /**
-   * Content of a message. A string is sent as text/plain, a Uint8Array as application/octet-stream, and any other value
-   * as application/json.
+   * Content of a message. A string is sent as text/plain, bytes as application/octet-stream, a Blob with its type, and
+   * any other value as application/json. A value of which a part would be lost throws a TypeError with the code
+   * INVALID_CONTENT (docs/contents.md).
    */
   export type Content = unknown;
 

@@ -6,7 +6,7 @@
 
 const TEXT_TYPE = "text/plain";
 const JSON_TYPE = "application/json";
-export const BYTES_TYPE = "application/octet-stream";
+const BYTES_TYPE = "application/octet-stream";
 
 /** A Blob or a File. Each platform reads it in its own way. */
 export interface BlobLike {
@@ -15,7 +15,7 @@ export interface BlobLike {
   arrayBuffer(): Promise<ArrayBuffer>;
 }
 
-export interface Encoded {
+interface Encoded {
   /** Bytes are not copied. */
   readonly body: string | Uint8Array | BlobLike;
   readonly type: string;
@@ -30,20 +30,35 @@ const PATH_KEYS_MAX = 8;
 
 const { getPrototypeOf, keys: keysOf, prototype: PLAIN } = Object;
 const { isArray } = Array;
+// oxlint-disable-next-line typescript/unbound-method -- It is only compared.
+const DATE_TO_JSON = Date.prototype.toJSON;
+
+/** Prototype of the last instance that had its data in fields. Saves the checks for the other items of a list. */
+let ordinary: unknown = PLAIN;
+
+/** The runtime of agents replaces this test, because its engine keeps no source text. */
+export const classes = {
+  mayHavePrivateFields: (Class: object): boolean =>
+    /\.#[\w$]/.test(Function.prototype.toString.call(Class)),
+};
 
 /** Throws a TypeError with the code INVALID_CONTENT if a part of the value would be lost. */
 export function encode(value: unknown): Encoded {
   if (typeof value === "string") return { body: value, type: TEXT_TYPE };
-  if (value instanceof Uint8Array) return { body: value, type: BYTES_TYPE };
-  if (isObject(value) && getPrototypeOf(value) !== PLAIN && !isArray(value)) {
-    if (ArrayBuffer.isView(value)) {
-      const { buffer, byteOffset, byteLength } = value;
-      return { body: new Uint8Array(buffer, byteOffset, byteLength), type: BYTES_TYPE };
-    }
-    if (isBuffer(value)) return { body: new Uint8Array(value), type: BYTES_TYPE };
-    if (isBlob(value)) return { body: value, type: value.type || BYTES_TYPE };
-  }
-  return { body: jsonOf(value), type: JSON_TYPE };
+  const body = binaryOf(value);
+  if (body === undefined) return { body: jsonOf(value), type: JSON_TYPE };
+  return { body, type: body instanceof Uint8Array ? BYTES_TYPE : body.type || BYTES_TYPE };
+}
+
+/** Returns undefined for a value that is not bytes. */
+export function binaryOf(value: unknown): Uint8Array | BlobLike | undefined {
+  if (typeof value !== "object" || value === null) return undefined;
+  if (getPrototypeOf(value) === PLAIN || isArray(value)) return undefined;
+  if (value instanceof Uint8Array) return value;
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  if (isBuffer(value)) return new Uint8Array(value);
+  return isBlob(value) ? value : undefined;
 }
 
 /** Like JSON.stringify, but keeps maps, sets and errors, and throws instead of losing data. */
@@ -85,10 +100,13 @@ function formOf(
   ancestors: Set<unknown> | undefined,
 ): unknown {
   let value = given;
-  if (typeof (given as Fields | null | undefined)?.["toJSON"] === "function") {
-    if (given instanceof Date && Number.isNaN(given.getTime()))
-      throw new Loss("an invalid Date", "Use null.");
-    value = (given as { toJSON(key: string): unknown }).toJSON(String(key));
+  const toJSON = (given as Fields | null | undefined)?.["toJSON"];
+  if (typeof toJSON === "function") {
+    if (toJSON === DATE_TO_JSON) {
+      if (Number.isNaN(Number(given))) throw new Loss("an invalid Date", "Use null.");
+      return given;
+    }
+    value = toJSON.call(given, String(key));
   }
   if (typeof value !== "object" || value === null) return primitive(value, key);
   if (depth >= CYCLE_DEPTH) {
@@ -96,8 +114,15 @@ function formOf(
     if (ancestors.has(given)) throw new Loss("a circular structure", "Refer to objects by ids.");
     ancestors.add(given);
   }
-  const source = getPrototypeOf(value) === PLAIN || isArray(value) ? value : instance(value);
-  const keys = isArray(source) ? undefined : keysOf(source);
+  let source = value;
+  let keys: string[] | undefined;
+  if (!isArray(value)) {
+    const prototype: unknown = getPrototypeOf(value);
+    if (prototype !== PLAIN && prototype !== ordinary) source = instance(value);
+    if (source === value || !isArray(source)) keys = keysOf(source);
+    if (keys?.length === 0 && prototype !== PLAIN && source === value && hidesData(value))
+      throw new Loss(nameOf(value), "JSON would make it {}. Copy its data, or define toJSON.");
+  }
   const { length } = keys ?? (source as unknown[]);
   let form = source;
   let name: string | number = 0;
@@ -144,18 +169,21 @@ function instance(value: object): object {
     return { name, message, cause, errors, ...(value as object) };
   }
   if (tag === "Number") primitive(Number(value), "");
-  // JSON.stringify unwraps these objects, and writes each element of a typed array.
-  if (tag === "Number" || tag === "String" || tag === "Boolean") return value;
-  if (ArrayBuffer.isView(value) && tag !== "DataView") return value;
+  if (isWrittenWhole(value, tag)) return value;
   if (tag === "DataView" || isBuffer(value) || isBlob(value))
     throw new Loss(nameOf(value), "Send bytes as the whole content, or as base64 in a field.");
   if (has(value, "then")) throw new Loss(nameOf(value), "Await it first.");
   // Streams, requests and responses have fields, but their data is not in them.
   if (["getReader", "getWriter", "unpipe", "arrayBuffer"].some((method) => has(value, method)))
     throw new Loss(nameOf(value), "Read it first, and send its text or bytes.");
-  if (keysOf(value).length === 0 && (tag !== "Object" || hidesData(value)))
-    throw new Loss(nameOf(value), "JSON would make it {}. Copy its data, or define toJSON.");
+  if (tag === "Object") ordinary = getPrototypeOf(value);
   return value;
+}
+
+/** JSON.stringify unwraps boxed primitives, and writes each element of a typed array. */
+function isWrittenWhole(value: object, tag: string): boolean {
+  if (ArrayBuffer.isView(value)) return tag !== "DataView";
+  return tag === "Number" || tag === "String" || tag === "Boolean";
 }
 
 /** A map is an object, like the maps of other languages. If an object can't keep its keys apart, it is a list of pairs. */
@@ -167,15 +195,18 @@ function mapForm(map: ReadonlyMap<unknown, unknown>): object {
   return keysOf(object).length === map.size ? object : [...map];
 }
 
-/** Tells an instance with getters, private fields or inherited fields from one that really is empty. */
+/** Tells an instance with built-in slots, getters, private or inherited fields from one that really is empty. */
 function hidesData(value: object): boolean {
+  const tag = tagOf(value);
+  if (tag !== "Object") return !isWrittenWhole(value, tag);
   let prototype = getPrototypeOf(value) as object | null;
   // Stops before Object.prototype, of whichever realm.
   for (; prototype !== null; prototype = getPrototypeOf(prototype) as object | null) {
     if (getPrototypeOf(prototype) === null) break;
     for (const [name, field] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
       if (typeof field.value !== "function") return true;
-      if (name === "constructor" && /\.#[\w$]/.test(String(field.value))) return true;
+      if (name === "constructor" && classes.mayHavePrivateFields(field.value as object))
+        return true;
     }
   }
   return Symbol.iterator in value;

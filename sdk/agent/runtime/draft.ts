@@ -16,9 +16,10 @@ import {
   TAG_PROTOCOL,
   TAG_REPLY_WITH,
 } from "../../../src/actors/message/envelope-codes.ts";
-import { BYTES_TYPE, encode, type Encoded, refusal } from "../../content/encode.ts";
+import { binaryOf, type BlobLike, classes, jsonOf, refusal } from "../../content/encode.ts";
 import { host } from "./host.ts";
 import { web } from "./requests.ts";
+import { shapes } from "./variables/classes.ts";
 
 export interface Draft {
   /**
@@ -35,38 +36,47 @@ const IS_BYTES = 1 << 16;
 const EXTENSION_HEADER_BYTES = 4;
 const EXTENSION_BYTES_MAX = 0xffff;
 
+classes.mayHavePrivateFields = (Class) => {
+  const shape = shapes.get(Class)?.();
+  if (shape !== undefined) return shape.privates.length > 0;
+  // The class of a package has no shape. Only methods could read its private fields.
+  return Reflect.ownKeys((Class as { prototype: object }).prototype).length > 1;
+};
+
 /** Creates a draft. `performative` is the code of the performative that is used if the options contain none. */
 export function draftOf(content: Content, performative: number, options?: MessageOptions): Draft {
-  let draft: Draft;
+  let body: string | Uint8Array;
+  let type: number;
+  let given = options;
   if (typeof content === "string") {
-    draft = { codes: performative | (PLAIN_TEXT << TYPE_SHIFT), content, extensions: undefined };
+    body = content;
+    type = PLAIN_TEXT;
   } else {
-    const { body, type } = encode(content);
-    if (typeof body === "string") {
-      draft = {
-        codes: performative | (JSON_TEXT << TYPE_SHIFT),
-        content: body,
-        extensions: undefined,
-      };
+    const binary = binaryOf(content);
+    if (binary === undefined) {
+      body = jsonOf(content);
+      type = JSON_TEXT;
     } else {
-      const codes = performative | (OCTETS << TYPE_SHIFT) | IS_BYTES;
-      draft = { codes, content: read(body), extensions: undefined };
-      if (type !== BYTES_TYPE)
-        return withOptions(draft, { ...options, contentType: options?.contentType ?? type });
+      body = read(binary);
+      type = OCTETS | (IS_BYTES >> TYPE_SHIFT);
+      if (!(binary instanceof Uint8Array) && binary.type !== "")
+        given = { ...options, contentType: options?.contentType ?? binary.type };
     }
   }
-  return options === undefined ? draft : withOptions(draft, options);
+  const codes = performative | (type << TYPE_SHIFT);
+  const draft = { codes, content: body, extensions: undefined };
+  return given === undefined ? draft : withOptions(draft, given);
 }
 
 /** Returns the bytes of a content, without its type. */
 export function bytesOf(content: Content): Uint8Array {
   if (typeof content === "string") return host.encode(content);
-  const { body } = encode(content);
-  return typeof body === "string" ? host.encode(body) : read(body);
+  const binary = binaryOf(content);
+  return binary === undefined ? host.encode(jsonOf(content)) : read(binary);
 }
 
-function read(body: Exclude<Encoded["body"], string>): Uint8Array {
-  const bytes = body instanceof Uint8Array ? body : web.blobBytes?.(body);
+function read(binary: Uint8Array | BlobLike): Uint8Array {
+  const bytes = binary instanceof Uint8Array ? binary : web.blobBytes?.(binary);
   if (bytes !== undefined) return bytes;
   throw refusal("a Blob of a package", "Send the result of its method arrayBuffer.");
 }
