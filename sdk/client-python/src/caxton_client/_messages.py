@@ -1,11 +1,15 @@
 """Messages as programs see them."""
 
 import json
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from .v1.message_pb2 import Message, MessageAnswer, OutgoingMessage, SubscribeMessagesRequest
+
+# A key that may have been a number, a bool or None. Only such a key can equal another one.
+_CONVERTED_KEY = re.compile(r'"(?:[-0-9][-+.0-9e]*|true|false|null)":')
 
 
 class MessageOptions(TypedDict, total=False):
@@ -63,12 +67,27 @@ def outgoing(to: str, content: object, client: str, options: MessageOptions) -> 
     elif isinstance(content, bytes | bytearray | memoryview):
         payload, content_type = bytes(content), "application/octet-stream"
     else:
-        text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-        payload, content_type = text.encode(), "application/json"
+        payload, content_type = _json_of(content), "application/json"
     message = OutgoingMessage(receiver=to, content=payload, **options)
     message.content_type = message.content_type or content_type
     message.client = message.client or client
     return message
+
+
+def _json_of(content: object) -> bytes:
+    try:
+        text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+        if _CONVERTED_KEY.search(text):
+            json.loads(text, object_pairs_hook=_check_keys)
+        return text.encode()
+    except (TypeError, ValueError) as error:
+        vars(error)["code"] = "INVALID_CONTENT"
+        raise
+
+
+def _check_keys(pairs: list[tuple[str, object]]) -> None:
+    if len(dict(pairs)) < len(pairs):
+        raise ValueError('A dict has two keys that are the same in JSON, such as 1 and "1"')
 
 
 def filter_of(

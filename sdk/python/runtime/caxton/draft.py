@@ -1,6 +1,7 @@
 """Encodes outgoing messages, as docs/agent-abi.md describes."""
 
 import json
+import re
 
 from . import codes
 from .json_values import json_value
@@ -12,6 +13,8 @@ _OPTIONS = {
     "language": codes.TAG_LANGUAGE,
     "protocol": codes.TAG_PROTOCOL,
 }
+# A key that may have been a number, a bool or None. Only such a key can equal another one.
+_CONVERTED_KEY = re.compile(r'"(?:[-0-9][-+.0-9e]*|true|false|null)":')
 
 
 def encoded(content) -> tuple[int, bytes]:
@@ -22,10 +25,19 @@ def encoded(content) -> tuple[int, bytes]:
         return codes.OCTETS, bytes(content)
     try:
         text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=json_value)
+        if _CONVERTED_KEY.search(text):
+            json.loads(text, object_pairs_hook=_check_keys)
     except (TypeError, ValueError, RecursionError) as error:
-        error.add_note(f"(This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)")
+        error.code = "INVALID_CONTENT"
+        error.add_note(f"(INVALID_CONTENT: This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)")
         raise
-    return codes.JSON, text.encode("utf-8", "replace")
+    # Half of a surrogate pair becomes an escape sequence of JSON.
+    return codes.JSON, text.encode("utf-8", "backslashreplace")
+
+
+def _check_keys(pairs: list[tuple[str, object]]) -> None:
+    if len(dict(pairs)) < len(pairs):
+        raise ValueError('A dict has two keys that are the same in JSON, such as 1 and "1"')
 
 
 def draft(receiver: bytes, content, performative: int, options: dict | None = None) -> bytes:

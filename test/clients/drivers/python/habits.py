@@ -50,6 +50,15 @@ class Threads(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, "not its name"):
             Client("https://localhost:1", ca="ca.pem")
 
+    def test_a_content_that_would_be_lost_is_refused_with_a_code(self):
+        to = new_actor()
+        for content in [[{1: "a", "1": "b"}], {None: 1, "null": 2}, {1}, {"a": b"b"}, [float("inf")]]:
+            with self.subTest(content=content):
+                with self.assertRaises((TypeError, ValueError)) as caught:
+                    self.caxton.send(to, content)
+                self.assertEqual(caught.exception.code, "INVALID_CONTENT")
+        self.assertEqual(self.caxton.ask(to, {1: {"1": 2}}).text, "1")
+
     def test_a_slow_reader_loses_no_part(self):
         gate = new_actor()
         self.caxton.send(gate, "open")
