@@ -11,9 +11,9 @@ export class BlobReads {
     send: (body: Ready | Uint8Array) => Promise<Result>,
   ): Promise<Result> {
     const isReady = typeof body === "string" || body instanceof Uint8Array;
-    if (isReady && this.#last === undefined) return send(body as Ready);
+    if (isReady && this.#last === undefined) return send(body);
     const passed = (this.#last ?? Promise.resolve()).then(async () => {
-      const read = isReady ? (body as Ready) : new Uint8Array(await body.arrayBuffer());
+      const read = isReady ? body : new Uint8Array(await body.arrayBuffer());
       // The wrapper lets the next message go without waiting for this one's answer.
       return { answer: send(read) };
     });

@@ -111,7 +111,7 @@ function formOf(
   if (typeof value !== "object" || value === null) return primitive(value, key);
   if (depth >= CYCLE_DEPTH) {
     ancestors ??= new Set();
-    if (ancestors.has(given)) throw new Loss("a circular structure", "Refer to objects by ids.");
+    if (ancestors.has(given)) throw new Loss("a circular reference", "Refer to objects by ids.");
     ancestors.add(given);
   }
   let source = value;
@@ -166,7 +166,7 @@ function instance(value: object): object {
   const tag = tagOf(value);
   if (value instanceof Error || tag === "Error") {
     const { name, message, cause, errors } = value as AggregateError;
-    return { name, message, cause, errors, ...(value as object) };
+    return { name, message, cause, errors, ...value };
   }
   if (tag === "Number") primitive(Number(value), "");
   if (isWrittenWhole(value, tag)) return value;

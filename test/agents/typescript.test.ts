@@ -286,7 +286,7 @@ describe("a failure", () => {
     ["send-odd address", "INVALID_ADDRESS", /"nowhere" is not an address/],
     ["send-odd symbol", "AGENT_FAILED", /TypeError: cannot convert symbol to string/],
     ["send-odd function", "AGENT_FAILED", /TypeError: a function can't be sent/],
-    ["send-odd cycle", "AGENT_FAILED", /TypeError: circular reference/],
+    ["send-odd cycle", "AGENT_FAILED", /TypeError: a circular reference/],
     ["send-odd large", "MESSAGE_TOO_LARGE", /passes 262144/],
     ["send-odd key", "HOST_CALL_INVALID", /a key has 1 to 1024 bytes/],
     ["send-odd twice", "AGENT_FAILED", /has replied already/],
