@@ -8,8 +8,8 @@ from typing import Any, TypedDict
 
 from .v1.message_pb2 import Message, MessageAnswer, OutgoingMessage, SubscribeMessagesRequest
 
-# A key that may have been a number, a bool or None. Only such a key can equal another one.
-_CONVERTED_KEY = re.compile(r'"(?:[-0-9][-+.0-9e]*|true|false|null)":')
+# A key that may have been a number, a bool or None. Only such keys can collide, and the second follows a comma.
+_CONVERTED_KEY = re.compile(r',"(?:[-0-9][-+.0-9e]*|true|false|null)":')
 
 
 class MessageOptions(TypedDict, total=False):

@@ -13,8 +13,8 @@ _OPTIONS = {
     "language": codes.TAG_LANGUAGE,
     "protocol": codes.TAG_PROTOCOL,
 }
-# A key that may have been a number, a bool or None. Only such a key can equal another one.
-_CONVERTED_KEY = re.compile(r'"(?:[-0-9][-+.0-9e]*|true|false|null)":')
+# A key that may have been a number, a bool or None. Only such keys can collide, and the second follows a comma.
+_CONVERTED_KEY = re.compile(r',"(?:[-0-9][-+.0-9e]*|true|false|null)":')
 
 
 def encoded(content) -> tuple[int, bytes]:
