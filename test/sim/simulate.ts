@@ -3,7 +3,7 @@ import { ensureError } from "../../src/base/errors.ts";
 import type { Coverage } from "./coverage.ts";
 import { EXIT_CRASH, SimFailure } from "./failure.ts";
 import type { ReadsAt } from "./sim-blobs.ts";
-import { drawSwarm } from "./swarm.ts";
+import { drawSwarm, type Swarm } from "./swarm.ts";
 import { World } from "./world.ts";
 
 export interface SimResult {
@@ -16,9 +16,14 @@ export interface SimResult {
 
 /**
  * Runs one seed. If the nodes read from a follower, their decisions depend on outdated data, and guarantees are broken.
+ * `scenario` replaces parameters that the seed has drawn.
  */
-export async function simulate(seed: number, readsAt: ReadsAt = "leader"): Promise<SimResult> {
-  const world = new World(drawSwarm(seed), readsAt);
+export async function simulate(
+  seed: number,
+  readsAt: ReadsAt = "leader",
+  scenario: Partial<Swarm> = {},
+): Promise<SimResult> {
+  const world = new World({ ...drawSwarm(seed), ...scenario }, readsAt);
   let failure: SimFailure | undefined;
   try {
     await world.run();
