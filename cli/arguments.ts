@@ -4,14 +4,12 @@ import { durationMs } from "../src/base/time-arguments.ts";
 
 export { durationMs };
 
-/** Timers of Node.js fire at once if their delay is longer than about 24.8 days. */
-const DELAY_DAYS_MAX = 24;
+/** About 24.8 days. Timers of Node.js fire at once if their delay is longer. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Parses a duration for which the command itself sets a timer. */
+/** Parses a duration for which a timer is set. Shortens it to the longest delay, because scripts write 365d for no limit. */
 export function delayMs(text: string): number {
-  const ms = durationMs(text);
-  if (ms <= DELAY_DAYS_MAX * 86_400_000) return ms;
-  throw new InvalidArgumentError(`It must be at most ${DELAY_DAYS_MAX}d.`);
+  return Math.min(durationMs(text), DELAY_MS_MAX);
 }
 
 export function positiveInteger(text: string): number {

@@ -22,10 +22,10 @@ export function pastPoint(text: string): PastPoint {
 }
 
 /**
- * Texts that are times without `time:` before them: a date, or a duration. Others, such as 2w or 14:30, are also likely
- * ids of messages, and are read as these.
+ * Texts that are times without `time:` before them. Don't add forms: scripts rely on all other texts, such as 2w or 1d5d,
+ * being ids of messages.
  */
-const TIME = /^(\d{4}-\d\d-\d\d($|[T ])|[\d.]+(ms|[smhd])$|(\d+(ms|[smhdwy])){2,}$|\d.* ago$)/;
+const TIME = /^(\d{4}-\d\d-\d\d($|[T ])|[\d.]+(ms|[smhd])( ago)?$)/;
 
 function formOf(text: string): string {
   if (/^-?\d+$/.test(text)) return "turn";

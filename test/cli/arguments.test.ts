@@ -1,5 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { agentName, collectPair, durationMs, positiveInteger } from "../../cli/arguments.ts";
+import {
+  agentName,
+  collectPair,
+  delayMs,
+  durationMs,
+  positiveInteger,
+} from "../../cli/arguments.ts";
 import { outputFormat, valueAt } from "../../cli/output-format.ts";
 import { Printer } from "../../cli/output.ts";
 import { pastPoint } from "../../cli/past-point.ts";
@@ -16,6 +22,10 @@ test.each([
   expect(durationMs(text)).toBe(expected);
 });
 
+test("shortens only delays that are beyond the range of timers", () => {
+  expect(["24.5d", "365d"].map(delayMs)).toEqual([24.5 * 86_400_000, 2 ** 31 - 1]);
+});
+
 test.each(["5", "", "s", "-1s", "1 x", "1h30"])("%j is not a duration", (text) => {
   expect(() => durationMs(text)).toThrow("Write it like");
 });
@@ -28,10 +38,12 @@ test.each(["0", "-1", "1.5", "x", "", "9007199254740993"])(
 );
 
 test.each([
-  ...["2h", "1.5d ago", "1h30m", "2 weeks ago", "2026-12-01", "time:2w", "time:14:30Z"].map(
+  ...["2h", "1.5d ago", "2026-12-01", "time:1h30m", "time:2 weeks ago", "time:14:30Z"].map(
     (text) => [text, "timeMs"],
   ),
-  ...["m2", "2w", "1y", "14:30", "5min", "message:1h30m"].map((text) => [text, "messageId"]),
+  ...["m2", "2w", "1y", "14:30", "5min", "1h30m", "4d2d", "2 weeks ago", "message:2h"].map(
+    (text) => [text, "messageId"],
+  ),
   ["7", "turn"],
 ])("the point %j is a %s", (text, form) => {
   expect(pastPoint(text).point!.$case).toBe(form);

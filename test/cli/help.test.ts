@@ -70,7 +70,6 @@ describe("usage errors", () => {
     [["-o", "xml", "agent", "list"], "Allowed are table, wide, json, yaml"],
     [["-o", "custom-columns=NAME", "agent", "list"], "Write a column as TITLE:path"],
     [["message", "ask", "--to", "a/b", "--timeout", "soon"], "Write it like 500ms, 30s, 1h30m"],
-    [["top", "--interval", "4w"], "It must be at most 24d."],
     [["audit", "list", "--since", "2026-11-31"], "The calendar has no such day."],
     [["agent", "deploy", "/absent.wasm"], "Can't read /absent.wasm"],
     [["server", "--confg", "x"], "Did you mean --config?"],

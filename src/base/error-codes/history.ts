@@ -14,6 +14,6 @@ export const HISTORY_ERRORS = define({
     http: 404,
     retryable: false,
     text: "The history of the actor has no such turn or message.",
-    hint: "List its turns with 'caxton actor history'. Write a time like 2026-12-26T21:04 (local time), 2026-12-26T21:04Z, 2026-12-26, or 90s, 1h30m or '2 weeks ago'. Other words are read as message ids, unless time: is before them, as in time:14:30.",
+    hint: "List its turns with 'caxton actor history'. Write a time like 2026-12-26T21:04 (local time), 2026-12-26T21:04Z, 2026-12-26, or 90s, 2h or 1d for that long ago. Other words are read as message ids, unless time: is before them, as in time:1h30m or 'time:2 weeks ago'.",
   },
 });
