@@ -8,9 +8,10 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
 const DATE = /^\d{4}-\d\d-\d\d(?=$|[T ])/i;
-const CLOCK = /^(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+))?)?(?: ?([AP])M\b)?/i;
-/** Programs print the name of the zone after an offset: `+0100 CET`, `GMT+0100 (Central European Time)`. */
-const OFFSET = /^(?:(?:UTC?|GMT|Z) ?)?([+-])(\d\d?)(?::?([0-5]\d))?(?: (?![AP]M$)[A-Z]{1,5})?$/;
+const CLOCK = /^(\d\d?):(\d\d?)(?::(\d\d?)(?:(?:[.,]|:(?=\d{3}\b))(\d+))?)?(?: ?([AP])M\b)?/i;
+/** Programs print the name of the zone after an offset: `+0100 CET`, `+0400 +04`, `GMT+0100 (Central European Time)`. */
+const OFFSET =
+  /^(?:(?:UTC?|GMT|Z|[ECMP][SD]T(?= ?-\d\d:?00)) ?)?([+-])(\d\d?)(?::?([0-5]\d))?(?: (?![AP]M$)[A-Z]{1,5}| \1\2\3?)?$/;
 /** The names of RFC 5322, with their hours ahead of UTC. Other abbreviations stand for several zones. */
 const ZONE_HOURS: ReadonlyMap<string, number> = new Map(
   Object.entries({
@@ -33,6 +34,12 @@ export function readTime(written: string, nowMs: number): Reading {
   const rest = date === undefined ? text : text.slice(date.length + 1);
   const clock = CLOCK.exec(rest);
   const zone = rest.slice(clock?.[0].length ?? 0).trim();
+  if (clock !== null && zone.startsWith("(")) {
+    const localMs = readTime(text.slice(0, -zone.length), nowMs);
+    const name = zone.toUpperCase();
+    if (typeof localMs === "number" && localZoneNames(localMs).some((each) => name === `(${each})`))
+      return localMs;
+  }
   const offsetMs = text === date ? 0 : zone === "" ? undefined : readZone(zone);
   if (typeof offsetMs === "object") return offsetMs;
   if (clock === null && offsetMs === undefined) return refusal("the time of day is missing");
@@ -80,6 +87,17 @@ function readZone(text: string): Reading {
     return { reason: "the time of day or its zone is not understood", hint };
   }
   return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
+}
+
+/** Returns the names of the local zone at a time, in capitals. `Intl` knows few abbreviations, so initials stand for them. */
+function localZoneNames(atMs: number): string[] {
+  const format = new Intl.DateTimeFormat("en-US", { timeZoneName: "long" });
+  const long = format.formatToParts(atMs).find(({ type }) => type === "timeZoneName")!.value;
+  // The S of CEST stands for summer.
+  const usual = long.replace("European Standard", "European");
+  // A zone such as TZ=UTC+3 has no id.
+  const id = (format.resolvedOptions().timeZone as string | undefined) ?? long;
+  return [id, long, usual, usual.replaceAll(/[^A-Z]/g, "")].map((name) => name.toUpperCase());
 }
 
 function localOffsetMs(atMs: number): number {
