@@ -163,12 +163,13 @@ function checkAgain<S extends z.ZodType>(
   const result = schema.safeParse(raw, { reportInput: true });
   if (result.success) return { ok: true, value: result.data };
   const shape = shapeOf(schema);
+  const copies = new Set<unknown>();
   let isChanged = false;
   for (const issue of result.error.issues) {
     const amount = quantityAt(issue, shape)?.read(issue.input as string);
     if (typeof amount === "number") written.set(pathText(issue.path), issue.input);
     else if (!isEmptySection(issue)) continue;
-    replace(raw, issue.path, amount);
+    replace(raw, issue.path, amount, copies);
     isChanged = true;
   }
   if (isChanged) return checkAgain(schema, raw, written);
@@ -193,9 +194,20 @@ function isEmptySection(issue: z.core.$ZodIssue): boolean {
   return isSection && issue.input === null && typeof issue.path.at(-1) === "string";
 }
 
-function replace(raw: unknown, path: readonly PropertyKey[], value: unknown): void {
+/** Copies each section on the path once, because a YAML alias may share it with the author's own values. */
+function replace(
+  raw: unknown,
+  path: readonly PropertyKey[],
+  value: unknown,
+  copies: Set<unknown>,
+): void {
   let around = raw as Record<PropertyKey, unknown>;
-  for (const part of path.slice(0, -1)) around = around[part] as Record<PropertyKey, unknown>;
+  for (const part of path.slice(0, -1)) {
+    const inner = around[part] as object;
+    if (!copies.has(inner)) around[part] = Array.isArray(inner) ? inner.slice() : { ...inner };
+    around = around[part] as Record<PropertyKey, unknown>;
+    copies.add(around);
+  }
   around[path.at(-1)!] = value;
 }
 

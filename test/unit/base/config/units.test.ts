@@ -68,6 +68,7 @@ describe("manifests", () => {
     ["limits: {memoryPagesMax: 32Mi}", "limits: {memoryPagesMax: 512}"],
     ["history: {keepMs: 1w}, quota: ", "history: {keepMs: 604800000}"],
     ["quota: {storedBytesMax: 1GB}", "quota: {storedBytesMax: 1000000000}"],
+    ["quota: {actorsMax: 1e3}", "quota: {actorsMax: 1000.0}"],
     ["backoff: {factor: 2.000}", "backoff: {factor: 2}"],
     [
       "upgrade: {steps: [{percent: 10.000, holdMs: 1h30m}]}",
@@ -82,6 +83,11 @@ describe("manifests", () => {
       "config: {waitMs: 30s}, schedules: [{name: a, cron: '@daily', content: {waitMs: 30s, n: 10.000}}]",
     );
     expect([config, schedules[0]!.content]).toEqual([{ waitMs: "30s" }, { waitMs: "30s", n: 10 }]);
+  });
+
+  test("leave the author's own values alone if they are aliases of a section", () => {
+    const { config, backoff } = agent("backoff: &shared {maxMs: 30s}, config: *shared");
+    expect([config, backoff.maxMs]).toEqual([{ maxMs: "30s" }, 30_000]);
   });
 
   test("name their memory also as a size", () => {
