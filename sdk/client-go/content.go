@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -84,12 +85,12 @@ func findLoss(value reflect.Value, depth int) error {
 	return nil
 }
 
-// needsNoCheck is true for a value that encodes itself, and for a lock, which has no data.
+// needsNoCheck is true for a value that encodes itself, and for a lock or the like, which has no data.
 func needsNoCheck(value reflect.Value) bool {
 	if !value.CanInterface() {
 		return false
 	}
-	if value.Type() == reflect.TypeFor[sync.Mutex]() || value.Type() == reflect.TypeFor[sync.RWMutex]() {
+	if value.Type().PkgPath() == "sync" && value.Type() != reflect.TypeFor[sync.Map]() {
 		return true
 	}
 	switch pointerTo(value).(type) {
@@ -113,8 +114,9 @@ func pointerTo(value reflect.Value) any {
 // fieldsOf returns the fields that JSON has, and whether the struct exports any field.
 func fieldsOf(value reflect.Value) (fields []reflect.Value, hasExported bool) {
 	for _, field := range reflect.VisibleFields(value.Type()) {
-		// The fields of an embedded struct follow by themselves.
-		if !field.IsExported() || field.Anonymous && isStruct(field.Type) {
+		// The fields of an embedded struct follow by themselves, unless its tag gives it a name.
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !field.IsExported() || field.Anonymous && isStruct(field.Type) && name == "" {
 			continue
 		}
 		hasExported = true

@@ -44,6 +44,8 @@ func TestRefusesContentThatWouldBeLost(t *testing.T) {
 func TestSendsContentThatIsWhole(t *testing.T) {
 	locked, empty := new(sync.Mutex), &emptypb.Empty{}
 	locked.Lock()
+	once := new(sync.Once)
+	once.Do(func() {})
 	empty.ProtoReflect()
 	for want, content := range map[string]any{
 		`{"a":{}}`:               map[string]struct{}{"a": {}},
@@ -56,6 +58,11 @@ func TestSendsContentThatIsWhole(t *testing.T) {
 			base
 			hidden
 		}{base{1}, hidden{1}},
+		`[{},{}]`: []any{struct{}{}, once},
+		`{"at":"1970-01-01T00:00:00Z","n":1}`: struct {
+			time.Time `json:"at"`
+			*big.Int  `json:"n"`
+		}{time.Unix(0, 0).UTC(), big.NewInt(1)},
 		`{}`: struct {
 			A hidden `json:"-"`
 			B string `json:",omitempty"`
