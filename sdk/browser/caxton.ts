@@ -6,7 +6,7 @@
  * 2. Each message of `send` reaches the actor at most once and in order.
  */
 import { BlobReads } from "../content/blob-reads.ts";
-import { encode as encodeValue } from "../content/encode.ts";
+import { encode as encodeValue, viewedBytes } from "../content/encode.ts";
 
 export interface Close {
   readonly code: number;
@@ -67,7 +67,7 @@ export function connect(urls: string | readonly string[], options: RoomOptions =
 export class Room {
   readonly #urls: readonly string[];
   readonly #options: RoomOptions;
-  readonly #blobs = new BlobReads();
+  readonly #blobs = new BlobReads(() => Promise.resolve(false));
   /** Messages that are not acknowledged yet. */
   #outbox: Outgoing[] = [];
   #connection: WebSocket | undefined;
@@ -110,7 +110,8 @@ export class Room {
    * TypeError with the code INVALID_CONTENT for a value of which a part would be lost.
    */
   send(value: unknown): Promise<boolean> {
-    const { body } = encodeValue(value);
+    // Any view is a binary frame, as in WebSocket.send.
+    const body = ArrayBuffer.isView(value) ? viewedBytes(value) : encodeValue(value).body;
     // Copies bytes, because they may be sent again later.
     const own = body instanceof Uint8Array ? new Uint8Array(body) : body;
     const { bytesMax = Infinity } = this.#socket ?? {};
@@ -118,7 +119,9 @@ export class Room {
     const length = sized instanceof Uint8Array ? sized.length : sized.size;
     if (length > bytesMax)
       throw new RangeError(`The message has ${length} bytes, and the route takes ${bytesMax}.`);
-    return this.#blobs.inOrder<string | Uint8Array, boolean>(own, (content) => this.#post(content));
+    return this.#blobs.inOrder<string | Uint8Array, boolean>(own, Infinity, (content) =>
+      this.#post(content),
+    );
   }
 
   #post(content: string | Uint8Array): Promise<boolean> {
@@ -229,6 +232,7 @@ export class Room {
     [this.#connection, this.#isOpen, this.#isClosed] = [undefined, false, true];
     clearTimeout(this.#timer);
     for (const message of this.#outbox.splice(0)) message.done(false);
+    this.#blobs.close();
     this.#options.onclose?.(how);
   }
 

@@ -1,5 +1,6 @@
 /** The client of a Caxton server. Offers all services of the API, and shorter methods for messages and deployments. */
 import { randomUUID } from "node:crypto";
+import { status } from "@grpc/grpc-js";
 import { setTimeout as pause } from "node:timers/promises";
 import { ActorServiceService } from "../../src/gen/caxton/v1/actor.ts";
 import {
@@ -31,6 +32,7 @@ import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
 import { SupervisorServiceService } from "../../src/gen/caxton/v1/supervisor.ts";
 import { AccessServiceService } from "../../src/gen/caxton/v1/access.ts";
 import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
+import { CaxtonError, statusError } from "./caxton-error.ts";
 import { Channel, type EventStream } from "./channel.ts";
 import { BlobReads } from "../content/blob-reads.ts";
 import { encode } from "../content/encode.ts";
@@ -132,7 +134,13 @@ export class CaxtonClient {
   readonly secrets;
   readonly namespaces;
   readonly #channel: Channel;
-  readonly #blobs = new BlobReads();
+  readonly #blobs = new BlobReads<never>((why) => {
+    const cause =
+      why === "late"
+        ? statusError(status.DEADLINE_EXCEEDED, "Deadline exceeded while a Blob was read")
+        : statusError(status.CANCELLED, "The client is closed.");
+    return Promise.reject(new CaxtonError(cause, this.#channel.endpoint, []));
+  });
   readonly #calls: MessageCalls;
   readonly #client: string;
 
@@ -176,8 +184,7 @@ export class CaxtonClient {
   send(to: string, content: unknown, options: SendOptions = {}): Promise<SendMessageResponse> {
     // An async function would take three more promises for each message.
     try {
-      const { timeoutMs = this.#channel.timeoutMs } = options;
-      return this.#call(to, content, options, (message) =>
+      return this.#call(to, content, options, (message, timeoutMs) =>
         this.#calls.make(message, false, timeoutMs),
       );
     } catch (error) {
@@ -224,8 +231,7 @@ export class CaxtonClient {
   }
 
   async #ask(to: string, content: unknown, options: SendOptions): Promise<Reply> {
-    const { timeoutMs = this.#channel.timeoutMs } = options;
-    const answer = await this.#call(to, content, options, (message) =>
+    const answer = await this.#call(to, content, options, (message, timeoutMs) =>
       this.#calls.make(message, true, timeoutMs),
     );
     const { id, duplicate } = answer;
@@ -255,13 +261,14 @@ export class CaxtonClient {
   close(): void {
     this.#channel.close();
     this.#calls.close();
+    this.#blobs.close();
   }
 
   #call<Answer>(
     receiver: string,
     content: unknown,
-    fields: Partial<OutgoingMessage>,
-    make: (message: OutgoingMessage) => Promise<Answer>,
+    fields: SendOptions,
+    make: (message: OutgoingMessage, timeoutMs: number) => Promise<Answer>,
   ): Promise<Answer> {
     // In UTF-8, all such keys would be the same.
     if (!receiver.isWellFormed()) throw new RangeError("The receiver has half of a surrogate pair");
@@ -272,9 +279,10 @@ export class CaxtonClient {
     message.client = fields.client ?? this.#client;
     // Copies bytes: the message is encoded later, and the caller may reuse them meanwhile.
     const own = typeof body === "string" || body instanceof Uint8Array ? Buffer.from(body) : body;
-    return this.#blobs.inOrder<Uint8Array, Answer>(own, (bytes) => {
+    const { timeoutMs = this.#channel.timeoutMs } = fields;
+    return this.#blobs.inOrder<Uint8Array, Answer>(own, timeoutMs, (bytes, leftMs) => {
       message.content = bytes;
-      return make(message);
+      return make(message, leftMs);
     });
   }
 }

@@ -25,6 +25,8 @@ type Fields = Record<string, unknown>;
 
 /** Depth from which the walk looks for cycles. Looking earlier would slow all ordinary contents. */
 const CYCLE_DEPTH = 32;
+/** Ends the walk where getters or `toJSON` make new objects without end. */
+const DEPTH_MAX = 100_000;
 /** Keys of a path that an error shows. */
 const PATH_KEYS_MAX = 8;
 
@@ -50,27 +52,25 @@ export function encode(value: unknown): Encoded {
   return { body, type: body instanceof Uint8Array ? BYTES_TYPE : body.type || BYTES_TYPE };
 }
 
-/** Returns undefined for a value that is not bytes. */
+/** Returns undefined for a value that is not bytes. Other typed arrays than Uint8Array hold numbers, and are JSON. */
 export function binaryOf(value: unknown): Uint8Array | BlobLike | undefined {
   if (typeof value !== "object" || value === null) return undefined;
   if (getPrototypeOf(value) === PLAIN || isArray(value)) return undefined;
   if (value instanceof Uint8Array) return value;
   if (ArrayBuffer.isView(value))
-    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+    return ["Uint8Array", "DataView"].includes(tagOf(value)) ? viewedBytes(value) : undefined;
   if (isBuffer(value)) return new Uint8Array(value);
   return isBlob(value) ? value : undefined;
 }
 
+export function viewedBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength);
+}
+
 /** Like JSON.stringify, but keeps maps, sets and errors, and throws instead of losing data. */
 export function jsonOf(value: unknown): string {
-  let form: unknown;
-  try {
-    form = formOf(value, "", 0, undefined);
-  } catch (error) {
-    throw error instanceof Loss ? refusal(error.what + placeOf(error.path), error.hint) : error;
-  }
-  const json = JSON.stringify(form) as string | undefined;
-  if (json === undefined) throw refusal(nameOf(form), "Send a text, bytes or a value of JSON.");
+  const json = JSON.stringify(formOf(value)) as string | undefined;
+  if (json === undefined) throw refusal(nameOf(value), "Send a text, bytes or a value of JSON.");
   return json;
 }
 
@@ -79,102 +79,145 @@ export function refusal(what: string, hint: string): TypeError {
   return Object.assign(new TypeError(`${what} can't be sent (${code}). ${hint}`), { code });
 }
 
-/** Ends the walk, and collects the path to the value on its way up. */
+/** Ends the walk, which adds the path of the value to the error. */
 class Loss extends Error {
-  readonly path: (string | number)[] = [];
-  readonly what: string;
   readonly hint: string;
 
   constructor(what: string, hint: string) {
-    super();
-    this.what = what;
+    super(what);
     this.hint = hint;
   }
 }
 
-/** Returns a value that JSON.stringify writes whole. Copies only the objects in which something needs another form. */
-function formOf(
-  given: unknown,
-  key: string | number,
-  depth: number,
-  ancestors: Set<unknown> | undefined,
-): unknown {
-  let value = given;
-  const toJSON = (given as Fields | null | undefined)?.["toJSON"];
-  if (typeof toJSON === "function") {
-    if (toJSON === DATE_TO_JSON) {
-      if (Number.isNaN(Number(given))) throw new Loss("an invalid Date", "Use null.");
-      return given;
+/** An object or an array on the path of the walk. */
+interface Level {
+  readonly parent: Level | undefined;
+  /** The value as its parent has it, before `toJSON` or a conversion. */
+  readonly given: unknown;
+  readonly source: Fields;
+  /** Undefined for an array. */
+  readonly keys: readonly string[] | undefined;
+  readonly length: number;
+  /** Position of the item that the walk has reached. */
+  at: number;
+  /** The source, or a copy if one of its items needs another form. */
+  form: Fields;
+}
+
+/** Returns a value that JSON.stringify writes whole. Does not recurse, so it takes any depth that JSON.stringify takes. */
+function formOf(content: unknown): unknown {
+  let level = levelOf(undefined, undefined, { "": content });
+  let depth = 0;
+  let ancestors: Set<unknown> | undefined;
+  try {
+    for (;;) {
+      const { source, keys, length } = level;
+      let { at } = level;
+      let item: unknown;
+      for (; at < length; at++) {
+        item = source[keys === undefined ? at : keys[at]!];
+        // Skips most values without a call. The difference is NaN for a number that is not finite.
+        if (typeof item === "string" || (typeof item === "number" && item - item === 0)) continue;
+        if (item !== null && typeof item !== "boolean") break;
+      }
+      level.at = at;
+      let form = item;
+      if (at < length) {
+        const toJSON = (item as Fields | undefined)?.["toJSON"];
+        if (toJSON !== DATE_TO_JSON) {
+          if (typeof toJSON === "function") form = toJSON.call(item, String(keyOf(level)));
+          if (isObject(form)) {
+            if (++depth >= CYCLE_DEPTH) addAncestor((ancestors ??= new Set()), item, depth);
+            level = levelOf(level, item, form);
+            continue;
+          }
+          checkPrimitive(form);
+        }
+      } else {
+        if (level.parent === undefined) return level.form[""];
+        item = level.given;
+        form = level.form;
+        level = level.parent;
+        if (depth-- >= CYCLE_DEPTH) ancestors!.delete(item);
+        if (form !== item && has(form as object, "toJSON")) form = final(form);
+      }
+      if (!Object.is(form, item)) replaceItem(level, form);
+      level.at++;
     }
-    value = toJSON.call(given, String(key));
+  } catch (error) {
+    throw error instanceof Loss ? refusal(error.message + placeOf(level), error.hint) : error;
   }
-  if (typeof value !== "object" || value === null) return primitive(value, key);
-  if (depth >= CYCLE_DEPTH) {
-    ancestors ??= new Set();
-    if (ancestors.has(given)) throw new Loss("a circular reference", "Refer to objects by ids.");
-    ancestors.add(given);
-  }
-  let source = value;
+}
+
+function levelOf(parent: Level | undefined, given: unknown, value: object): Level {
+  let source = value as Fields;
   let keys: string[] | undefined;
   if (!isArray(value)) {
     const prototype: unknown = getPrototypeOf(value);
-    if (prototype !== PLAIN && prototype !== ordinary) source = instance(value);
+    if (prototype !== PLAIN && prototype !== ordinary) source = instance(value) as Fields;
     if (source === value || !isArray(source)) keys = keysOf(source);
     if (keys?.length === 0 && prototype !== PLAIN && source === value && hidesData(value))
       throw new Loss(nameOf(value), "JSON would make it {}. Copy its data, or define toJSON.");
   }
-  const { length } = keys ?? (source as unknown[]);
-  let form = source;
-  let name: string | number = 0;
-  try {
-    for (let at = 0; at < length; at++) {
-      name = keys === undefined ? at : keys[at]!;
-      const item = (source as Fields)[name];
-      // Saves a call for most values. The difference is NaN for a number that is not finite.
-      if (typeof item === "string" || (typeof item === "number" && item - item === 0)) continue;
-      if (item === null || typeof item === "boolean") continue;
-      const itemForm = formOf(item, name, depth + 1, ancestors);
-      if (itemForm === item) continue;
-      if (form === source) form = isArray(source) ? [...(source as unknown[])] : { ...source };
-      (form as Fields)[name] = itemForm;
-    }
-  } catch (error) {
-    if (error instanceof Loss) error.path.unshift(name);
-    throw error;
-  }
-  ancestors?.delete(given);
-  return form;
+  const length = keys === undefined ? (source["length"] as number) : keys.length;
+  return { parent, given, source, keys, length, at: 0, form: source };
 }
 
-function primitive(value: unknown, key: string | number): unknown {
-  if (typeof value === "number" && !Number.isFinite(value))
+function keyOf({ keys, at }: Level): string | number {
+  return keys === undefined ? at : keys[at]!;
+}
+
+function replaceItem(level: Level, form: unknown): void {
+  const { source } = level;
+  if (level.form === source) {
+    const copy: object = isArray(source) ? [...(source as unknown[])] : { ...source };
+    level.form = copy as Fields;
+  }
+  level.form[keyOf(level)] = form;
+}
+
+/** Keeps JSON.stringify from calling `toJSON` of a value that is the result of such a call already. */
+function final(form: unknown): object {
+  return { toJSON: () => form };
+}
+
+function addAncestor(ancestors: Set<unknown>, item: unknown, depth: number): void {
+  if (ancestors.has(item)) throw new Loss("a circular reference", "Refer to objects by ids.");
+  if (depth > DEPTH_MAX)
+    throw new Loss(`a value more than ${DEPTH_MAX} levels deep`, "Refer to objects by ids.");
+  ancestors.add(item);
+}
+
+/** NaN, undefined and functions hold no data, so JSON loses nothing when it writes null or leaves them out. */
+function checkPrimitive(value: unknown): void {
+  if (value === Infinity || value === -Infinity)
     throw new Loss(String(value), "JSON has only finite numbers. Use null or a string.");
-  // A function in a field is a method, and is left out. In a list it would become null.
-  const isLost = typeof value === "function" && typeof key === "number";
-  if (isLost || typeof value === "bigint" || typeof value === "symbol")
+  if (typeof value === "bigint" || typeof value === "symbol")
     throw new Loss(nameOf(value), "Convert it to a value of JSON, such as a string.");
-  return value;
 }
 
 /** Returns an object or an array that has all data of an instance in its enumerable fields. */
 function instance(value: object): object {
   if (value instanceof Map || value instanceof Set) {
-    if (Object.values(value).some((field) => typeof field !== "function"))
-      throw new Loss(`${nameOf(value)} with entries and fields`, "Give its class a method toJSON.");
-    return value instanceof Map ? mapForm(value) : [...value];
+    if (Object.values(value).every((field) => typeof field === "function"))
+      return value instanceof Map ? mapForm([...value]) : [...value];
+    if (value.size === 0) return value;
+    throw new Loss(`${nameOf(value)} with entries and fields`, "Give its class a method toJSON.");
   }
   const tag = tagOf(value);
   if (value instanceof Error || tag === "Error") {
     const { name, message, cause, errors } = value as AggregateError;
     return { name, message, cause, errors, ...value };
   }
-  if (tag === "Number") primitive(Number(value), "");
+  // The errors of API clients have the Headers of their response in a field.
+  if (tag === "Headers") return mapForm([...(value as Iterable<[string, string]>)]);
+  if (tag === "Number") checkPrimitive(Number(value));
   if (isWrittenWhole(value, tag)) return value;
   if (tag === "DataView" || isBuffer(value) || isBlob(value))
     throw new Loss(nameOf(value), "Send bytes as the whole content, or as base64 in a field.");
   if (has(value, "then")) throw new Loss(nameOf(value), "Await it first.");
   // Streams, requests and responses have fields, but their data is not in them.
-  if (["getReader", "getWriter", "unpipe", "arrayBuffer"].some((method) => has(value, method)))
+  if ("bodyUsed" in value || ["getReader", "getWriter", "unpipe"].some((name) => has(value, name)))
     throw new Loss(nameOf(value), "Read it first, and send its text or bytes.");
   if (tag === "Object") ordinary = getPrototypeOf(value);
   return value;
@@ -187,12 +230,12 @@ function isWrittenWhole(value: object, tag: string): boolean {
 }
 
 /** A map is an object, like the maps of other languages. If an object can't keep its keys apart, it is a list of pairs. */
-function mapForm(map: ReadonlyMap<unknown, unknown>): object {
-  for (const key of map.keys()) {
-    if (isObject(key) || typeof key === "symbol" || typeof key === "function") return [...map];
+function mapForm(pairs: [unknown, unknown][]): object {
+  for (const [key] of pairs) {
+    if (isObject(key) || typeof key === "symbol" || typeof key === "function") return pairs;
   }
-  const object = Object.fromEntries(map as ReadonlyMap<string, unknown>);
-  return keysOf(object).length === map.size ? object : [...map];
+  const object = Object.fromEntries(pairs as [string, unknown][]);
+  return keysOf(object).length === pairs.length ? object : pairs;
 }
 
 /** Tells an instance with built-in slots, getters, private or inherited fields from one that really is empty. */
@@ -242,8 +285,10 @@ function nameOf(value: unknown): string {
   return `an object of the class ${name ?? tag}`;
 }
 
-function placeOf(path: readonly (string | number)[]): string {
-  const keys = path.slice(0, PATH_KEYS_MAX);
+function placeOf(last: Level): string {
+  const path: (string | number)[] = [];
+  for (let level = last; level.parent !== undefined; level = level.parent) path.push(keyOf(level));
+  const keys = path.slice(-PATH_KEYS_MAX).reverse();
   const shown = keys.map((key) => (typeof key === "number" ? `[${key}]` : `.${key}`)).join("");
   return shown === "" ? "" : ` at content${shown}${path.length > keys.length ? "…" : ""}`;
 }

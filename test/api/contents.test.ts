@@ -11,7 +11,11 @@ import { CARRIED, evaluated, REFUSED } from "../support/content-cases.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 
 const SOURCES = [...CARRIED, ...REFUSED].map(([source]) => source);
+const PACKAGE = `
+export class Marker { describe() {} }
+export class Secret { #a = 1; read() { return this.#a; } }`;
 const PROGRAM = `
+import { Marker, Secret } from "kinds";
 const values = [${SOURCES.map((source) => `() => (${source})`).join(",\n")}];
 const seen = [];
 export function onSocketMessage(socket, message) {
@@ -22,6 +26,10 @@ export async function onMessage(message, ctx) {
   const { order, at } = message.headers;
   const value = values[at]?.();
   if (order === "seen") return seen.splice(0);
+  if (order === "numbers") return Float32Array.of(0.5, 2);
+  if (order === "marker") return [new Marker()];
+  if (order === "secret") return [new Secret()];
+  if (order === "deep") return JSON.parse(message.text);
   if (order === "return") return value;
   if (order === "typed") return ctx.reply(new Blob(["a"], { type: "a/b" }), { contentType: "c/d" });
   if (order === "carry") {
@@ -61,6 +69,7 @@ beforeAll(async () => {
   client = connect({ endpoint: server.endpoint });
   const route = { method: "GET", path: "/{id}", key: "{id}", websocket: true, public: true };
   const spec = { attemptsMax: 1, http: [{ ...route, sockets: { messagesPerSecond: 10_000 } }] };
+  const files = { "index.ts": PROGRAM, "node_modules/kinds/index.js": PACKAGE };
   await client.deploy({
     manifest: JSON.stringify({
       apiVersion: "caxton/v1",
@@ -68,7 +77,7 @@ beforeAll(async () => {
       metadata: { name: "values" },
       spec,
     }),
-    source: { $case: "bundle", value: { language: "typescript", files: { "index.ts": PROGRAM } } },
+    source: { $case: "bundle", value: { language: "typescript", files } },
   });
   room = connectRoom(`ws://127.0.0.1:${server.restPort}/agents/default/values/room`, {
     onmessage: (data) => frames.push(data),
@@ -104,6 +113,31 @@ test("fails a handler that returns a value which would be lost", async () => {
   await expect(order("return", "[/a/]", "failing")).rejects.toThrow(/RegExp.*INVALID_CONTENT/);
 });
 
+test("sends a typed array of numbers as JSON, and as bytes from a page", async () => {
+  const json = `{"0":0.5,"1":2}`;
+  expect((await order("numbers")).text).toBe(json);
+  const echo = await client.ask("default/values/echo", Float32Array.of(0.5, 2));
+  expect(echo.json()).toEqual(["application/json", json]);
+  await room.send(new Uint16Array(Uint8Array.of(97, 98, 99, 100).buffer, 2));
+  expect(await seenBy("room")).toEqual(["cd"]);
+});
+
+test("refuses an object of a package without fields only if it has private ones", async () => {
+  expect((await order("marker")).text).toBe("[{}]");
+  await expect(order("secret", "", "secret")).rejects.toThrow("make it {}");
+});
+
+test("carries a content that is 3,000 levels deep", async () => {
+  const json = `${"[".repeat(3000)}${"]".repeat(3000)}`;
+  const options = { headers: { order: "deep" } };
+  expect((await client.ask("default/values/a", JSON.parse(json), options)).text).toBe(json);
+});
+
+test("refuses a value that grows without end", () => {
+  const endless = (): object => ({ toJSON: () => [endless()] });
+  expect(() => encodeContent(endless())).toThrow("levels deep");
+});
+
 test("knows the streams of Node.js, and the bytes of another realm", () => {
   expect(() => encodeContent(Readable.from(["a"]))).toThrow("Read it first");
   for (const source of ["Uint8Array.of(1)", "Uint8Array.of(1).buffer"]) {
@@ -134,6 +168,26 @@ describe("a Blob", () => {
     const results = await Promise.allSettled(sent);
     expect(results.map(({ status }) => status)).toEqual(["rejected", "fulfilled"]);
     expect(await seenBy("unread")).toEqual(["next"]);
+  });
+
+  test("that is never read ends with its deadline or its client, and is not sent", async () => {
+    const stuck = Object.assign(new Blob(["a"]), { arrayBuffer: () => new Promise(() => {}) });
+    const to = "default/values/stuck";
+    const late = [stuck, "behind"].map((value, i) =>
+      client.send(to, value, { timeoutMs: 20 - 19 * i }),
+    );
+    const next = client.send(to, "next");
+    await Promise.all(late.map((call) => expect(call).rejects.toThrow("in time")));
+    await next;
+    expect(await seenBy("stuck")).toEqual(["next"]);
+
+    const other = connect({ endpoint: server.endpoint });
+    const otherRoom = connectRoom(`ws://127.0.0.1:${server.restPort}/agents/default/values/stuck`);
+    const [asked, sent] = [other.ask(to, stuck), otherRoom.send(stuck)];
+    other.close();
+    otherRoom.close();
+    await expect(asked).rejects.toThrow("closed");
+    expect(await sent).toBe(false);
   });
 
   test("takes the type of the options, and is a binary frame in a socket", async () => {

@@ -19,7 +19,7 @@ import {
 import { binaryOf, type BlobLike, classes, jsonOf, refusal } from "../../content/encode.ts";
 import { host } from "./host.ts";
 import { web } from "./requests.ts";
-import { shapes } from "./variables/classes.ts";
+import { offerOf, shapes } from "./variables/classes.ts";
 
 export interface Draft {
   /**
@@ -38,9 +38,7 @@ const EXTENSION_BYTES_MAX = 0xffff;
 
 classes.mayHavePrivateFields = (Class) => {
   const shape = shapes.get(Class)?.();
-  if (shape !== undefined) return shape.privates.length > 0;
-  // The class of a package has no shape. Only methods could read its private fields.
-  return Reflect.ownKeys((Class as { prototype: object }).prototype).length > 1;
+  return shape === undefined ? offerOf(Class)?.isClosed === true : shape.privates.length > 0;
 };
 
 /** Creates a draft. `performative` is the code of the performative that is used if the options contain none. */

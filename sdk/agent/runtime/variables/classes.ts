@@ -113,7 +113,8 @@ function extended(parent: Lineage, Class: AnyClass, shape: ClassShape): Lineage 
   return { ...parent, origin: "author", name: undefined, constructed, privates, fields };
 }
 
-function offerOf(Class: AnyClass): { name: string; isClosed: boolean } | undefined {
+/** Finds a class among those that the files of packages declare. */
+export function offerOf(Class: object): { name: string; isClosed: boolean } | undefined {
   for (let at = 0; at < packages.length; at += 2) {
     const index = (packages[at + 1] as () => unknown[])().indexOf(Class);
     if (index < 0) continue;
