@@ -117,15 +117,7 @@ export class LocalKernel implements RunningKernel {
     const isDriver = tasks.runsSingletons;
     this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool, isDriver });
     const checkpointMs = snapshots.intervalMs;
-    this.#upkeep = new AgentUpkeep({
-      registry,
-      announcer,
-      controller,
-      pool,
-      own,
-      checkpointMs,
-      tasks,
-    });
+    this.#upkeep = new AgentUpkeep({ ...changes, pool, own, checkpointMs });
     this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());

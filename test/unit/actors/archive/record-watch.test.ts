@@ -4,7 +4,8 @@ import { recordsInMemory } from "../../../support/records-in-memory.ts";
 
 test("notes all changes that a failed read has interrupted", async () => {
   const stored = recordsInMemory();
-  const get = vi.fn(stored.get);
+  const read = (key: string) => stored.get(key);
+  const get = vi.fn(read);
   let written = (_key: string): void => undefined;
   const watch = (listener: typeof written) => {
     written = listener;
@@ -16,7 +17,7 @@ test("notes all changes that a failed read has interrupted", async () => {
     await stored.put(key, Buffer.from("changed"), null);
     written(key);
   }
-  get.mockImplementationOnce(stored.get).mockRejectedValueOnce(new Error("can't read"));
+  get.mockImplementationOnce(read).mockRejectedValueOnce(new Error("can't read"));
   await expect(records.look()).rejects.toThrow("can't read");
   await records.look();
   const keys = records.pending.flatMap(({ values }) => [...values.keys()]);
