@@ -99,7 +99,7 @@ test("archives each moment, over checkpoints, deployments and a restart, and the
       expect(Buffer.compare(archived!, frame)).toBe(0);
     }
   }
-  expect(objectsIn(folder).join()).not.toMatch(/ada|counter/);
+  expect(objectsIn(folder).join()).not.toMatch(/lovelace|counter/);
 
   // While nothing happens, the end advances, and only the marks are replaced.
   await caughtUp(archive);
