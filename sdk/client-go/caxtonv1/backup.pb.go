@@ -572,7 +572,9 @@ type PauseReport struct {
 	// Agents with work that waits. Empty unless the server is paused.
 	Agents []*WaitingAgent `protobuf:"bytes,6,rep,name=agents,proto3" json:"agents,omitempty"`
 	// At most 100.
-	CallsInDoubt  []*CallInDoubt `protobuf:"bytes,7,rep,name=calls_in_doubt,json=callsInDoubt,proto3" json:"calls_in_doubt,omitempty"`
+	CallsInDoubt []*CallInDoubt `protobuf:"bytes,7,rep,name=calls_in_doubt,json=callsInDoubt,proto3" json:"calls_in_doubt,omitempty"`
+	// Agents whose rollouts wait for the end of the pause, as namespace/name.
+	Rollouts      []string `protobuf:"bytes,8,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -652,6 +654,13 @@ func (x *PauseReport) GetAgents() []*WaitingAgent {
 func (x *PauseReport) GetCallsInDoubt() []*CallInDoubt {
 	if x != nil {
 		return x.CallsInDoubt
+	}
+	return nil
+}
+
+func (x *PauseReport) GetRollouts() []string {
+	if x != nil {
+		return x.Rollouts
 	}
 	return nil
 }
@@ -841,7 +850,7 @@ const file_caxton_v1_backup_proto_rawDesc = "" +
 	"\rstopped_at_ms\x18\x01 \x01(\x03R\vstoppedAtMs\x12!\n" +
 	"\frepeat_calls\x18\x02 \x01(\bR\vrepeatCalls\"F\n" +
 	"\x14ResumeServerResponse\x12.\n" +
-	"\x06report\x18\x01 \x01(\v2\x16.caxton.v1.PauseReportR\x06report\"\x9a\x02\n" +
+	"\x06report\x18\x01 \x01(\v2\x16.caxton.v1.PauseReportR\x06report\"\xb6\x02\n" +
 	"\vPauseReport\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\x12 \n" +
 	"\fpaused_at_ms\x18\x02 \x01(\x03R\n" +
@@ -850,7 +859,8 @@ const file_caxton_v1_backup_proto_rawDesc = "" +
 	"\x0erestored_to_ms\x18\x04 \x01(\x03R\frestoredToMs\x12$\n" +
 	"\x0edoubt_until_ms\x18\x05 \x01(\x03R\fdoubtUntilMs\x12/\n" +
 	"\x06agents\x18\x06 \x03(\v2\x17.caxton.v1.WaitingAgentR\x06agents\x12<\n" +
-	"\x0ecalls_in_doubt\x18\a \x03(\v2\x16.caxton.v1.CallInDoubtR\fcallsInDoubt\"\xc0\x01\n" +
+	"\x0ecalls_in_doubt\x18\a \x03(\v2\x16.caxton.v1.CallInDoubtR\fcallsInDoubt\x12\x1a\n" +
+	"\brollouts\x18\b \x03(\tR\brollouts\"\xc0\x01\n" +
 	"\fWaitingAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\x1d\n" +

@@ -92,7 +92,7 @@ class ResumeServerResponse(_message.Message):
     def __init__(self, report: _Optional[_Union[PauseReport, _Mapping]] = ...) -> None: ...
 
 class PauseReport(_message.Message):
-    __slots__ = ("paused", "paused_at_ms", "reason", "restored_to_ms", "doubt_until_ms", "agents", "calls_in_doubt")
+    __slots__ = ("paused", "paused_at_ms", "reason", "restored_to_ms", "doubt_until_ms", "agents", "calls_in_doubt", "rollouts")
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     PAUSED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -100,6 +100,7 @@ class PauseReport(_message.Message):
     DOUBT_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     AGENTS_FIELD_NUMBER: _ClassVar[int]
     CALLS_IN_DOUBT_FIELD_NUMBER: _ClassVar[int]
+    ROLLOUTS_FIELD_NUMBER: _ClassVar[int]
     paused: bool
     paused_at_ms: int
     reason: str
@@ -107,7 +108,8 @@ class PauseReport(_message.Message):
     doubt_until_ms: int
     agents: _containers.RepeatedCompositeFieldContainer[WaitingAgent]
     calls_in_doubt: _containers.RepeatedCompositeFieldContainer[CallInDoubt]
-    def __init__(self, paused: bool = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ...) -> None: ...
+    rollouts: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, paused: bool = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ..., rollouts: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WaitingAgent(_message.Message):
     __slots__ = ("agent", "messages", "timers_due", "schedules_due", "calls", "calls_in_doubt")
