@@ -21,17 +21,12 @@ const SCENARIO: Partial<Swarm> = {
   snapshots: { ...drawSwarm(1).snapshots, turnsMax: 3, logBytesMax: 4096, intervalMs: 20 },
 };
 
-test("a node that reads at a follower breaks promises", async () => {
+test("a node that reads at a follower breaks promises that it keeps at the leader", async () => {
   const missing = new Set(BROKEN);
   for (let seed = 1; missing.size > 0 && seed <= SEEDS_MAX; seed++) {
     const { failure } = await simulate(seed, "follower", SCENARIO);
     for (const text of missing) if (failure?.message.includes(text)) missing.delete(text);
-  }
-  expect([...missing]).toEqual([]);
-});
-
-test("the same runs break no promise if the node reads at the leader", async () => {
-  for (const seed of [1, 2, 3]) {
     expect((await simulate(seed, "leader", SCENARIO)).failure?.message).toBeUndefined();
   }
+  expect([...missing]).toEqual([]);
 });
