@@ -51,7 +51,8 @@ async function run(
     stdout.stop();
     stderr.stop();
   }
-  return { code, stdout: stdout.text(), stderr: stderr.text() };
+  // Only slow runs print lines of progress.
+  return { code, stdout: stdout.text(), stderr: stderr.text().replace(/^progress: .*\n/gm, "") };
 }
 
 /** Keeps what is written to a stream, instead of writing it. */

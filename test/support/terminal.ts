@@ -116,7 +116,7 @@ export class Terminal {
 
 /** Drops our mark, lines of progress, and what the shell says of a killed job. */
 function withoutNoise(output: string): string {
-  return output.replace(/^(done, \d+|.*\bKilled\b.*|.*\bTerminated\b.*)$/gm, "");
+  return output.replace(/^(done, \d+|progress: .*|.*\bKilled\b.*|.*\bTerminated\b.*)$/gm, "");
 }
 
 /** Line ends do not count: a reply that goes to a pipe has none. */
