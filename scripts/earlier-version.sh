@@ -4,6 +4,15 @@
 set -eu
 cd "$(dirname "$0")/.."
 
+# Starts from hard links to today's packages, and lets npm replace those that differ. This takes a tenth of the time of
+# `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place.
+reuse_packages() (
+  cp -al node_modules "$1" && cd "$1" &&
+    rm -f node_modules/.package-lock.json node_modules/.installed-package-lock.json &&
+    npm install --no-save --ignore-scripts --include=dev --include=optional --no-audit --no-fund --loglevel=error >&2 &&
+    cp package-lock.json node_modules/.installed-package-lock.json
+)
+
 if ! commit=$(git rev-parse --quiet --verify "$1^{commit}"); then
   echo "This clone has no commit $1. If it is shallow, run 'git fetch --unshallow'." >&2
   exit 1
@@ -14,6 +23,7 @@ if [ ! -d "$folder" ]; then
   # Unpacks into another folder first, so that an interrupted run leaves no incomplete version.
   unpacked=$(mktemp -d "$folder.XXXXXX")
   git archive "$commit" | tar -x -C "$unpacked"
+  reuse_packages "$unpacked" || rm -rf "$unpacked/node_modules"
   mv "$unpacked" "$folder"
 fi
 sh "$folder/scripts/setup.sh"

@@ -22,7 +22,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { CHECKPOINT_4, RELEASES } from "../test/upgrade/versions.ts";
+import { OTHER_FORMATS, RELEASES } from "../test/upgrade/versions.ts";
 import type { Count } from "./count-reporter.ts";
 import { SLOW_TESTS } from "./slow-tests.ts";
 
@@ -129,7 +129,7 @@ const ALL: readonly Suite[] = [
 ];
 
 const breaking = (commit: string): string =>
-  `git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
+  `git rev-parse --verify ${commit} >/dev/null && git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
 
 /** The suites that `.ci/run` runs after `npm test`. `python` is first, because it is the longest, and `install` waits for its interpreter. */
 const CI: readonly Suite[] = [
@@ -298,19 +298,14 @@ async function prepareStarts(): Promise<void> {
   await once(child, "close");
 }
 
-/**
- * Returns false if the repository has no history, or is a shallow clone whose history can't be fetched. A complete clone
- * that lacks a commit gets true, so that its suites fail.
- */
-function hasHistory(): boolean {
+/** Completes a shallow clone that lacks earlier versions. If that fails, so do the suites that need them. */
+function fetchHistory(): void {
   const git = (...args: string[]) =>
     spawnSync("git", args, { cwd: ROOT, encoding: "utf8", timeout: FETCH_MS_MAX });
-  const isShallow = (): boolean => git("rev-parse", "--is-shallow-repository").stdout !== "false\n";
   const has = (commit: string): boolean => git("cat-file", "-e", `${commit}^{commit}`).status === 0;
-  if ([...RELEASES, CHECKPOINT_4].every(has) || !isShallow()) return true;
+  if ([...RELEASES, ...OTHER_FORMATS].every(has)) return;
   console.log("This clone lacks the commits of earlier releases. Fetching its history.");
   git("fetch", "--unshallow");
-  return !isShallow();
 }
 
 /** Returns a folder in memory, or undefined if this machine has none that is large enough. */
@@ -438,10 +433,8 @@ async function runAll(): Promise<Results> {
   return Promise.all(results);
 }
 
-const chosen = choose(process.argv.slice(2));
-const historic = chosen.filter(({ needsHistory }) => needsHistory === true);
-const impossible = historic.length === 0 || hasHistory() ? [] : historic;
-const suites = chosen.filter((suite) => !impossible.includes(suite));
+const suites = choose(process.argv.slice(2));
+if (suites.some(({ needsHistory }) => needsHistory === true)) fetchHistory();
 const scratch = mkdtempSync(join(tmpdir(), "caxton-suites-"));
 const memory = suites.some(({ inMemory }) => inMemory) ? folderInMemory() : undefined;
 process.once("exit", () => {
@@ -462,13 +455,7 @@ delete process.env["SUITES_TALLY"];
 const earlier = tally === undefined ? "" : readFileSync(tally, "utf8");
 const results = [...(JSON.parse(earlier || "[]") as Results), ...(await runAll())];
 if (tally !== undefined) writeFileSync(tally, JSON.stringify(results));
-const rows = [
-  ...results.map(({ row }) => row),
-  ...impossible.map(
-    ({ name }) =>
-      `${name.padEnd(NAME_CHARS)}NOT RUN: this clone lacks the commits of earlier releases, and 'git fetch --unshallow' failed`,
-  ),
-];
+const rows = results.map(({ row }) => row);
 const failures = results.flatMap(({ count }) => count.failures);
 const sum = (counts: readonly number[]) => counts.reduce((total, each) => total + each, 0);
 const passed = sum(results.map(({ count }) => count.passed));

@@ -4,13 +4,13 @@ import { connect } from "../../sdk/client-ts/index.ts";
 import { spreadOver } from "../cluster-cases/clients.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { deployOrdered, sendNumbers } from "../support/ordered-agent.ts";
-import { launcherOf, WITHOUT_BATCHES } from "./versions.ts";
+import { launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
 
 test("overlapping calls work through an old node, and through a new one to the actors of the old one", async () => {
   const cluster = await TestCluster.start([], ["partitions.count=4"]);
   onTestFinished(() => cluster.dispose());
   await Promise.all([
-    cluster.add("old", undefined, launcherOf(WITHOUT_BATCHES)),
+    cluster.add("old", undefined, launcherOf(CLUSTER_VERSION_3)),
     cluster.add("new"),
   ]);
   const clientOf = (id: string) => {

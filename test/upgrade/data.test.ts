@@ -7,18 +7,7 @@ import { LAUNCHER } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
-import {
-  CHECKPOINT_4,
-  CHECKPOINT_11,
-  launcherOf,
-  MISREAD_COMMENTS,
-  OLDEST,
-  PREVIOUS,
-  RELEASES,
-  WITHOUT_BATCHES,
-  WITHOUT_HISTORY,
-  WITHOUT_STREAMS,
-} from "./versions.ts";
+import { launcherOf, OLDEST, OTHER_FORMATS, PREVIOUS, RELEASES } from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
@@ -30,17 +19,9 @@ const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes
 const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7") };
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
-/** Releases with the same formats as the next one. Other files of this folder run them. */
-const SAME_FORMATS: readonly string[] = [
-  MISREAD_COMMENTS,
-  WITHOUT_STREAMS,
-  WITHOUT_HISTORY,
-  WITHOUT_BATCHES,
-];
-
-/** The releases between the first and the last one get one signal for each engine, so that a format adds only two cases. */
+/** A kill leaves frames to replay, and a stop leaves a checkpoint. The first and the last release get both on both engines. */
 const CASES = [
-  ...RELEASES.filter((commit) => !SAME_FORMATS.includes(commit)).flatMap((commit) => [
+  ...[...RELEASES, ...OTHER_FORMATS].flatMap((commit) => [
     { commit, engine: "embedded", signal: "SIGKILL" as const },
     { commit, engine: "jetstream", signal: "SIGTERM" as const },
   ]),
@@ -48,12 +29,6 @@ const CASES = [
     { commit, engine: "embedded", signal: "SIGTERM" as const },
     { commit, engine: "jetstream", signal: "SIGKILL" as const },
   ]),
-  ...["embedded", "jetstream"].map((engine) => ({
-    commit: CHECKPOINT_4,
-    engine,
-    signal: "SIGKILL" as const,
-  })),
-  { commit: CHECKPOINT_11, engine: "embedded", signal: "SIGKILL" as const },
 ];
 
 const keepers = (wire: Wire, text: "add" | "show"): Promise<KeeperMemory[]> =>

@@ -7,7 +7,7 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { manifest } from "../support/wire.ts";
 import { command, type Node, startNode, temporaryDirectory } from "./nodes.ts";
-import { CLUSTER_VERSION_2, launcherOf, MISREAD_COMMENTS } from "./versions.ts";
+import { CLUSTER_VERSION_2, launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
 
 /** Writes an agent without hooks into a folder. Returns the folder. */
 function greeter(word: string, spec = "{}", { name = "greeter", statement = "" } = {}): string {
@@ -84,7 +84,7 @@ test("an agent that parses with zod keeps its variables, also if an earlier rele
     writeFileSync(join(folder, "orders.ts"), source);
     return join(folder, "orders.ts");
   };
-  const launcher = launcherOf(MISREAD_COMMENTS);
+  const launcher = launcherOf(CLUSTER_VERSION_3);
   const options = { directory: temporaryDirectory() };
   let node = await startNode({ ...options, launcher });
   const ask = (): Promise<string> => node.wire.askText("default/orders/a", '{"item":"tea"}');

@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { runCommand } from "../support/command-line.ts";
 import { command, startNode, temporaryDirectory } from "./nodes.ts";
-import { CLUSTER_VERSION_2, launcherOf, WITHOUT_HISTORY } from "./versions.ts";
+import { CLUSTER_VERSION_2, launcherOf, PREVIOUS } from "./versions.ts";
 
 const SOURCE = `class Cart { #items = []; add(item) { return this.#items.push(item); } }
 const cart = new Cart();
 export const onMessage = (message) => String(cart.add(message.text));`;
 
 test.for([
-  { release: WITHOUT_HISTORY, shown: /"#items": ?\[\s*"tea"\s*\]/ },
+  { release: PREVIOUS, shown: /"#items": ?\[\s*"tea"\s*\]/ },
   { release: CLUSTER_VERSION_2, shown: /SCRIPT_UNSUPPORTED/ },
 ])("an expression beside an agent that $release has deployed", async ({ release, shown }) => {
   const launcher = launcherOf(release);

@@ -6,10 +6,10 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { fixturePath, manifest } from "../support/wire.ts";
 import { command, temporaryDirectory } from "./nodes.ts";
-import { launcherOf, WITHOUT_ROLES } from "./versions.ts";
+import { launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
 
 test("a mixed cluster refuses what only new nodes enforce, and earlier tokens are admins", async () => {
-  const earlier = launcherOf(WITHOUT_ROLES);
+  const earlier = launcherOf(CLUSTER_VERSION_3);
   const cluster = await TestCluster.start([]);
   onTestFinished(() => cluster.dispose());
   const old = await cluster.add("old", undefined, earlier);

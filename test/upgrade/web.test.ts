@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { manifest } from "../support/wire.ts";
-import { launcherOf, WITHOUT_STREAMS } from "./versions.ts";
+import { launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
 
 const AGENT = `
 let count = 0;
@@ -21,7 +21,7 @@ export default {
 test("a mixed cluster answers with whole responses, and streams them after the last upgrade", async () => {
   const cluster = await TestCluster.start([]);
   onTestFinished(() => cluster.dispose());
-  await cluster.add("old", undefined, launcherOf(WITHOUT_STREAMS));
+  await cluster.add("old", undefined, launcherOf(CLUSTER_VERSION_3));
   const { wire, server } = await cluster.add("new");
   const deploy = (more: object) => {
     const route = { method: "GET", path: "/{id}", key: "{id}", public: true, ...more };
