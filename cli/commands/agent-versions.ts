@@ -2,13 +2,14 @@
 import { Command } from "commander";
 import type {
   AgentVersion,
+  RestoredActors,
   RollBackAgentResponse,
-  StayingActors,
 } from "../../src/gen/caxton/v1/release.ts";
 import { agentName, versionPrefix } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
-import { type Column, many, timeText } from "../output.ts";
+import { type Column, timeText } from "../output.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
+import { actorsText, stayingLine } from "../staying-actors.ts";
 
 const COLUMNS: readonly Column<AgentVersion>[] = [
   { title: "VERSION", value: ({ version }) => version.slice(0, 12), isName: true },
@@ -18,15 +19,6 @@ const COLUMNS: readonly Column<AgentVersion>[] = [
   { title: "DEPLOYED", value: (version) => timeText(version.deployedAtMs) },
   { title: "REASON", value: (version) => version.reason },
 ];
-
-const WHY_STAYING: Readonly<Record<string, string>> = {
-  pinned: "pinned until 'caxton actor unpin'",
-  "open-handler": "until their open handlers have ended",
-  timers: "until their timers and other waits have ended",
-  "upgrade-failed": "their upgrade has failed; see 'caxton actor inspect'",
-  quarantined: "quarantined until 'caxton actor release'",
-  suspended: "until the agent is resumed",
-};
 
 interface RollbackOptions extends YesOptions {
   readonly to?: string;
@@ -64,9 +56,10 @@ export function rollbackCommand(): Command {
 
 function rollbackLines(
   agent: string,
-  { version, previousVersion, changed, actorsReturning, staying }: RollBackAgentResponse,
+  answer: RollBackAgentResponse,
   { to, restore }: RollbackOptions,
 ): string[] {
+  const { version, previousVersion, changed, actorsReturning, staying } = answer;
   const [now, before] = [version.slice(0, 12), previousVersion.slice(0, 12)];
   const further = to === undefined ? "; to go back further, name a version with --to" : "";
   const canRestore = !restore && staying.some(({ reason }) => reason === "no-way");
@@ -75,6 +68,7 @@ function rollbackLines(
       ? `${agent} runs version ${now} instead of ${before}`
       : `${agent} runs version ${now} already${further}`,
     `  actors that go to it: ${actorsReturning}`,
+    ...(restore ? restoreLines(answer.restore) : []),
     ...staying.map(stayingLine),
     ...(canRestore
       ? [
@@ -84,8 +78,18 @@ function rollbackLines(
   ];
 }
 
-function stayingLine({ version, reason, actors, examples, detail }: StayingActors): string {
-  const some = `${examples.join(", ")}${actors > examples.length ? ", …" : ""}`;
-  const why = detail || (WHY_STAYING[reason] ?? reason);
-  return `  staying on ${version.slice(0, 12)}: ${many(actors, "actor")} (${some}), ${why}`;
+function restoreLines(restore: RestoredActors | undefined): string[] {
+  if (restore === undefined) {
+    return [
+      "  The server can't tell which actors were restored. Those without an earlier state keep theirs.",
+    ];
+  }
+  const { restored, unrestored, unrestoredExamples } = restore;
+  const lines = [`  actors that get their earlier state: ${restored}`];
+  if (unrestored === 0) return [...lines, "  all others keep their state"];
+  return [
+    ...lines,
+    `  not restored: ${actorsText(unrestored, unrestoredExamples)}`,
+    "  These are pinned or have no earlier state. 'caxton actor revert' takes an actor back to one of its turns.",
+  ];
 }

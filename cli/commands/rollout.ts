@@ -1,9 +1,14 @@
 import { Command } from "commander";
-import type { Rollout, VersionUsage } from "../../src/gen/caxton/v1/release.ts";
+import type {
+  AbortRolloutResponse,
+  Rollout,
+  VersionUsage,
+} from "../../src/gen/caxton/v1/release.ts";
 import { agentName } from "../arguments.ts";
 import { type Column, timeText } from "../output.ts";
 import { rolloutText } from "../rollout-text.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
+import { stayingLine } from "../staying-actors.ts";
 
 const FACTS: readonly Column<Rollout>[] = [
   { title: "AGENT", value: ({ namespace, name }) => `${namespace}/${name}`, isName: true },
@@ -55,8 +60,10 @@ export function rolloutCommand(): Command {
       .argument(...argument)
       .action((text: string, _: object, own: Command) =>
         inSession(own, async ({ client, printer }) => {
-          const { rollout } = await client.releases[`${name}Rollout`](agentName(text));
-          printer.sentence(rolloutText(rollout!), rollout);
+          const { rollout, staying = [] }: Partial<AbortRolloutResponse> = await client.releases[
+            `${name}Rollout`
+          ](agentName(text));
+          printer.sentence([rolloutText(rollout!), ...staying.map(stayingLine)], rollout);
         }),
       );
   }

@@ -67,7 +67,7 @@ export type {
 export type { ActorWait } from "./contract/activity.ts";
 export type { Quota } from "./agent/quota.ts";
 export type { QuotaUse } from "./contract/quotas.ts";
-export type { AgentName, RolloutCommand } from "./contract/releases.ts";
+export type { AgentName, RolloutCommand, StayingActors } from "./contract/releases.ts";
 export { TEXT_FIELDS } from "./message/envelope-codes.ts";
 export type { Message } from "./message/message.ts";
 export type { AgentCounts, Distribution } from "./contract/counts.ts";

@@ -56,6 +56,8 @@ export const SINCE = {
   /** Ephemeral actors are removed, without dead letters, when their agent is deleted or made durable. */
   unloggedActorsRemoved: 8,
   stateDigests: 8,
+  /** A restore point serves only the rollback of the deployment that has made it. */
+  restorePointsByDeployment: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

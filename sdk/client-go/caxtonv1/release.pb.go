@@ -259,7 +259,7 @@ func (x *Rollout) GetCanary() *VersionUsage {
 type VersionUsage struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Messages int64                  `protobuf:"varint,1,opt,name=messages,proto3" json:"messages,omitempty"`
-	// Messages whose first attempt has failed, and upgrades that have failed.
+	// Failed first attempts, handlers and upgrades, responses with a status of 5xx, and asks that have timed out.
 	Failures      int64   `protobuf:"varint,2,opt,name=failures,proto3" json:"failures,omitempty"`
 	Fuel          float64 `protobuf:"fixed64,3,opt,name=fuel,proto3" json:"fuel,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -327,7 +327,9 @@ type StayingActors struct {
 	Actors   int64    `protobuf:"varint,3,opt,name=actors,proto3" json:"actors,omitempty"`
 	Examples []string `protobuf:"bytes,4,rep,name=examples,proto3" json:"examples,omitempty"`
 	// Explains "no-way".
-	Detail        string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	// For "open-handler" and "timers": the time after which that work is ended. Unset if there is no limit.
+	WaitMsMax     *int64 `protobuf:"varint,6,opt,name=wait_ms_max,json=waitMsMax,proto3,oneof" json:"wait_ms_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +399,77 @@ func (x *StayingActors) GetDetail() string {
 	return ""
 }
 
+func (x *StayingActors) GetWaitMsMax() int64 {
+	if x != nil && x.WaitMsMax != nil {
+		return *x.WaitMsMax
+	}
+	return 0
+}
+
+// What a rollback with `restore` does to the actors.
+type RestoredActors struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Actors that get their state from before the version that is taken back.
+	Restored int64 `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
+	// Actors that ran a newer version and keep their state, because they have no earlier one or are pinned.
+	Unrestored int64 `protobuf:"varint,2,opt,name=unrestored,proto3" json:"unrestored,omitempty"`
+	// The addresses of up to 100 of these.
+	UnrestoredExamples []string `protobuf:"bytes,3,rep,name=unrestored_examples,json=unrestoredExamples,proto3" json:"unrestored_examples,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *RestoredActors) Reset() {
+	*x = RestoredActors{}
+	mi := &file_caxton_v1_release_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredActors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredActors) ProtoMessage() {}
+
+func (x *RestoredActors) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_release_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredActors.ProtoReflect.Descriptor instead.
+func (*RestoredActors) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RestoredActors) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+func (x *RestoredActors) GetUnrestored() int64 {
+	if x != nil {
+		return x.Unrestored
+	}
+	return 0
+}
+
+func (x *RestoredActors) GetUnrestoredExamples() []string {
+	if x != nil {
+		return x.UnrestoredExamples
+	}
+	return nil
+}
+
 type ListVersionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -407,7 +480,7 @@ type ListVersionsRequest struct {
 
 func (x *ListVersionsRequest) Reset() {
 	*x = ListVersionsRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[4]
+	mi := &file_caxton_v1_release_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +492,7 @@ func (x *ListVersionsRequest) String() string {
 func (*ListVersionsRequest) ProtoMessage() {}
 
 func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[4]
+	mi := &file_caxton_v1_release_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +505,7 @@ func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{4}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListVersionsRequest) GetNamespace() string {
@@ -458,7 +531,7 @@ type ListVersionsResponse struct {
 
 func (x *ListVersionsResponse) Reset() {
 	*x = ListVersionsResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[5]
+	mi := &file_caxton_v1_release_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +543,7 @@ func (x *ListVersionsResponse) String() string {
 func (*ListVersionsResponse) ProtoMessage() {}
 
 func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[5]
+	mi := &file_caxton_v1_release_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +556,7 @@ func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{5}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListVersionsResponse) GetVersions() []*AgentVersion {
@@ -507,7 +580,7 @@ type RollBackAgentRequest struct {
 
 func (x *RollBackAgentRequest) Reset() {
 	*x = RollBackAgentRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[6]
+	mi := &file_caxton_v1_release_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +592,7 @@ func (x *RollBackAgentRequest) String() string {
 func (*RollBackAgentRequest) ProtoMessage() {}
 
 func (x *RollBackAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[6]
+	mi := &file_caxton_v1_release_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +605,7 @@ func (x *RollBackAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackAgentRequest.ProtoReflect.Descriptor instead.
 func (*RollBackAgentRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{6}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RollBackAgentRequest) GetNamespace() string {
@@ -573,13 +646,15 @@ type RollBackAgentResponse struct {
 	// Actors that ran another version, and run this one from their next message on.
 	ActorsReturning int64            `protobuf:"varint,4,opt,name=actors_returning,json=actorsReturning,proto3" json:"actors_returning,omitempty"`
 	Staying         []*StayingActors `protobuf:"bytes,5,rep,name=staying,proto3" json:"staying,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Unset without a restore, and if a node can't tell what the restore has done.
+	Restore       *RestoredActors `protobuf:"bytes,6,opt,name=restore,proto3" json:"restore,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RollBackAgentResponse) Reset() {
 	*x = RollBackAgentResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[7]
+	mi := &file_caxton_v1_release_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +666,7 @@ func (x *RollBackAgentResponse) String() string {
 func (*RollBackAgentResponse) ProtoMessage() {}
 
 func (x *RollBackAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[7]
+	mi := &file_caxton_v1_release_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +679,7 @@ func (x *RollBackAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackAgentResponse.ProtoReflect.Descriptor instead.
 func (*RollBackAgentResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{7}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RollBackAgentResponse) GetVersion() string {
@@ -642,6 +717,13 @@ func (x *RollBackAgentResponse) GetStaying() []*StayingActors {
 	return nil
 }
 
+func (x *RollBackAgentResponse) GetRestore() *RestoredActors {
+	if x != nil {
+		return x.Restore
+	}
+	return nil
+}
+
 type GetRolloutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -652,7 +734,7 @@ type GetRolloutRequest struct {
 
 func (x *GetRolloutRequest) Reset() {
 	*x = GetRolloutRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[8]
+	mi := &file_caxton_v1_release_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +746,7 @@ func (x *GetRolloutRequest) String() string {
 func (*GetRolloutRequest) ProtoMessage() {}
 
 func (x *GetRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[8]
+	mi := &file_caxton_v1_release_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +759,7 @@ func (x *GetRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRolloutRequest.ProtoReflect.Descriptor instead.
 func (*GetRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{8}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetRolloutRequest) GetNamespace() string {
@@ -703,7 +785,7 @@ type GetRolloutResponse struct {
 
 func (x *GetRolloutResponse) Reset() {
 	*x = GetRolloutResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[9]
+	mi := &file_caxton_v1_release_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +797,7 @@ func (x *GetRolloutResponse) String() string {
 func (*GetRolloutResponse) ProtoMessage() {}
 
 func (x *GetRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[9]
+	mi := &file_caxton_v1_release_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +810,7 @@ func (x *GetRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRolloutResponse.ProtoReflect.Descriptor instead.
 func (*GetRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetRolloutResponse) GetRollout() *Rollout {
@@ -748,7 +830,7 @@ type PauseRolloutRequest struct {
 
 func (x *PauseRolloutRequest) Reset() {
 	*x = PauseRolloutRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[10]
+	mi := &file_caxton_v1_release_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +842,7 @@ func (x *PauseRolloutRequest) String() string {
 func (*PauseRolloutRequest) ProtoMessage() {}
 
 func (x *PauseRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[10]
+	mi := &file_caxton_v1_release_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +855,7 @@ func (x *PauseRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PauseRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PauseRolloutRequest) GetNamespace() string {
@@ -799,7 +881,7 @@ type PauseRolloutResponse struct {
 
 func (x *PauseRolloutResponse) Reset() {
 	*x = PauseRolloutResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[11]
+	mi := &file_caxton_v1_release_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +893,7 @@ func (x *PauseRolloutResponse) String() string {
 func (*PauseRolloutResponse) ProtoMessage() {}
 
 func (x *PauseRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[11]
+	mi := &file_caxton_v1_release_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +906,7 @@ func (x *PauseRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PauseRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PauseRolloutResponse) GetRollout() *Rollout {
@@ -844,7 +926,7 @@ type ResumeRolloutRequest struct {
 
 func (x *ResumeRolloutRequest) Reset() {
 	*x = ResumeRolloutRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[12]
+	mi := &file_caxton_v1_release_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +938,7 @@ func (x *ResumeRolloutRequest) String() string {
 func (*ResumeRolloutRequest) ProtoMessage() {}
 
 func (x *ResumeRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[12]
+	mi := &file_caxton_v1_release_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +951,7 @@ func (x *ResumeRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRolloutRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResumeRolloutRequest) GetNamespace() string {
@@ -895,7 +977,7 @@ type ResumeRolloutResponse struct {
 
 func (x *ResumeRolloutResponse) Reset() {
 	*x = ResumeRolloutResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[13]
+	mi := &file_caxton_v1_release_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +989,7 @@ func (x *ResumeRolloutResponse) String() string {
 func (*ResumeRolloutResponse) ProtoMessage() {}
 
 func (x *ResumeRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[13]
+	mi := &file_caxton_v1_release_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1002,7 @@ func (x *ResumeRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRolloutResponse.ProtoReflect.Descriptor instead.
 func (*ResumeRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResumeRolloutResponse) GetRollout() *Rollout {
@@ -940,7 +1022,7 @@ type PromoteRolloutRequest struct {
 
 func (x *PromoteRolloutRequest) Reset() {
 	*x = PromoteRolloutRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[14]
+	mi := &file_caxton_v1_release_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1034,7 @@ func (x *PromoteRolloutRequest) String() string {
 func (*PromoteRolloutRequest) ProtoMessage() {}
 
 func (x *PromoteRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[14]
+	mi := &file_caxton_v1_release_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1047,7 @@ func (x *PromoteRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PromoteRolloutRequest) GetNamespace() string {
@@ -991,7 +1073,7 @@ type PromoteRolloutResponse struct {
 
 func (x *PromoteRolloutResponse) Reset() {
 	*x = PromoteRolloutResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[15]
+	mi := &file_caxton_v1_release_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1085,7 @@ func (x *PromoteRolloutResponse) String() string {
 func (*PromoteRolloutResponse) ProtoMessage() {}
 
 func (x *PromoteRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[15]
+	mi := &file_caxton_v1_release_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1098,7 @@ func (x *PromoteRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PromoteRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PromoteRolloutResponse) GetRollout() *Rollout {
@@ -1036,7 +1118,7 @@ type AbortRolloutRequest struct {
 
 func (x *AbortRolloutRequest) Reset() {
 	*x = AbortRolloutRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[16]
+	mi := &file_caxton_v1_release_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1130,7 @@ func (x *AbortRolloutRequest) String() string {
 func (*AbortRolloutRequest) ProtoMessage() {}
 
 func (x *AbortRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[16]
+	mi := &file_caxton_v1_release_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1143,7 @@ func (x *AbortRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AbortRolloutRequest) GetNamespace() string {
@@ -1081,13 +1163,14 @@ func (x *AbortRolloutRequest) GetName() string {
 type AbortRolloutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rollout       *Rollout               `protobuf:"bytes,1,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Staying       []*StayingActors       `protobuf:"bytes,2,rep,name=staying,proto3" json:"staying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AbortRolloutResponse) Reset() {
 	*x = AbortRolloutResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[17]
+	mi := &file_caxton_v1_release_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1182,7 @@ func (x *AbortRolloutResponse) String() string {
 func (*AbortRolloutResponse) ProtoMessage() {}
 
 func (x *AbortRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[17]
+	mi := &file_caxton_v1_release_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,12 +1195,19 @@ func (x *AbortRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AbortRolloutResponse) GetRollout() *Rollout {
 	if x != nil {
 		return x.Rollout
+	}
+	return nil
+}
+
+func (x *AbortRolloutResponse) GetStaying() []*StayingActors {
+	if x != nil {
+		return x.Staying
 	}
 	return nil
 }
@@ -1133,7 +1223,7 @@ type PinActorRequest struct {
 
 func (x *PinActorRequest) Reset() {
 	*x = PinActorRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[18]
+	mi := &file_caxton_v1_release_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1235,7 @@ func (x *PinActorRequest) String() string {
 func (*PinActorRequest) ProtoMessage() {}
 
 func (x *PinActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[18]
+	mi := &file_caxton_v1_release_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1248,7 @@ func (x *PinActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinActorRequest.ProtoReflect.Descriptor instead.
 func (*PinActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PinActorRequest) GetAddress() string {
@@ -1184,7 +1274,7 @@ type PinActorResponse struct {
 
 func (x *PinActorResponse) Reset() {
 	*x = PinActorResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[19]
+	mi := &file_caxton_v1_release_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1286,7 @@ func (x *PinActorResponse) String() string {
 func (*PinActorResponse) ProtoMessage() {}
 
 func (x *PinActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[19]
+	mi := &file_caxton_v1_release_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1299,7 @@ func (x *PinActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinActorResponse.ProtoReflect.Descriptor instead.
 func (*PinActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PinActorResponse) GetActor() *Actor {
@@ -1228,7 +1318,7 @@ type UnpinActorRequest struct {
 
 func (x *UnpinActorRequest) Reset() {
 	*x = UnpinActorRequest{}
-	mi := &file_caxton_v1_release_proto_msgTypes[20]
+	mi := &file_caxton_v1_release_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1330,7 @@ func (x *UnpinActorRequest) String() string {
 func (*UnpinActorRequest) ProtoMessage() {}
 
 func (x *UnpinActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[20]
+	mi := &file_caxton_v1_release_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1343,7 @@ func (x *UnpinActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnpinActorRequest.ProtoReflect.Descriptor instead.
 func (*UnpinActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{20}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UnpinActorRequest) GetAddress() string {
@@ -1272,7 +1362,7 @@ type UnpinActorResponse struct {
 
 func (x *UnpinActorResponse) Reset() {
 	*x = UnpinActorResponse{}
-	mi := &file_caxton_v1_release_proto_msgTypes[21]
+	mi := &file_caxton_v1_release_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1374,7 @@ func (x *UnpinActorResponse) String() string {
 func (*UnpinActorResponse) ProtoMessage() {}
 
 func (x *UnpinActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_release_proto_msgTypes[21]
+	mi := &file_caxton_v1_release_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1387,7 @@ func (x *UnpinActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnpinActorResponse.ProtoReflect.Descriptor instead.
 func (*UnpinActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_release_proto_rawDescGZIP(), []int{21}
+	return file_caxton_v1_release_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnpinActorResponse) GetActor() *Actor {
@@ -1337,13 +1427,21 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\fVersionUsage\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x03R\bmessages\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x03R\bfailures\x12\x12\n" +
-	"\x04fuel\x18\x03 \x01(\x01R\x04fuel\"\x8d\x01\n" +
+	"\x04fuel\x18\x03 \x01(\x01R\x04fuel\"\xc2\x01\n" +
 	"\rStayingActors\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06actors\x18\x03 \x01(\x03R\x06actors\x12\x1a\n" +
 	"\bexamples\x18\x04 \x03(\tR\bexamples\x12\x16\n" +
-	"\x06detail\x18\x05 \x01(\tR\x06detail\"G\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12#\n" +
+	"\vwait_ms_max\x18\x06 \x01(\x03H\x00R\twaitMsMax\x88\x01\x01B\x0e\n" +
+	"\f_wait_ms_max\"}\n" +
+	"\x0eRestoredActors\x12\x1a\n" +
+	"\brestored\x18\x01 \x01(\x03R\brestored\x12\x1e\n" +
+	"\n" +
+	"unrestored\x18\x02 \x01(\x03R\n" +
+	"unrestored\x12/\n" +
+	"\x13unrestored_examples\x18\x03 \x03(\tR\x12unrestoredExamples\"G\n" +
 	"\x13ListVersionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"K\n" +
@@ -1353,13 +1451,14 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x18\n" +
-	"\arestore\x18\x04 \x01(\bR\arestore\"\xd5\x01\n" +
+	"\arestore\x18\x04 \x01(\bR\arestore\"\x8a\x02\n" +
 	"\x15RollBackAgentResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12)\n" +
 	"\x10previous_version\x18\x02 \x01(\tR\x0fpreviousVersion\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12)\n" +
 	"\x10actors_returning\x18\x04 \x01(\x03R\x0factorsReturning\x122\n" +
-	"\astaying\x18\x05 \x03(\v2\x18.caxton.v1.StayingActorsR\astaying\"E\n" +
+	"\astaying\x18\x05 \x03(\v2\x18.caxton.v1.StayingActorsR\astaying\x123\n" +
+	"\arestore\x18\x06 \x01(\v2\x19.caxton.v1.RestoredActorsR\arestore\"E\n" +
 	"\x11GetRolloutRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"B\n" +
@@ -1382,9 +1481,10 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\arollout\x18\x01 \x01(\v2\x12.caxton.v1.RolloutR\arollout\"G\n" +
 	"\x13AbortRolloutRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"D\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"x\n" +
 	"\x14AbortRolloutResponse\x12,\n" +
-	"\arollout\x18\x01 \x01(\v2\x12.caxton.v1.RolloutR\arollout\"E\n" +
+	"\arollout\x18\x01 \x01(\v2\x12.caxton.v1.RolloutR\arollout\x122\n" +
+	"\astaying\x18\x02 \x03(\v2\x18.caxton.v1.StayingActorsR\astaying\"E\n" +
 	"\x0fPinActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\":\n" +
@@ -1421,67 +1521,70 @@ func file_caxton_v1_release_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_release_proto_rawDescData
 }
 
-var file_caxton_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_caxton_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_caxton_v1_release_proto_goTypes = []any{
 	(*AgentVersion)(nil),           // 0: caxton.v1.AgentVersion
 	(*Rollout)(nil),                // 1: caxton.v1.Rollout
 	(*VersionUsage)(nil),           // 2: caxton.v1.VersionUsage
 	(*StayingActors)(nil),          // 3: caxton.v1.StayingActors
-	(*ListVersionsRequest)(nil),    // 4: caxton.v1.ListVersionsRequest
-	(*ListVersionsResponse)(nil),   // 5: caxton.v1.ListVersionsResponse
-	(*RollBackAgentRequest)(nil),   // 6: caxton.v1.RollBackAgentRequest
-	(*RollBackAgentResponse)(nil),  // 7: caxton.v1.RollBackAgentResponse
-	(*GetRolloutRequest)(nil),      // 8: caxton.v1.GetRolloutRequest
-	(*GetRolloutResponse)(nil),     // 9: caxton.v1.GetRolloutResponse
-	(*PauseRolloutRequest)(nil),    // 10: caxton.v1.PauseRolloutRequest
-	(*PauseRolloutResponse)(nil),   // 11: caxton.v1.PauseRolloutResponse
-	(*ResumeRolloutRequest)(nil),   // 12: caxton.v1.ResumeRolloutRequest
-	(*ResumeRolloutResponse)(nil),  // 13: caxton.v1.ResumeRolloutResponse
-	(*PromoteRolloutRequest)(nil),  // 14: caxton.v1.PromoteRolloutRequest
-	(*PromoteRolloutResponse)(nil), // 15: caxton.v1.PromoteRolloutResponse
-	(*AbortRolloutRequest)(nil),    // 16: caxton.v1.AbortRolloutRequest
-	(*AbortRolloutResponse)(nil),   // 17: caxton.v1.AbortRolloutResponse
-	(*PinActorRequest)(nil),        // 18: caxton.v1.PinActorRequest
-	(*PinActorResponse)(nil),       // 19: caxton.v1.PinActorResponse
-	(*UnpinActorRequest)(nil),      // 20: caxton.v1.UnpinActorRequest
-	(*UnpinActorResponse)(nil),     // 21: caxton.v1.UnpinActorResponse
-	(*Actor)(nil),                  // 22: caxton.v1.Actor
+	(*RestoredActors)(nil),         // 4: caxton.v1.RestoredActors
+	(*ListVersionsRequest)(nil),    // 5: caxton.v1.ListVersionsRequest
+	(*ListVersionsResponse)(nil),   // 6: caxton.v1.ListVersionsResponse
+	(*RollBackAgentRequest)(nil),   // 7: caxton.v1.RollBackAgentRequest
+	(*RollBackAgentResponse)(nil),  // 8: caxton.v1.RollBackAgentResponse
+	(*GetRolloutRequest)(nil),      // 9: caxton.v1.GetRolloutRequest
+	(*GetRolloutResponse)(nil),     // 10: caxton.v1.GetRolloutResponse
+	(*PauseRolloutRequest)(nil),    // 11: caxton.v1.PauseRolloutRequest
+	(*PauseRolloutResponse)(nil),   // 12: caxton.v1.PauseRolloutResponse
+	(*ResumeRolloutRequest)(nil),   // 13: caxton.v1.ResumeRolloutRequest
+	(*ResumeRolloutResponse)(nil),  // 14: caxton.v1.ResumeRolloutResponse
+	(*PromoteRolloutRequest)(nil),  // 15: caxton.v1.PromoteRolloutRequest
+	(*PromoteRolloutResponse)(nil), // 16: caxton.v1.PromoteRolloutResponse
+	(*AbortRolloutRequest)(nil),    // 17: caxton.v1.AbortRolloutRequest
+	(*AbortRolloutResponse)(nil),   // 18: caxton.v1.AbortRolloutResponse
+	(*PinActorRequest)(nil),        // 19: caxton.v1.PinActorRequest
+	(*PinActorResponse)(nil),       // 20: caxton.v1.PinActorResponse
+	(*UnpinActorRequest)(nil),      // 21: caxton.v1.UnpinActorRequest
+	(*UnpinActorResponse)(nil),     // 22: caxton.v1.UnpinActorResponse
+	(*Actor)(nil),                  // 23: caxton.v1.Actor
 }
 var file_caxton_v1_release_proto_depIdxs = []int32{
 	2,  // 0: caxton.v1.Rollout.stable:type_name -> caxton.v1.VersionUsage
 	2,  // 1: caxton.v1.Rollout.canary:type_name -> caxton.v1.VersionUsage
 	0,  // 2: caxton.v1.ListVersionsResponse.versions:type_name -> caxton.v1.AgentVersion
 	3,  // 3: caxton.v1.RollBackAgentResponse.staying:type_name -> caxton.v1.StayingActors
-	1,  // 4: caxton.v1.GetRolloutResponse.rollout:type_name -> caxton.v1.Rollout
-	1,  // 5: caxton.v1.PauseRolloutResponse.rollout:type_name -> caxton.v1.Rollout
-	1,  // 6: caxton.v1.ResumeRolloutResponse.rollout:type_name -> caxton.v1.Rollout
-	1,  // 7: caxton.v1.PromoteRolloutResponse.rollout:type_name -> caxton.v1.Rollout
-	1,  // 8: caxton.v1.AbortRolloutResponse.rollout:type_name -> caxton.v1.Rollout
-	22, // 9: caxton.v1.PinActorResponse.actor:type_name -> caxton.v1.Actor
-	22, // 10: caxton.v1.UnpinActorResponse.actor:type_name -> caxton.v1.Actor
-	4,  // 11: caxton.v1.ReleaseService.ListVersions:input_type -> caxton.v1.ListVersionsRequest
-	6,  // 12: caxton.v1.ReleaseService.RollBackAgent:input_type -> caxton.v1.RollBackAgentRequest
-	8,  // 13: caxton.v1.ReleaseService.GetRollout:input_type -> caxton.v1.GetRolloutRequest
-	10, // 14: caxton.v1.ReleaseService.PauseRollout:input_type -> caxton.v1.PauseRolloutRequest
-	12, // 15: caxton.v1.ReleaseService.ResumeRollout:input_type -> caxton.v1.ResumeRolloutRequest
-	14, // 16: caxton.v1.ReleaseService.PromoteRollout:input_type -> caxton.v1.PromoteRolloutRequest
-	16, // 17: caxton.v1.ReleaseService.AbortRollout:input_type -> caxton.v1.AbortRolloutRequest
-	18, // 18: caxton.v1.ReleaseService.PinActor:input_type -> caxton.v1.PinActorRequest
-	20, // 19: caxton.v1.ReleaseService.UnpinActor:input_type -> caxton.v1.UnpinActorRequest
-	5,  // 20: caxton.v1.ReleaseService.ListVersions:output_type -> caxton.v1.ListVersionsResponse
-	7,  // 21: caxton.v1.ReleaseService.RollBackAgent:output_type -> caxton.v1.RollBackAgentResponse
-	9,  // 22: caxton.v1.ReleaseService.GetRollout:output_type -> caxton.v1.GetRolloutResponse
-	11, // 23: caxton.v1.ReleaseService.PauseRollout:output_type -> caxton.v1.PauseRolloutResponse
-	13, // 24: caxton.v1.ReleaseService.ResumeRollout:output_type -> caxton.v1.ResumeRolloutResponse
-	15, // 25: caxton.v1.ReleaseService.PromoteRollout:output_type -> caxton.v1.PromoteRolloutResponse
-	17, // 26: caxton.v1.ReleaseService.AbortRollout:output_type -> caxton.v1.AbortRolloutResponse
-	19, // 27: caxton.v1.ReleaseService.PinActor:output_type -> caxton.v1.PinActorResponse
-	21, // 28: caxton.v1.ReleaseService.UnpinActor:output_type -> caxton.v1.UnpinActorResponse
-	20, // [20:29] is the sub-list for method output_type
-	11, // [11:20] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	4,  // 4: caxton.v1.RollBackAgentResponse.restore:type_name -> caxton.v1.RestoredActors
+	1,  // 5: caxton.v1.GetRolloutResponse.rollout:type_name -> caxton.v1.Rollout
+	1,  // 6: caxton.v1.PauseRolloutResponse.rollout:type_name -> caxton.v1.Rollout
+	1,  // 7: caxton.v1.ResumeRolloutResponse.rollout:type_name -> caxton.v1.Rollout
+	1,  // 8: caxton.v1.PromoteRolloutResponse.rollout:type_name -> caxton.v1.Rollout
+	1,  // 9: caxton.v1.AbortRolloutResponse.rollout:type_name -> caxton.v1.Rollout
+	3,  // 10: caxton.v1.AbortRolloutResponse.staying:type_name -> caxton.v1.StayingActors
+	23, // 11: caxton.v1.PinActorResponse.actor:type_name -> caxton.v1.Actor
+	23, // 12: caxton.v1.UnpinActorResponse.actor:type_name -> caxton.v1.Actor
+	5,  // 13: caxton.v1.ReleaseService.ListVersions:input_type -> caxton.v1.ListVersionsRequest
+	7,  // 14: caxton.v1.ReleaseService.RollBackAgent:input_type -> caxton.v1.RollBackAgentRequest
+	9,  // 15: caxton.v1.ReleaseService.GetRollout:input_type -> caxton.v1.GetRolloutRequest
+	11, // 16: caxton.v1.ReleaseService.PauseRollout:input_type -> caxton.v1.PauseRolloutRequest
+	13, // 17: caxton.v1.ReleaseService.ResumeRollout:input_type -> caxton.v1.ResumeRolloutRequest
+	15, // 18: caxton.v1.ReleaseService.PromoteRollout:input_type -> caxton.v1.PromoteRolloutRequest
+	17, // 19: caxton.v1.ReleaseService.AbortRollout:input_type -> caxton.v1.AbortRolloutRequest
+	19, // 20: caxton.v1.ReleaseService.PinActor:input_type -> caxton.v1.PinActorRequest
+	21, // 21: caxton.v1.ReleaseService.UnpinActor:input_type -> caxton.v1.UnpinActorRequest
+	6,  // 22: caxton.v1.ReleaseService.ListVersions:output_type -> caxton.v1.ListVersionsResponse
+	8,  // 23: caxton.v1.ReleaseService.RollBackAgent:output_type -> caxton.v1.RollBackAgentResponse
+	10, // 24: caxton.v1.ReleaseService.GetRollout:output_type -> caxton.v1.GetRolloutResponse
+	12, // 25: caxton.v1.ReleaseService.PauseRollout:output_type -> caxton.v1.PauseRolloutResponse
+	14, // 26: caxton.v1.ReleaseService.ResumeRollout:output_type -> caxton.v1.ResumeRolloutResponse
+	16, // 27: caxton.v1.ReleaseService.PromoteRollout:output_type -> caxton.v1.PromoteRolloutResponse
+	18, // 28: caxton.v1.ReleaseService.AbortRollout:output_type -> caxton.v1.AbortRolloutResponse
+	20, // 29: caxton.v1.ReleaseService.PinActor:output_type -> caxton.v1.PinActorResponse
+	22, // 30: caxton.v1.ReleaseService.UnpinActor:output_type -> caxton.v1.UnpinActorResponse
+	22, // [22:31] is the sub-list for method output_type
+	13, // [13:22] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_release_proto_init() }
@@ -1490,13 +1593,14 @@ func file_caxton_v1_release_proto_init() {
 		return
 	}
 	file_caxton_v1_actor_proto_init()
+	file_caxton_v1_release_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_release_proto_rawDesc), len(file_caxton_v1_release_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

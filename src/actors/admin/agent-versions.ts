@@ -1,7 +1,9 @@
 /** The versions in an agent's record, and the actors that run them. */
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
+import { drainBackMs } from "../agent/upgrade-settings.ts";
 import type {
+  RestoredActors,
   RollbackResult,
   StayingActors,
   VersionInfo,
@@ -12,6 +14,7 @@ import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import { isRolling, keptOf } from "../deploy/record-changes.ts";
 import { shortVersion } from "../deploy/rollouts.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
+import { UNRESTORED_NAMES_MAX } from "../partition/state/restore-outcome.ts";
 import { outdatedActors } from "./agent-admin.ts";
 
 const VERSION_LENGTH = 64;
@@ -105,12 +108,7 @@ export class AgentVersions {
     after: readonly AgentShareInfo[],
   ): Omit<RollbackResult, "changed"> {
     const target = this.#revisions.get(this.#record.revision)!;
-    const staying = outdatedActors(after).flatMap((group): StayingActors[] => {
-      const from = this.revisionOf(group.version);
-      const detail = group.reason === "pinned" ? undefined : from && whyNoWay(from, target);
-      if (detail !== undefined) return [{ ...group, reason: "no-way", detail }];
-      return group.reason === "idle" ? [] : [{ ...group, reason: group.reason, detail: "" }];
-    });
+    const staying = this.staying(after);
     const elsewhere = before
       .flatMap((share) => share.actorsByRevision)
       .reduce((sum, [revision, actors]) => sum + (revision === target.id ? 0 : actors), 0);
@@ -120,8 +118,37 @@ export class AgentVersions {
       previousVersion: this.#listed[1]?.version ?? "",
       actorsReturning: Math.max(0, elsewhere - left),
       staying,
+      restore: sumRestores(after),
     };
   }
+
+  /** Returns the actors that don't run the stable version with their next message. */
+  staying(shares: readonly AgentShareInfo[]): StayingActors[] {
+    const target = this.#revisions.get(this.#record.revision)!;
+    return outdatedActors(shares).flatMap(({ reason, ...group }): StayingActors[] => {
+      const from = this.revisionOf(group.version);
+      const detail = reason === "pinned" ? undefined : from && whyNoWay(from, target);
+      if (detail !== undefined) return [{ ...group, reason: "no-way", detail }];
+      if (reason === "idle") return [];
+      const waitMsMax =
+        (reason === "open-handler" || reason === "timers") && from && from.id > target.id
+          ? drainBackMs(from.manifest.upgrade, target.manifest.upgrade)
+          : undefined;
+      return [{ ...group, reason, detail: "", waitMsMax }];
+    });
+  }
+}
+
+function sumRestores(shares: readonly AgentShareInfo[]): RestoredActors | undefined {
+  const parts = shares.map(({ restore }) => restore).filter((part) => part !== undefined);
+  if (parts.length < shares.length) return undefined;
+  return {
+    restored: parts.reduce((sum, part) => sum + part.restored, 0),
+    unrestored: parts.reduce((sum, part) => sum + part.unrestored, 0),
+    unrestoredExamples: parts
+      .flatMap((part) => part.unrestoredExamples)
+      .slice(0, UNRESTORED_NAMES_MAX),
+  };
 }
 
 /** Says why actors can't take their state from one revision to the other. Undefined if they can. */

@@ -10,6 +10,7 @@ import type {
   RollbackResult,
   RolloutCommand,
   RolloutInfo,
+  StayingActors,
   VersionInfo,
 } from "../contract/releases.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
@@ -25,7 +26,7 @@ import {
   takeBack,
 } from "../deploy/record-changes.ts";
 import { inProgress, type Rollouts, shortVersion } from "../deploy/rollouts.ts";
-import { parsePlainAddress } from "../message/address.ts";
+import { formatAddress, parsePlainAddress } from "../message/address.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { AgentVersions, whyNoWay } from "./agent-versions.ts";
 
@@ -131,6 +132,20 @@ export class ReleaseAdmin implements ReleaseOperations {
       return controller.retarget(before, next, "rollout");
     });
     return this.#describe(record);
+  }
+
+  async staying(agent: AgentName): Promise<StayingActors[]> {
+    const { registry, controller } = this.#ports;
+    const shares = await controller.sharesOf(fullName(agent));
+    return new AgentVersions(registry, this.#recordOf(agent)).staying(shares);
+  }
+
+  countTimeout(text: string): void {
+    const { partitions, log } = this.#ports;
+    const address = formatAddress(parsePlainAddress(text));
+    partitions
+      .query({ kind: "timed-out", partition: partitions.of(address), address, allowsStale: true })
+      .catch((error: unknown) => log.debug({ err: error }, "failed to count a timeout"));
   }
 
   async #describe(record: AgentRecord): Promise<RolloutInfo> {

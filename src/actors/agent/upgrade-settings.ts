@@ -10,6 +10,15 @@ const STEPS_MAX = 20;
 /** Time for which an actor's state from before an upgrade is kept, if the manifest names none. */
 export const KEEP_PREVIOUS_MS = DAY_MS;
 
+/** Longest wait of an actor on its way back to an earlier version, if no manifest names one. */
+const DRAIN_BACK_MS = 300_000;
+
+/** Returns how long an actor may keep a version that is taken back. The work that it waits for may be the bug. */
+export function drainBackMs(from: UpgradeSettings, to: UpgradeSettings): number {
+  const drainMs = Math.min(from.drainMs ?? Infinity, to.drainMs ?? Infinity);
+  return drainMs === Infinity ? DRAIN_BACK_MS : drainMs;
+}
+
 const variableName = z.string().min(1).max(NAME_LENGTH_MAX);
 
 const stepSchema = z.strictObject({
@@ -57,8 +66,8 @@ export const upgradeSchema = z
   .strictObject({
     drainMs: z.int().min(0).max(YEAR_MS).optional().meta({
       description:
-        "After a deployment, how long an actor may keep the previous version while it has open handlers, timers or other unfinished work. Messages whose handlers are still open then become dead letters, and other work is dropped and logged.",
-      defaultText: "no limit",
+        "After a deployment of this version, or when it is taken back, how long an actor may keep its version while it has open handlers, timers or other unfinished work. Messages whose handlers are still open then become dead letters, and other work is dropped and logged.",
+      defaultText: "no limit; 5 minutes in a rollback",
     }),
     rename: z
       .record(variableName, variableName)

@@ -65,6 +65,16 @@ export interface StayingActors {
   readonly examples: readonly string[];
   /** Error of the upgrade, if one has failed. */
   readonly detail: string;
+  /** Time after which their open handlers and timers are ended. Undefined if there is no limit, or they wait for neither. */
+  readonly waitMsMax?: number | undefined;
+}
+
+export interface RestoredActors {
+  /** Actors that get their state from before the version that is taken back. */
+  readonly restored: number;
+  /** Actors that ran a newer version and keep their state, because they have no earlier one or are pinned. */
+  readonly unrestored: number;
+  readonly unrestoredExamples: readonly string[];
 }
 
 export interface RollbackResult {
@@ -75,6 +85,8 @@ export interface RollbackResult {
   /** Number of actors that ran another version, and run this one from their next message on. */
   readonly actorsReturning: number;
   readonly staying: readonly StayingActors[];
+  /** Undefined without a restore, and if a partition does not know what the restore has done. */
+  readonly restore: RestoredActors | undefined;
 }
 
 export type RolloutCommand = "pause" | "resume" | "promote" | "abort";
@@ -86,6 +98,10 @@ export interface ReleaseOperations {
   rollout(agent: AgentName): Promise<RolloutInfo>;
   /** Repeating a command changes nothing. */
   steer(agent: AgentName, command: RolloutCommand): Promise<RolloutInfo>;
+  /** Returns the actors that don't run the stable version with their next message. */
+  staying(agent: AgentName): Promise<StayingActors[]>;
+  /** Called by entrances that keep an ask waiting after its caller's timeout. Counts against the actor's version in a rollout. */
+  countTimeout(address: string): void;
   /** `version` is the beginning of a hash. Without it, the actor keeps the version that it runs. */
   pin(address: string, version: string | undefined): Promise<ActorInfo>;
   unpin(address: string): Promise<ActorInfo>;

@@ -28,10 +28,10 @@ type Limits = NonNullable<UpgradeSettings["rollbackIf"]>;
 
 /** `isHeld` says that the step has lasted for its `holdMs`. */
 export function judge(limits: Limits | undefined, evidence: Evidence, isHeld: boolean): Verdict {
-  const findings = limits ? [judgeFailures(limits, evidence), judgeFuel(limits, evidence)] : [];
+  const findings = limits ? JUDGES.map((each) => each(limits, evidence)) : [];
   const bad = findings.find(({ kind }) => kind === "roll-back");
   if (bad !== undefined) return bad;
-  if (limits !== undefined && evidence.canary.messages < limits.messagesMin) {
+  if (limits !== undefined && finishedOf(evidence.canary) < limits.messagesMin) {
     return tooFew("new", evidence.canary, limits);
   }
   const doubt = findings.find(({ kind }) => kind === "wait");
@@ -40,15 +40,38 @@ export function judge(limits: Limits | undefined, evidence: Evidence, isHeld: bo
 
 const PASS: Verdict = { kind: "pass" };
 
-function tooFew(which: string, { messages }: UsageCounts, { messagesMin }: Limits): Verdict {
-  const reason = `too few messages: the ${which} version has handled ${messages} of ${messagesMin} (messagesMin)`;
+const JUDGES = [judgeFailures, judgeFuel, judgeUnfinished];
+
+function finishedOf({ messages, unfinished = 0 }: UsageCounts): number {
+  return messages - unfinished;
+}
+
+function tooFew(which: string, counts: UsageCounts, { messagesMin }: Limits): Verdict {
+  const { unfinished = 0 } = counts;
+  const more = unfinished > 0 ? `, and has not finished ${unfinished} more` : "";
+  const reason = `too few messages: the ${which} version has handled ${finishedOf(counts)} of ${messagesMin} (messagesMin)${more}`;
   return { kind: "wait", reason };
+}
+
+/** A send has no timeout, so a handler that hangs is no failure. It may still finish, and so takes no version back. */
+function judgeUnfinished(limits: Limits, evidence: Evidence): Verdict {
+  const [stable, canary] = [evidence.stable, evidence.canary].map((counts): UsageCounts => ({
+    ...counts,
+    failures: counts.unfinished ?? 0,
+  })) as [UsageCounts, UsageCounts];
+  if (!isSurelyWorse(limits, { stable, canary })) return PASS;
+  const reason = `${failuresText(canary)} are not finished in the new version, and ${failuresText(stable)} in the old`;
+  return { kind: "wait", reason };
+}
+
+function isSurelyWorse({ failedPercentAbove }: Limits, { stable, canary }: Evidence): boolean {
+  return rateBound(canary, 0) - rateBound(stable, 1) > failedPercentAbove / 100;
 }
 
 function judgeFailures(limits: Limits, { stable, canary }: Evidence): Verdict {
   const allowed = limits.failedPercentAbove / 100;
   const reason = `${failuresText(canary)} failed in the new version, and ${failuresText(stable)} in the old`;
-  if (rateBound(canary, 0) - rateBound(stable, 1) > allowed) return { kind: "roll-back", reason };
+  if (isSurelyWorse(limits, { stable, canary })) return { kind: "roll-back", reason };
   if (rateOf(canary) <= allowed) return PASS;
   if (stable.messages < limits.messagesMin) return tooFew("old", stable, limits);
   return rateOf(canary) - rateOf(stable) <= allowed ? PASS : doubtful(reason);
@@ -71,12 +94,16 @@ function doubtful(reason: string): Verdict {
 }
 
 function failuresText(counts: UsageCounts): string {
-  return `${counts.failures} of ${counts.messages} messages (${(100 * rateOf(counts)).toFixed(1)} %)`;
+  return `${counts.failures} of ${sampleOf(counts)} messages (${(100 * rateOf(counts)).toFixed(1)} %)`;
 }
 
-/** A handler that began before the period may fail in it, so there can be more failures than messages. */
-function rateOf({ messages, failures }: UsageCounts): number {
-  return messages === 0 ? 0 : Math.min(1, failures / messages);
+/** An ask can time out in a mailbox, and a handler that began before the period can fail in it. Neither is in `messages`. */
+function sampleOf({ messages, failures }: UsageCounts): number {
+  return Math.max(messages, failures);
+}
+
+function rateOf(counts: UsageCounts): number {
+  return counts.failures === 0 ? 0 : counts.failures / sampleOf(counts);
 }
 
 /**
@@ -90,7 +117,7 @@ function rateBound(counts: UsageCounts, towards: 0 | 1): number {
   for (let i = 0; i < 40; i++) {
     const rate = (possible + impossible) / 2;
     const divergence = term(seen, rate) + term(1 - seen, 1 - rate);
-    if (Math.exp(-counts.messages * divergence) > ERROR_CHANCE) possible = rate;
+    if (Math.exp(-sampleOf(counts) * divergence) > ERROR_CHANCE) possible = rate;
     else impossible = rate;
   }
   return impossible;
@@ -105,9 +132,14 @@ function fuelOf({ messages, fuel, fuelSquares }: UsageCounts, deviations: number
 export function sumEvidence(parts: readonly Evidence[]): Evidence {
   const sum = (version: keyof Evidence): UsageCounts => {
     const of = (key: keyof UsageCounts): number =>
-      parts.reduce((total, part) => total + part[version][key], 0);
-    const [fuel, fuelSquares] = [of("fuel"), of("fuelSquares")];
-    return { messages: of("messages"), failures: of("failures"), fuel, fuelSquares };
+      parts.reduce((total, part) => total + (part[version][key] ?? 0), 0);
+    return {
+      messages: of("messages"),
+      unfinished: of("unfinished"),
+      failures: of("failures"),
+      fuel: of("fuel"),
+      fuelSquares: of("fuelSquares"),
+    };
   };
   return { stable: sum("stable"), canary: sum("canary") };
 }

@@ -7,7 +7,12 @@ import { type ControlFollowUp, removeActors, resetActor } from "./control-follow
 import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
-import { applyRestorePoint, dropRestorePoint } from "./state/restore-point.ts";
+import {
+  applyRestorePoint,
+  dropRestorePoint,
+  dropStaleRestorePoint,
+} from "./state/restore-point.ts";
+import { RestoreOutcome } from "./state/restore-outcome.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
 
 export type VersionControl = Extract<
@@ -36,18 +41,20 @@ export function deploy(
   }
   const isNew = control.generation === undefined || revision.id !== share.revision.id;
   const before = Array.from(share.actors, (actor) => [actor, share.assignedTo(actor)] as const);
+  const newestBefore = share.newest.id;
   share.schedules = deployedSchedules(known, revision.manifest.schedules, atMs);
   share.revision = revision;
   share.generation = control.generation ?? share.generation;
   share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };
   share.restoreAtMs = control.restore === true ? atMs : undefined;
+  share.restoreOutcome = control.restore === true ? new RestoreOutcome() : undefined;
   share.resetUsage();
   updateFlags(share);
   state.revisions.add(revision.id);
   if (canary !== undefined) state.revisions.add(canary.revision);
   state.agents.set(name, share);
   if (known === undefined) return;
-  const { drainMs = Infinity } = (share.canary ?? share).revision.manifest.upgrade;
+  const { drainMs = Infinity } = share.newest.manifest.upgrade;
   share.drainUntilMs = state.servedMs + drainMs;
   for (const [actor, { id }] of before) {
     if (control.resetMemory && isNew) {
@@ -56,8 +63,10 @@ export function deploy(
       resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
       continue;
     }
+    dropStaleRestorePoint(state, actor, newestBefore, share.newest.id);
     const assigned = share.assignedTo(actor);
     if (assigned.id !== id) reassign(actor, assigned, follow);
+    share.restoreOutcome?.count(actor);
     moveToTarget(state, actor, follow);
   }
 }
@@ -99,7 +108,9 @@ function moveToTarget(state: PartitionState, actor: Actor, follow: ControlFollow
   } else if (actor.agent.isEphemeral || !actor.hasMemory) {
     resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
   }
-  if (actor.isOutdated || actor.agent.restoreAtMs !== undefined) follow.outdated.push(actor);
+  // A busy actor may have a deadline that no longer applies.
+  const mayChange = actor.isOutdated || actor.agent.restoreAtMs !== undefined;
+  if (mayChange || actor.isBusy) follow.outdated.push(actor);
 }
 
 export function changeVersion(

@@ -17,6 +17,7 @@ import type {
   StreamPosition,
   SupervisorNode,
 } from "../contract/kernel.ts";
+import type { RestoredActors } from "../contract/releases.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { KeptCounts } from "../contract/activity.ts";
 import {
@@ -41,6 +42,7 @@ import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { FlagCounts } from "./state/flags/flag-test.ts";
+import { countTimeout } from "./turns/turn-usage.ts";
 import { waitingWork } from "./waiting-work.ts";
 
 export type Query = Question & {
@@ -78,6 +80,8 @@ type Question =
   | ActorsQuery
   /** Requests an `ActorWait` for each thing that the actor waits for. Nodes of earlier releases answer with undefined. */
   | { readonly kind: "waits"; readonly partition: number; readonly address: string }
+  /** Counts for a rollout that a caller has got no reply of the actor in time. Nodes of earlier releases ignore it. */
+  | { readonly kind: "timed-out"; readonly partition: number; readonly address: string }
   /** Requests a `PartitionActivity`. Nodes of earlier releases answer with undefined. */
   | { readonly kind: "activity"; readonly partition: number }
   | {
@@ -137,6 +141,8 @@ export interface AgentShareInfo {
   readonly canaryPercent?: number | undefined;
   /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
   readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
+  /** Missing unless the newest deployment was a restore, and after a checkpoint was loaded. */
+  readonly restore?: RestoredActors | undefined;
   readonly openHandlers: number;
   readonly outdated: readonly OutdatedActors[];
   readonly messagesHandled: number;
@@ -217,6 +223,9 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
       return listActors(processor, query);
     case "waits":
       return waitsOf(processor, state.actorByAddress(query.address));
+    case "timed-out":
+      countTimeout(state.actorByAddress(query.address));
+      return undefined;
     case "activity":
       return activityOf(processor);
     case "state": {
@@ -313,7 +322,8 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     revision: share.revision.id,
     generation: share.generation,
     canaryPercent: share.canary?.percent,
-    usage: structuredClone(share.usage),
+    usage: { stable: share.usage.stable.counts(), canary: share.usage.canary.counts() },
+    restore: share.restoreOutcome?.report(),
     turnMetrics: share.metrics?.values,
     peaks: share.peaks?.revision === share.revision.id ? structuredClone(share.peaks) : undefined,
     flagGeneration: flagGenerationOf(share),

@@ -1,4 +1,9 @@
-import { type AgentName, plainAddress, type RolloutCommand } from "../../actors/index.ts";
+import {
+  type AgentName,
+  plainAddress,
+  type RolloutCommand,
+  type StayingActors,
+} from "../../actors/index.ts";
 import type {
   PinActorRequest,
   ReleaseServiceService,
@@ -9,6 +14,11 @@ import type { ApiContext } from "../request.ts";
 import { encodeActor } from "./encode.ts";
 import type { Methods } from "./method.ts";
 import { checkAgentName, checkRequired } from "./validate.ts";
+
+const encodeStaying = (group: StayingActors): StayingActors & { examples: string[] } => ({
+  ...group,
+  examples: group.examples.map(plainAddress),
+});
 
 export function releaseService({ kernel }: ApiContext): Methods<ReleaseServiceService> {
   const { releases } = kernel;
@@ -24,11 +34,11 @@ export function releaseService({ kernel }: ApiContext): Methods<ReleaseServiceSe
     rollBackAgent: async (request: RollBackAgentRequest) => {
       checkAgentName(request);
       const result = await releases.rollback({ ...request, to: request.to || undefined });
-      const staying = result.staying.map((group) => ({
-        ...group,
-        examples: group.examples.map(plainAddress),
-      }));
-      return { ...result, staying };
+      const restore = result.restore && {
+        ...result.restore,
+        unrestoredExamples: result.restore.unrestoredExamples.map(plainAddress),
+      };
+      return { ...result, staying: result.staying.map(encodeStaying), restore };
     },
     getRollout: async (request: AgentName) => {
       checkAgentName(request);
@@ -37,7 +47,10 @@ export function releaseService({ kernel }: ApiContext): Methods<ReleaseServiceSe
     pauseRollout: steer("pause"),
     resumeRollout: steer("resume"),
     promoteRollout: steer("promote"),
-    abortRollout: steer("abort"),
+    abortRollout: async (request: AgentName) => {
+      const aborted = await steer("abort")(request);
+      return { ...aborted, staying: (await releases.staying(request)).map(encodeStaying) };
+    },
     pinActor: async ({ address, version }: PinActorRequest) => {
       checkRequired("address", address);
       return { actor: encodeActor(await releases.pin(address, version || undefined)) };

@@ -96,6 +96,7 @@ export class RouteAsker {
           return openCalls.untilStopped(withTimeout(route.timeoutMs, work(exchange)));
         });
         if (answer !== undefined) return [answer, exchange];
+        this.#api.kernel.releases.countTimeout(exchange.message.receiver);
         throw new CaxtonError(
           "ASK_TIMEOUT",
           `${agent} did not reply within ${route.timeoutMs} ms.`,

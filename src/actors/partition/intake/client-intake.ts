@@ -25,8 +25,9 @@ import {
 import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
-import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
+import { type ClientMessage, clientMessageOf, receiverIn } from "../state/client-message.ts";
 import type { SendTicket } from "../state/routed-sends.ts";
+import { countTimeout } from "../turns/turn-usage.ts";
 import type { PartitionProcessor } from "../processor.ts";
 
 export interface ClientSubmission {
@@ -267,12 +268,17 @@ export class ClientIntake {
     else waiters.push(waiter);
   }
 
-  /** Forgets a request that waits for a reply. Called when the client no longer waits. */
+  /** Forgets a request that waits for a reply. Called when its timeout is over. */
   forget(requestId: number): void {
     const key = this.waiting.get(requestId);
     if (key === undefined) return;
     this.waiting.delete(requestId);
-    const left = (this.waiters.get(key) ?? []).filter((waiter) => waiter.requestId !== requestId);
+    const waiters = this.waiters.get(key) ?? [];
+    const left = waiters.filter((waiter) => waiter.requestId !== requestId);
+    // A client that polls for the reply with the same id counts once.
+    if (waiters.some((waiter) => waiter.requestId === requestId && !waiter.duplicate)) {
+      countTimeout(this.processor.state.actorByAddress(receiverIn(key)));
+    }
     if (left.length > 0) {
       this.waiters.set(key, left);
     } else {

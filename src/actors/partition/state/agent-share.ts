@@ -7,6 +7,7 @@ import type { Actor } from "./actor.ts";
 import { ActorIndex } from "./actor-index.ts";
 import { SentCounts } from "./sent-counts.ts";
 import type { Meter } from "./meter.ts";
+import type { RestoreOutcome } from "./restore-outcome.ts";
 import { Usage } from "./usage.ts";
 import type { AgentFlags } from "./flags/agent-flags.ts";
 
@@ -34,6 +35,7 @@ export class AgentShare {
   generation = 0;
   /** Time of the newest deployment, if it was a rollback that restores actors. */
   restoreAtMs: number | undefined = undefined;
+  restoreOutcome: RestoreOutcome | undefined = undefined;
   /** Counted during a rollout, since the newest deployment or since this node took over the partition. */
   usage = { stable: new Usage(), canary: new Usage() };
   /**
@@ -74,6 +76,10 @@ export class AgentShare {
     this.name = name;
     this.namespace = namespaceOf(name);
     this.revision = revision;
+  }
+
+  get newest(): AgentRevision {
+    return this.canary?.revision ?? this.revision;
   }
 
   /** Returns the revision for an actor that is not pinned. */

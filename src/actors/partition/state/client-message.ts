@@ -120,6 +120,10 @@ export function withoutReceiver(key: string): string {
   return `${namespaceOf(key)}/-${key.slice(key.indexOf(SEPARATOR))}`;
 }
 
+export function receiverIn(key: string): string {
+  return key.slice(0, key.indexOf(SEPARATOR));
+}
+
 /** Returns the name of the client in the key. */
 export function clientIn(key: string): string {
   return key.split(SEPARATOR, 2)[1] ?? "";

@@ -50,7 +50,7 @@ import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
 import { isQuotaCode, type QuotaCode, type QuotaRefusal } from "./quota-use.ts";
-import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
+import { keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { SocketKeys } from "./socket-keys.ts";
@@ -428,7 +428,7 @@ export class PartitionState {
     deadlineMs: number,
     request?: HttpRequest,
   ): PendingAsk {
-    const ask: PendingAsk = { number, actor, rootSeq, deadlineMs, request };
+    const ask: PendingAsk = { number, actor, rootSeq, deadlineMs, request, usage: undefined };
     this.asks.set(number, ask);
     if (deadlineMs !== Infinity) this.askDeadlines.push(deadlineMs, number);
     actor.asks.set(number, ask);
@@ -610,8 +610,7 @@ export class PartitionState {
     parts: readonly IndexedTurn[],
     keptAtMs: number | undefined,
   ): void {
-    if (keptAtMs === undefined) dropRestorePoint(actor);
-    else keepRestorePoint(this, actor, revision, keptAtMs);
+    keepRestorePoint(this, actor, revision, keptAtMs);
     this.resetMemory(actor);
     actor.revision = revision;
     for (const { turn, message, messageBytes } of parts)

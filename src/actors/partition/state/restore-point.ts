@@ -19,16 +19,23 @@ export interface RestorePoint {
   readonly untilMs: number;
 }
 
-/** Moves the actor's memory to a restore point. Called before the actor gets the revision `next`. */
+/**
+ * Moves the actor's memory to a restore point. Called before the actor gets the revision `next`. `nowMs` is undefined if the
+ * upgrade has ended handlers.
+ */
 export function keepRestorePoint(
   state: PartitionState,
   actor: Actor,
   next: AgentRevision,
-  nowMs: number,
+  nowMs: number | undefined,
 ): void {
+  const isExact = supports(state.clusterVersion, "restorePointsByDeployment");
   // A rollback keeps the point from before the version that it takes back.
-  if (!supports(state.clusterVersion, "rollouts") || next.id < actor.revision.id) return;
+  if (next.id < actor.revision.id && (isExact || nowMs !== undefined)) return;
   dropRestorePoint(actor);
+  if (nowMs === undefined || !supports(state.clusterVersion, "rollouts")) return;
+  // Only a pin leads past the version of a restore. That restore must not undo what the actor does from now on.
+  if (isExact && actor.agent.restoreAtMs !== undefined && next.id > actor.agent.revision.id) return;
   const { keepPreviousMs = KEEP_PREVIOUS_MS } = next.manifest.upgrade;
   // The work of a busy actor ends with the upgrade. Memory without images would keep the log from being trimmed.
   if (keepPreviousMs === 0 || actor.isBusy || actor.revision.replayOnly) return;
@@ -53,6 +60,24 @@ export function applyRestorePoint(state: PartitionState, actor: Actor): void {
   for (const [key, value] of saved.state) state.putState(actor, key, value);
   for (const timer of saved.timers.values()) state.setTimer({ ...timer, actor });
   dropRestorePoint(actor);
+}
+
+/**
+ * Called for each actor when its agent's newest revision changes from `before` to `after`. Drops a point whose deployment was
+ * taken back and then followed by another one. A restore of that other one would undo work that has nothing to do with it.
+ */
+export function dropStaleRestorePoint(
+  state: PartitionState,
+  actor: Actor,
+  before: number,
+  after: number,
+): void {
+  const { restorePoint: point, revision } = actor;
+  if (point === undefined || !supports(state.clusterVersion, "restorePointsByDeployment")) return;
+  const isFollowedNow = point.replacedBy > before && after > before && revision.id !== after;
+  // Earlier releases have kept such points.
+  const wasFollowed = revision.id < point.replacedBy && point.replacedBy < before;
+  if (isFollowedNow || wasFollowed) dropRestorePoint(actor);
 }
 
 export function dropRestorePoint(actor: Actor): void {

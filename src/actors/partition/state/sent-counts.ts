@@ -7,8 +7,8 @@ const SLASH = 0x2f;
 export class SentCounts {
   readonly receivers: { readonly agent: string; messages: number }[] = [];
 
-  /** Ignores receivers that are not `deployed`, so the list stays short. */
-  count(bytes: Buffer, offset: number, deployed: ReadonlyMap<string, unknown>): void {
+  /** Ignores receivers that are not `deployed`, so the list stays short. Returns the receiver's agent. */
+  count(bytes: Buffer, offset: number, deployed: ReadonlyMap<string, unknown>): string {
     const { receiver, extensions } = envelopeParts(bytes, offset);
     for (const counted of this.receivers) {
       const { agent } = counted;
@@ -17,9 +17,10 @@ export class SentCounts {
       while (at >= 0 && agent.charCodeAt(at) === bytes[receiver + at]) at--;
       if (at >= 0) continue;
       counted.messages++;
-      return;
+      return agent;
     }
     const agent = agentOf(bytes.toString("latin1", receiver, extensions));
     if (deployed.has(agent)) this.receivers.push({ agent, messages: 1 });
+    return agent;
   }
 }

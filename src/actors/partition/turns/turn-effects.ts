@@ -140,9 +140,13 @@ function applyAsk(
     router.request(state.addAsk(number, actor, rootSeq, deadlineMs, request));
     return;
   }
-  state.addAsk(number, actor, rootSeq, deadlineMs);
+  const ask = state.addAsk(number, actor, rootSeq, deadlineMs);
   if (service !== undefined) return;
-  actor.agent.sent.count(bytes, envelope, state.agents);
+  const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents));
+  if (receiver?.canary !== undefined) {
+    const hash = uint32At(bytes, at + EFFECT_AT_NUMBER);
+    ask.usage = receiver.usageOf(receiver.assignedTo({ hash }).id);
+  }
   routeSend(bytes, at, EFFECT_ASK_HEADER_BYTES, router);
 }
 

@@ -1,5 +1,9 @@
 /** Counts finished turns for the comparison of two versions (see ../state/usage.ts), and for advice. */
-import type { Actor } from "../state/actor.ts";
+import { sentMessageAt } from "../../message/effects.ts";
+import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
+import { envelopeFlags, findHeader } from "../../message/envelope.ts";
+import { isServerError, STATUS_HEADER } from "../../message/web-headers.ts";
+import type { Actor, Handler } from "../state/actor.ts";
 import { TurnPeaks } from "../state/turn-peaks.ts";
 import type { TurnBatch } from "./turn-batch.ts";
 
@@ -21,6 +25,28 @@ export function countTurn(batch: TurnBatch, i: number, wallMs: number): void {
   usage.fuelSquares += batch.fuel[i]! ** 2;
   if (batch.handlers[i] === undefined) usage.messages++;
   if (failure !== undefined) countFailure(actor, failure.code);
+  else usage.failures += serverErrors(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
+}
+
+/** Counts the responses with a status of 5xx among a turn's effects. Web frameworks answer so in place of throwing. */
+function serverErrors(bytes: Buffer, from: number, to: number): number {
+  let count = 0;
+  for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
+    const envelope = sentMessageAt(bytes, at);
+    if (envelope === undefined || (envelopeFlags(bytes, envelope) & FLAG_CLIENT) === 0) continue;
+    if (isServerError(findHeader(bytes, envelope, STATUS_HEADER))) count++;
+  }
+  return count;
+}
+
+/** Called after the first turn of a handler that stays open. */
+export function countOpen(actor: Actor, handler: Handler): void {
+  actor.agent.usageOf(actor.revision.id)?.open.set(handler, actor);
+}
+
+/** Called when a client stops waiting for the actor's reply. */
+export function countTimeout(actor: Actor | undefined): void {
+  if (actor !== undefined) countFailure(actor, "ASK_TIMEOUT");
 }
 
 export function countFailure(actor: Actor, code: string): void {

@@ -45,7 +45,7 @@ import { StoredGrowth } from "./stored-growth.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
 import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/restore-point.ts";
-import { countFailure, countTurn } from "./turn-usage.ts";
+import { countFailure, countOpen, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 import { hasFlags } from "../state/flags/agent-flags.ts";
 import { countUsage, withFuel } from "../state/flags/flag-counting.ts";
@@ -396,6 +396,7 @@ export class Turns {
     state.consume(actor, message.seq);
     const handler = beginHandler(actor, message, open);
     const applied = applyEffects(state, actor, handler, nowMs, bytes, from, to, router);
+    if (open && turn.handler === undefined && message.attempts === 0) countOpen(actor, handler);
     if (applied.sends > 0) {
       this.host.pressure.sent(actor, bytes, from, to);
     }

@@ -4,7 +4,7 @@
  *
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
- *    deadline has passed. Work that ends then is reported.
+ *    deadline has passed. Work that ends then is reported. The way back to an earlier version always has a deadline.
  * 2. If the upgrade fails, the actor continues with its old version and its old memory.
  * 3. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
@@ -12,6 +12,7 @@ import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { drainBackMs } from "../../agent/upgrade-settings.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
 import { mustRestore } from "../state/restore-point.ts";
@@ -34,6 +35,12 @@ export class Upgrades {
   /** Actors that run an older version, by their upgrade deadline. */
   private readonly draining = new MinHeap<Actor>();
 
+  /**
+   * Deadlines of busy actors whose revision was taken back. A later deployment does not lift them. They are not logged, so the
+   * wait begins again when the partition is opened.
+   */
+  private readonly backDeadlines = new WeakMap<Actor, { revision: number; untilMs: number }>();
+
   constructor(host: TurnHost) {
     this.host = host;
   }
@@ -47,12 +54,28 @@ export class Upgrades {
    * actor for the deadline of its agent. An idle actor is upgraded before its next message, but restored at once.
    */
   review(actor: Actor): void {
-    const { drainUntilMs } = actor.agent;
-    if (mustRestore(actor)) {
-      if (actor.phase.kind === "quarantined") this.restore(actor);
-      else this.host.turns.wake(actor);
-    } else if (!actor.isOutdated) return;
-    if (drainUntilMs !== Infinity && actor.isBusy) this.draining.push(drainUntilMs, actor);
+    const isRestore = mustRestore(actor);
+    if (isRestore && actor.phase.kind === "quarantined") this.restore(actor);
+    else if (isRestore) this.host.turns.wake(actor);
+    if (!actor.isBusy || !(isRestore || actor.isOutdated)) {
+      this.backDeadlines.delete(actor);
+      return;
+    }
+    const { revision, target } = actor;
+    const isBack = isRestore || target.id < revision.id;
+    if (isBack && this.backDeadlines.get(actor)?.revision !== revision.id) {
+      const drainMs = drainBackMs(revision.manifest.upgrade, target.manifest.upgrade);
+      const untilMs = this.host.clock.servedMs() + drainMs;
+      this.backDeadlines.set(actor, { revision: revision.id, untilMs });
+    }
+    const untilMs = this.deadlineOf(actor);
+    if (untilMs !== Infinity) this.draining.push(untilMs, actor);
+  }
+
+  private deadlineOf(actor: Actor): number {
+    const back = this.backDeadlines.get(actor);
+    const backUntilMs = back?.revision === actor.revision.id ? back.untilMs : Infinity;
+    return Math.min(actor.agent.drainUntilMs, backUntilMs);
   }
 
   tick(): void {
@@ -66,11 +89,12 @@ export class Upgrades {
   isDue(actor: Actor): boolean {
     const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
     if (!mustUpgrade && !mustRestore(actor)) return false;
-    return !actor.isBusy || actor.agent.drainUntilMs <= this.host.clock.servedMs();
+    return !actor.isBusy || this.deadlineOf(actor) <= this.host.clock.servedMs();
   }
 
-  restore({ address }: Actor): void {
-    this.host.control({ kind: "restore", actor: address });
+  restore(actor: Actor): void {
+    this.backDeadlines.delete(actor);
+    this.host.control({ kind: "restore", actor: actor.address });
   }
 
   /** Returns the data for an upgrade that happens now. */
@@ -121,6 +145,7 @@ export class Upgrades {
   ): void {
     const { state, mail, turns, ports } = this.host;
     actor.unwritten--;
+    this.backDeadlines.delete(actor);
     const hadHandlers = actor.handlers.size > 0;
     const broken = failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
     if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));

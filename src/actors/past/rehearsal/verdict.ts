@@ -1,6 +1,7 @@
 /** Compares what a turn has done with what it should do, and describes the difference. */
 import { shortenMiddle } from "../../../base/errors.ts";
 import type { EffectChange, EffectText, RehearsalFinding } from "../../contract/rehearsal.ts";
+import { isServerError, STATUS_HEADER } from "../../message/web-headers.ts";
 import type { OutcomeFailure, TurnOutcome } from "./turn-outcome.ts";
 
 /** Limits of one finding. docs/limits.md names them. */
@@ -26,7 +27,20 @@ export function verdictOf(before: Behaviour, after: Behaviour): TurnVerdict | un
     return { kind: isRefusal ? "different" : "new-failure", text: failureText(now), changes: [] };
   }
   const changes = changesOf(before.effects, after.effects);
+  const status = serverErrorOf(after);
+  if (status !== undefined && old === undefined && serverErrorOf(before) === undefined) {
+    return { kind: "new-failure", text: `the response has the status ${status}`, changes };
+  }
   return changes.length === 0 ? undefined : { kind: "different", text: "", changes };
+}
+
+/** Reads the texts of the effects, because a recording has nothing else. Their headers end at the first empty line. */
+function serverErrorOf({ effects }: Behaviour): string | undefined {
+  return effects
+    .filter(({ name }) => /^(reply|part)\b/.test(name))
+    .flatMap(({ content }) => content.split("\n\n", 1)[0]!.split("\n"))
+    .map((line) => line.split(": "))
+    .find(([name, value]) => name === STATUS_HEADER && isServerError(value))?.[1];
 }
 
 function failureText({ code, reason }: OutcomeFailure): string {

@@ -57,7 +57,7 @@ export interface Rollout {
 
 export interface VersionUsage {
   messages: number;
-  /** Messages whose first attempt has failed, and upgrades that have failed. */
+  /** Failed first attempts, handlers and upgrades, responses with a status of 5xx, and asks that have timed out. */
   failures: number;
   fuel: number;
 }
@@ -74,6 +74,18 @@ export interface StayingActors {
   examples: string[];
   /** Explains "no-way". */
   detail: string;
+  /** For "open-handler" and "timers": the time after which that work is ended. Unset if there is no limit. */
+  waitMsMax?: number | undefined;
+}
+
+/** What a rollback with `restore` does to the actors. */
+export interface RestoredActors {
+  /** Actors that get their state from before the version that is taken back. */
+  restored: number;
+  /** Actors that ran a newer version and keep their state, because they have no earlier one or are pinned. */
+  unrestored: number;
+  /** The addresses of up to 100 of these. */
+  unrestoredExamples: string[];
 }
 
 export interface ListVersionsRequest {
@@ -103,6 +115,8 @@ export interface RollBackAgentResponse {
   /** Actors that ran another version, and run this one from their next message on. */
   actorsReturning: number;
   staying: StayingActors[];
+  /** Unset without a restore, and if a node can't tell what the restore has done. */
+  restore: RestoredActors | undefined;
 }
 
 export interface GetRolloutRequest {
@@ -148,6 +162,7 @@ export interface AbortRolloutRequest {
 
 export interface AbortRolloutResponse {
   rollout: Rollout | undefined;
+  staying: StayingActors[];
 }
 
 export interface PinActorRequest {
@@ -580,7 +595,7 @@ export const VersionUsage: MessageFns<VersionUsage> = {
 };
 
 function createBaseStayingActors(): StayingActors {
-  return { version: "", reason: "", actors: 0, examples: [], detail: "" };
+  return { version: "", reason: "", actors: 0, examples: [], detail: "", waitMsMax: undefined };
 }
 
 export const StayingActors: MessageFns<StayingActors> = {
@@ -599,6 +614,9 @@ export const StayingActors: MessageFns<StayingActors> = {
     }
     if (message.detail !== "") {
       writer.uint32(42).string(message.detail);
+    }
+    if (message.waitMsMax !== undefined) {
+      writer.uint32(48).int64(message.waitMsMax);
     }
     return writer;
   },
@@ -656,6 +674,14 @@ export const StayingActors: MessageFns<StayingActors> = {
             message.detail = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.waitMsMax = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -678,6 +704,86 @@ export const StayingActors: MessageFns<StayingActors> = {
     message.actors = object.actors ?? 0;
     message.examples = object.examples?.map((e) => e) || [];
     message.detail = object.detail ?? "";
+    message.waitMsMax = object.waitMsMax ?? undefined;
+    return message;
+  },
+};
+
+function createBaseRestoredActors(): RestoredActors {
+  return { restored: 0, unrestored: 0, unrestoredExamples: [] };
+}
+
+export const RestoredActors: MessageFns<RestoredActors> = {
+  encode(message: RestoredActors, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.restored !== 0) {
+      writer.uint32(8).int64(message.restored);
+    }
+    if (message.unrestored !== 0) {
+      writer.uint32(16).int64(message.unrestored);
+    }
+    for (const v of message.unrestoredExamples) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoredActors {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoredActors();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.restored = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.unrestored = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unrestoredExamples.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RestoredActors>): RestoredActors {
+    return RestoredActors.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RestoredActors>): RestoredActors {
+    const message = createBaseRestoredActors();
+    message.restored = object.restored ?? 0;
+    message.unrestored = object.unrestored ?? 0;
+    message.unrestoredExamples = object.unrestoredExamples?.map((e) => e) || [];
     return message;
   },
 };
@@ -896,7 +1002,7 @@ export const RollBackAgentRequest: MessageFns<RollBackAgentRequest> = {
 };
 
 function createBaseRollBackAgentResponse(): RollBackAgentResponse {
-  return { version: "", previousVersion: "", changed: false, actorsReturning: 0, staying: [] };
+  return { version: "", previousVersion: "", changed: false, actorsReturning: 0, staying: [], restore: undefined };
 }
 
 export const RollBackAgentResponse: MessageFns<RollBackAgentResponse> = {
@@ -915,6 +1021,9 @@ export const RollBackAgentResponse: MessageFns<RollBackAgentResponse> = {
     }
     for (const v of message.staying) {
       StayingActors.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.restore !== undefined) {
+      RestoredActors.encode(message.restore, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -972,6 +1081,14 @@ export const RollBackAgentResponse: MessageFns<RollBackAgentResponse> = {
             message.staying.push(StayingActors.decode(reader, reader.uint32()));
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.restore = RestoredActors.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -994,6 +1111,9 @@ export const RollBackAgentResponse: MessageFns<RollBackAgentResponse> = {
     message.changed = object.changed ?? false;
     message.actorsReturning = object.actorsReturning ?? 0;
     message.staying = object.staying?.map((e) => StayingActors.fromPartial(e)) || [];
+    message.restore = (object.restore !== undefined && object.restore !== null)
+      ? RestoredActors.fromPartial(object.restore)
+      : undefined;
     return message;
   },
 };
@@ -1562,13 +1682,16 @@ export const AbortRolloutRequest: MessageFns<AbortRolloutRequest> = {
 };
 
 function createBaseAbortRolloutResponse(): AbortRolloutResponse {
-  return { rollout: undefined };
+  return { rollout: undefined, staying: [] };
 }
 
 export const AbortRolloutResponse: MessageFns<AbortRolloutResponse> = {
   encode(message: AbortRolloutResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.rollout !== undefined) {
       Rollout.encode(message.rollout, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.staying) {
+      StayingActors.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -1594,6 +1717,14 @@ export const AbortRolloutResponse: MessageFns<AbortRolloutResponse> = {
             message.rollout = Rollout.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.staying.push(StayingActors.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1614,6 +1745,7 @@ export const AbortRolloutResponse: MessageFns<AbortRolloutResponse> = {
     message.rollout = (object.rollout !== undefined && object.rollout !== null)
       ? Rollout.fromPartial(object.rollout)
       : undefined;
+    message.staying = object.staying?.map((e) => StayingActors.fromPartial(e)) || [];
     return message;
   },
 };

@@ -23,6 +23,16 @@ test.each([
   ["needs the old version to compare", counts(0), counts(500, 100), true, "wait", "old version"],
   ["needs no old version without failures", counts(0), counts(100), true, "pass", undefined],
   ["bears failures of older handlers", counts(900), counts(10, 30), true, "roll-back", "100.0 %"],
+  ["counts timeouts in mailboxes", counts(900), counts(0, 30), true, "roll-back", "30 of 30"],
+  ["waits for handlers", counts(900), { ...counts(100), unfinished: 1 }, true, "wait", "99 of 100"],
+  [
+    "waits while many hang",
+    counts(900),
+    { ...counts(400), unfinished: 200 },
+    true,
+    "wait",
+    "not finished",
+  ],
 ])("%s", (_, stable, canary, isHeld, kind, reason) => {
   const verdict = judge(LIMITS, { stable, canary }, isHeld);
   expect(verdict).toEqual({ kind, reason: reason && expect.stringContaining(reason) });

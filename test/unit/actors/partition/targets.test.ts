@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Control } from "../../../../src/actors/partition/control.ts";
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>
@@ -22,6 +23,7 @@ function twoVersions(spec = "") {
     driver.control(change);
     driver.settle();
   };
+  control({ kind: "cluster-version", version: CLUSTER_VERSION });
   const deploy = (revision: number, more: Partial<Extract<Control, { kind: "deploy" }>> = {}) => {
     const fields = { revision, generation: ++generation, resetMemory: false, atMs: driver.nowMs };
     control({ kind: "deploy", agent: AGENT, ...fields, ...more });
@@ -93,6 +95,42 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
     expect(add()).toBe("v1: 3");
     deploy(1, { restore: true });
     expect(add()).toBe("v1: 4");
+  });
+
+  test.each([
+    ["a new version", { revision: 4 }],
+    ["the same version again", { revision: 3 }],
+    ["a rollout", { revision: 2, canary: { revision: 4, percent: 100 } }],
+  ])("a restore of %s spares an actor that has slept through it", (_, { revision, ...more }) => {
+    const { driver, deploy, add } = twoVersions();
+    for (const name of ["third", "fourth"]) {
+      const wasm = Buffer.concat([
+        v2,
+        Buffer.from([0, name.length + 1, name.length]),
+        Buffer.from(name),
+      ]);
+      driver.announce([{ name: "counter", wasm }]);
+    }
+    for (const each of [2, 3, 2]) {
+      deploy(each);
+      add();
+    }
+    deploy(revision, more);
+    restart(driver);
+    deploy(2, { restore: true });
+    expect(add()).toBe("v2: 40");
+  });
+
+  test("a restore does not undo what an actor does under a later pin", () => {
+    const { driver, control, deploy, add } = twoVersions();
+    add();
+    deploy(2);
+    deploy(1, { restore: true });
+    control({ kind: "pin", actor: ONE, revision: 2 });
+    expect(add()).toBe("v2: 11");
+    restart(driver);
+    control({ kind: "unpin", actor: ONE });
+    expect(add()).toBe("v2: 21");
   });
 });
 

@@ -63,18 +63,30 @@ class VersionUsage(_message.Message):
     def __init__(self, messages: _Optional[int] = ..., failures: _Optional[int] = ..., fuel: _Optional[float] = ...) -> None: ...
 
 class StayingActors(_message.Message):
-    __slots__ = ("version", "reason", "actors", "examples", "detail")
+    __slots__ = ("version", "reason", "actors", "examples", "detail", "wait_ms_max")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     ACTORS_FIELD_NUMBER: _ClassVar[int]
     EXAMPLES_FIELD_NUMBER: _ClassVar[int]
     DETAIL_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_MAX_FIELD_NUMBER: _ClassVar[int]
     version: str
     reason: str
     actors: int
     examples: _containers.RepeatedScalarFieldContainer[str]
     detail: str
-    def __init__(self, version: _Optional[str] = ..., reason: _Optional[str] = ..., actors: _Optional[int] = ..., examples: _Optional[_Iterable[str]] = ..., detail: _Optional[str] = ...) -> None: ...
+    wait_ms_max: int
+    def __init__(self, version: _Optional[str] = ..., reason: _Optional[str] = ..., actors: _Optional[int] = ..., examples: _Optional[_Iterable[str]] = ..., detail: _Optional[str] = ..., wait_ms_max: _Optional[int] = ...) -> None: ...
+
+class RestoredActors(_message.Message):
+    __slots__ = ("restored", "unrestored", "unrestored_examples")
+    RESTORED_FIELD_NUMBER: _ClassVar[int]
+    UNRESTORED_FIELD_NUMBER: _ClassVar[int]
+    UNRESTORED_EXAMPLES_FIELD_NUMBER: _ClassVar[int]
+    restored: int
+    unrestored: int
+    unrestored_examples: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restored: _Optional[int] = ..., unrestored: _Optional[int] = ..., unrestored_examples: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListVersionsRequest(_message.Message):
     __slots__ = ("namespace", "name")
@@ -103,18 +115,20 @@ class RollBackAgentRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., to: _Optional[str] = ..., restore: bool = ...) -> None: ...
 
 class RollBackAgentResponse(_message.Message):
-    __slots__ = ("version", "previous_version", "changed", "actors_returning", "staying")
+    __slots__ = ("version", "previous_version", "changed", "actors_returning", "staying", "restore")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_VERSION_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     ACTORS_RETURNING_FIELD_NUMBER: _ClassVar[int]
     STAYING_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
     version: str
     previous_version: str
     changed: bool
     actors_returning: int
     staying: _containers.RepeatedCompositeFieldContainer[StayingActors]
-    def __init__(self, version: _Optional[str] = ..., previous_version: _Optional[str] = ..., changed: bool = ..., actors_returning: _Optional[int] = ..., staying: _Optional[_Iterable[_Union[StayingActors, _Mapping]]] = ...) -> None: ...
+    restore: RestoredActors
+    def __init__(self, version: _Optional[str] = ..., previous_version: _Optional[str] = ..., changed: bool = ..., actors_returning: _Optional[int] = ..., staying: _Optional[_Iterable[_Union[StayingActors, _Mapping]]] = ..., restore: _Optional[_Union[RestoredActors, _Mapping]] = ...) -> None: ...
 
 class GetRolloutRequest(_message.Message):
     __slots__ = ("namespace", "name")
@@ -181,10 +195,12 @@ class AbortRolloutRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class AbortRolloutResponse(_message.Message):
-    __slots__ = ("rollout",)
+    __slots__ = ("rollout", "staying")
     ROLLOUT_FIELD_NUMBER: _ClassVar[int]
+    STAYING_FIELD_NUMBER: _ClassVar[int]
     rollout: Rollout
-    def __init__(self, rollout: _Optional[_Union[Rollout, _Mapping]] = ...) -> None: ...
+    staying: _containers.RepeatedCompositeFieldContainer[StayingActors]
+    def __init__(self, rollout: _Optional[_Union[Rollout, _Mapping]] = ..., staying: _Optional[_Iterable[_Union[StayingActors, _Mapping]]] = ...) -> None: ...
 
 class PinActorRequest(_message.Message):
     __slots__ = ("address", "version")
