@@ -122,30 +122,3 @@ export function withoutSecrets(text: string, secrets: SecretValues): string {
   for (const [name, value] of secrets) clean = clean.replaceAll(value, `{{secrets.${name}}}`);
   return clean;
 }
-
-/** Minimum length of secrets that are masked. A response may contain a shorter text by chance. */
-const MASKED_LENGTH_MIN = 8;
-
-/** Returns the number of bytes at the end of a part with which a secret may begin. */
-export function openSecretBytes(part: Buffer, secrets: SecretValues): number {
-  let open = 0;
-  for (const secret of secrets.values()) {
-    if (secret.length < MASKED_LENGTH_MIN) continue;
-    const bytes = Buffer.from(secret);
-    for (let length = Math.min(secret.length - 1, part.byteLength); length > open; length--) {
-      if (part.subarray(-length).equals(bytes.subarray(0, length))) open = length;
-    }
-  }
-  return open;
-}
-
-/** Overwrites the secrets in a response, because some servers return the headers that they got. */
-export function maskSecrets(message: Buffer, secrets: SecretValues): void {
-  for (const secret of secrets.values()) {
-    const { length } = secret;
-    if (length < MASKED_LENGTH_MIN) continue;
-    for (let at = message.indexOf(secret); at >= 0; at = message.indexOf(secret, at + length)) {
-      message.fill("*", at, at + length);
-    }
-  }
-}

@@ -14,7 +14,8 @@ import { decodedBody } from "./content-encodings.ts";
 import type { Read } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse } from "./http-client.ts";
 import type { HttpRequest } from "../http-message.ts";
-import { maskSecrets, openSecretBytes, type SecretValues } from "../secrets/secrets.ts";
+import { SecretMask } from "../secrets/secret-mask.ts";
+import type { SecretValues } from "../secrets/secrets.ts";
 
 /** Content encodings that the gateway asks for. */
 export const ACCEPT_ENCODING = "gzip, br";
@@ -41,7 +42,7 @@ const REST_HEADER_BYTES_MAX = 100;
 export class ResponseBody {
   readonly isDecoded: boolean;
   readonly #body: HttpResponse["body"];
-  readonly #secrets: SecretValues;
+  readonly #mask: SecretMask;
   readonly #chunks: AsyncIterator<Buffer, undefined>;
   /** The chunk that was asked for last, if it has not been taken. */
   #next: Promise<IteratorResult<Buffer, undefined>> | undefined;
@@ -53,10 +54,10 @@ export class ResponseBody {
   #partMs: number;
   #readAtMs = performance.now();
 
-  constructor(response: HttpResponse, secrets: SecretValues) {
+  constructor(response: HttpResponse, mask: SecretMask) {
     const { body } = response;
     this.#body = body;
-    this.#secrets = secrets;
+    this.#mask = mask;
     const isEventStream = headerOf(response, "content-type")?.startsWith(EVENT_STREAM) === true;
     this.#partMs = isEventStream ? 0 : FIRST_PART_MS;
     // The error also comes out of the chunks.
@@ -99,8 +100,8 @@ export class ResponseBody {
     this.#isBegun = true;
     this.#readAtMs = performance.now();
     const bytes = Buffer.concat(chunks);
-    maskSecrets(bytes, this.#secrets);
-    const openBytes = Math.max(openSecretBytes(bytes, this.#secrets), openCharacterBytes(bytes));
+    this.#mask.apply(bytes);
+    const openBytes = Math.max(this.#mask.openBytes(bytes), openCharacterBytes(bytes));
     // A part that is full must not be empty afterwards.
     const end = isLast || (size === bytesMax && openBytes === size) ? size : size - openBytes;
     // A copy, because the whole part would stay in memory.
@@ -153,7 +154,8 @@ export async function readStart(
   response: HttpResponse,
   { bytesMax, parts, url, repeat, secrets }: ResponseOptions,
 ): Promise<ResponseStart> {
-  const body = new ResponseBody(response, secrets);
+  const mask = new SecretMask(secrets);
+  const body = new ResponseBody(response, mask);
   const kept = new Map(Object.entries(response.headers));
   for (const name of kept.keys()) {
     if (TRANSFER_HEADERS.has(name) || name.startsWith(OWN_HEADERS)) kept.delete(name);
@@ -173,7 +175,7 @@ export async function readStart(
     if (bytes.byteLength === 0 && repeat !== undefined) kept.set(REPEAT_HEADER, repeat);
   }
   const head = headOf(response, kept);
-  maskSecrets(head, secrets);
+  mask.apply(head);
   const message = Buffer.concat([head, bytes]);
   if (message.byteLength <= bytesMax && (parts !== undefined || isLast)) return { message, rest };
   body.end();
