@@ -5,7 +5,7 @@
  * sender gets a failure.
  */
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
-import { agentOf } from "../../message/address.ts";
+import { agentOf, namespaceOf } from "../../message/address.ts";
 import {
   FLAG_CLIENT,
   FLAG_FAILURE,
@@ -129,7 +129,11 @@ export class FailureMail {
     frames.whenSpace(SMALL_ENTRY_BYTES, () => {
       const sendNo = state.nextSendNo++;
       const fields = answerFields(state, sendNo, sender, root);
-      const envelope = failureEnvelope({ ...fields, correlation, code, reason });
+      // These reasons come from an operator or from the message of another sender, so they stay in their namespace.
+      const isUnavailable = code === "AGENT_SUSPENDED" || code === "ACTOR_QUARANTINED";
+      const isWithheld = isUnavailable && namespaceOf(sender) !== namespaceOf(fields.receiver);
+      const shown = isWithheld ? WHY[code] : reason;
+      const envelope = failureEnvelope({ ...fields, correlation, code, reason: shown });
       const { length } = envelope;
       if (this.host.ports.isForEphemeral(envelope, 0)) {
         const destination = state.destinationOf(receiverHash(envelope, 0));
