@@ -4,7 +4,7 @@ import { agentName } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import { erasureText } from "../erasure-text.ts";
 import { type Column, note, pairs, timeText } from "../output.ts";
-import { enumName } from "../plain.ts";
+import { enumName, JsonText } from "../plain.ts";
 import { useFacts } from "../quota-text.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 import { deployCommand } from "./agent-deploy.ts";
@@ -36,6 +36,17 @@ const FACTS: readonly Column<Agent>[] = [
   { title: "CONFIG", value: (agent) => pairs(agent.manifest?.config ?? {}) },
   { title: "FLAGS", value: (agent) => pairs(agent.manifest?.flags ?? {}) },
 ];
+
+/** Returns a fact for each key of the manifest that has a value, and that FACTS lacks. Servers of earlier releases send no manifest. */
+function manifestFacts(compiled = "{}"): Column<Agent>[] {
+  return Object.entries(JSON.parse(compiled) as object).flatMap(([key, value]) => {
+    const title = key.replaceAll(/[A-Z]/g, " $&").toUpperCase();
+    const text = JSON.stringify(value);
+    const isSkipped = text === "{}" || FACTS.some((fact) => fact.title === title);
+    // An empty list of callers refuses all.
+    return isSkipped || (text === "[]" && key !== "callers") ? [] : { title, value: () => text };
+  });
+}
 
 const CANARY: Column<Agent> = { title: "CANARY", value: (agent) => agent.canaryVersion };
 
@@ -76,12 +87,20 @@ function addNamedCommands(command: Command): void {
     .argument(...argument)
     .action((text: string, _: object, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        const { agent, use, url } = await client.agents.getAgent(agentName(text));
+        const { agent, use, url, compiledManifest } = await client.agents.getAgent(agentName(text));
         const canary = agent!.canaryVersion === "" ? [] : [CANARY];
         const outdated = agent!.outdatedActors.map(outdatedFact);
         const routes = url === "" ? [] : [{ title: "URL", value: () => url }];
-        const facts = [...FACTS, ...routes, ...useFacts({ use }), ...canary, ...outdated];
-        printer.facts({ ...agent!, use, url }, facts);
+        const facts = [
+          ...FACTS,
+          ...manifestFacts(compiledManifest),
+          ...routes,
+          ...useFacts({ use }),
+          ...canary,
+          ...outdated,
+        ];
+        const whole = compiledManifest && { compiledManifest: new JsonText(compiledManifest) };
+        printer.facts({ ...agent!, use, url, ...whole }, facts);
       }),
     );
   withYes(command.command("delete"))

@@ -3,12 +3,13 @@ import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import { createTarGzip } from "nanotar";
 import { ensureError } from "../../src/base/errors.ts";
+import { keyHider } from "../../src/base/hidden-keys.ts";
 import { printableJson } from "../../src/base/printable.ts";
 import { VERSION } from "../../src/base/version.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { note } from "../output.ts";
 import { plain } from "../plain.ts";
-import { keyHider, publicAgent } from "../private-data.ts";
+import { publicAgent } from "../private-data.ts";
 import { inSession } from "../session.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -76,7 +77,7 @@ async function collect(
   };
   await attempt("agents.json", async () => {
     const { agents } = await client.agents.listAgents(EVERY_AGENT);
-    hide = keyHider(agents);
+    hide = keyHider(agents.flatMap(({ manifest }) => manifest ?? []));
     files.set("agents.json", json(agents.map(publicAgent), hide));
   });
   for (const { name, read } of PARTS) {

@@ -6,9 +6,10 @@
  * 1. An allowed message reaches the kernel in the same step, so messages keep their order.
  * 2. A refusal or a change is in the audit log before it is answered.
  * 3. A caller that loses a permission gets no more answers that need it: its streams end, and a reply is withheld.
+ * 4. An error leaves only as the caller may see it (see Sight).
  */
 import type { Permission } from "../base/access/permissions.ts";
-import { asCaxtonError, CaxtonError, ERRORS } from "../base/errors.ts";
+import { asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
 import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
@@ -16,6 +17,7 @@ import type { Credentials } from "./auth/logins.ts";
 import type { Grant } from "./auth/rights.ts";
 import { type Resource, resourceAt, SERVER } from "./auth/scope.ts";
 import type { MessageRates } from "./message-rates.ts";
+import { publicError, Sight } from "./sight.ts";
 
 /** The action of a call, and its resource. */
 export interface Access {
@@ -101,7 +103,7 @@ export class Pipeline {
     } catch (thrown) {
       return this.fail(passage, thrown);
     }
-    return this.#change(auditedOf(access, call, passage.grant), work);
+    return this.#change(passage, work);
   }
 
   /** The first step of `run`, which batches take themselves: throws unless the work may begin. `leave` or `fail` must follow. */
@@ -126,7 +128,30 @@ export class Pipeline {
     // The audit log has the excess of a rate as a failed message, not as a refusal: a flood must not cause durable writes.
     if (isRefusal(error)) await this.#audit.refused(audited, error.code);
     else this.#audit.allowed(audited, error.code);
-    throw this.#isEndUser(audited, passage.caller) ? withoutCause(error) : error;
+    throw this.#isPublic(passage) ? publicError(error) : this.shown(passage.access, passage, error);
+  }
+
+  /** Returns what a caller with a grant may see of an error. `run` applies it, and a stream does when it ends. */
+  shown(access: Access, call: AdmittedCall, error: CaxtonError): CaxtonError {
+    return this.sightOf(access, call).error(access.resource, error, isSending(access));
+  }
+
+  /** Returns the caller's view of contents, for the answers of an allowed call. */
+  sightOf(access: Access, call: AdmittedCall): Sight {
+    const disclosed = (namespace: string | undefined, grant: Grant | undefined): void => {
+      const isTarget = namespace === access.resource.namespace;
+      // The call's own record says it already.
+      if (isTarget && (access.kind === "change" || access.permission === "contents.read")) return;
+      const resource = isTarget ? access.resource : { namespace };
+      const read = {
+        kind: "read",
+        permission: "contents.read",
+        resource,
+        detail: "contents",
+      } as const;
+      this.#audit.allowed(auditedOf(read, call, grant), "OK");
+    };
+    return new Sight({ rights: () => this.gate.rightsOf(call.caller), disclosed });
   }
 
   /**
@@ -165,12 +190,12 @@ export class Pipeline {
     throw error;
   }
 
-  /** Whether an access was allowed only by a route's `users` or by a grant for keys, to a caller that may not read the actor. */
-  #isEndUser({ grant, resource }: AuditedAccess, caller: Caller): boolean {
-    if (caller.kind === "end-user") return true;
+  /** Whether a message was allowed only by an open route, the path of an event, or a grant for keys without contents.read. */
+  #isPublic({ access, caller, origin, grant }: Passage): boolean {
+    if (!isSending(access)) return false;
+    if (access.permission === undefined) return origin.protocol !== "nats";
     const isForKeys = grant !== undefined && resourceAt(grant.scope).key !== undefined;
-    const reads = (): boolean => this.gate.rightsOf(caller).allows("contents.read", resource);
-    return isForKeys && !reads();
+    return isForKeys && !this.gate.rightsOf(caller).allows("contents.read", access.resource);
   }
 
   /** Throws RATE_EXCEEDED. Called after `#authorize`, so that a caller without permission uses up no rate. */
@@ -192,14 +217,16 @@ export class Pipeline {
     throw rights.refusal(permission, access.shownAs ?? (isAnywhere ? "any scope" : resource));
   }
 
-  async #change<A>(audited: AuditedAccess, work: () => Promise<A>): Promise<A> {
-    const finish = await this.#audit.beginChange(audited);
+  async #change<A>(passage: Passage, work: () => Promise<A>): Promise<A> {
+    const { access, grant } = passage;
+    const finish = await this.#audit.beginChange(auditedOf(access, passage, grant));
     let answer: A;
     try {
       answer = await work();
-    } catch (error) {
-      await finish(asCaxtonError(error).code);
-      throw error;
+    } catch (thrown) {
+      const error = asCaxtonError(thrown);
+      await finish(error.code);
+      throw this.shown(access, passage, error);
     }
     await finish("OK");
     return answer;
@@ -235,16 +262,12 @@ function auditedOf(
   return { origin, caller: subject, kind, permission, resource, detail, grant, repairs };
 }
 
+/** Whether the call sends a message, or fetches the outcome of one. */
+function isSending({ kind, permission }: Access): boolean {
+  return kind === "message" || permission === "messages.send";
+}
+
 export function isRefusal({ code }: CaxtonError): boolean {
   const { grpc } = ERRORS[code];
   return grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
-}
-
-/**
- * Returns the error that strangers and end users may see. Exceptions of an agent can contain its data and the names of its files. The
- * text of AGENT_REFUSED is for the sender.
- */
-export function withoutCause(error: CaxtonError): CaxtonError {
-  const isFailure = ERRORS[error.code].grpc === "ABORTED" && error.code !== "AGENT_REFUSED";
-  return isFailure ? new CaxtonError(error.code) : error;
 }

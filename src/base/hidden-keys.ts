@@ -1,4 +1,4 @@
-/** Hides the keys that people write into URLs, for texts that are shown to others. */
+/** Hides the keys that people write into URLs and manifests, for texts that are shown to others. */
 
 export const HIDDEN = "(hidden)";
 
@@ -29,4 +29,41 @@ export function settingText(value: unknown, path = ""): string {
   return JSON.stringify(value ?? null, (_, inner: unknown) =>
     typeof inner === "string" ? withoutUrlKeys(inner) : inner,
   );
+}
+
+/** Shorter values of a manifest are likely to be ordinary words, which would be hidden all over the log. */
+const KEY_LENGTH_MIN = 8;
+/** Tokens of a node, JSON Web Tokens, credentials of HTTP, and the last segment of an event's path, with which anybody can settle it. */
+const TOKEN =
+  /caxton_[0-9a-f]{56}|caxton_user_[\w.-]+|(?<![\w-])e[wy][\w-]{10,}\.e[wy][\w-]{10,}(?:\.[\w-]*)?|(?<=\b(?:Bearer|Basic) )[\w.~+/=-]{8,}|(?<=\/events\/(?:[^\s/"]{1,800}\/){3})[^\s/"]+/g;
+
+interface KeyedManifest {
+  readonly config: Readonly<Record<string, string>>;
+  readonly egress: readonly { readonly headers: Readonly<Record<string, string>> }[];
+}
+
+/**
+ * Returns a function that hides keys in any text, such as a log line or the reason of a failure: tokens, the keys in URLs,
+ * and the values that these manifests give to configuration and headers.
+ */
+export function keyHider(manifests: readonly KeyedManifest[]): (text: string) => string {
+  const values = manifests.flatMap(valuesOf);
+  // A value may contain another one, so the longest comes first.
+  const keys = [...new Set(values)]
+    .filter(({ length }) => length >= KEY_LENGTH_MIN)
+    .sort((a, b) => b.length - a.length);
+  // URLs come first: a value may be the start of one, without which it is not recognised.
+  return (text) =>
+    keys.reduce(
+      (rest, key) => rest.replaceAll(key, HIDDEN),
+      withoutUrlKeys(text).replace(TOKEN, HIDDEN),
+    );
+}
+
+function valuesOf({ config, egress }: KeyedManifest): string[] {
+  // A header often has a word before its key, such as `Bearer`.
+  const words = egress.flatMap(({ headers }) =>
+    Object.values(headers).flatMap((v) => v.split(" ")),
+  );
+  return [...Object.values(config), ...words.filter((word) => !word.includes("{{"))];
 }

@@ -13,8 +13,8 @@ import {
 } from "@modelcontextprotocol/client";
 import { SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { keyHider } from "../../cli/private-data.ts";
 import { type CaxtonClient, connect, type ConnectOptions } from "../../sdk/client-ts/index.ts";
+import { keyHider } from "../../src/base/hidden-keys.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { issuersSetting, newSigningKey, startProvider } from "../support/oidc.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";

@@ -1221,7 +1221,7 @@ func (x *OutdatedActors) GetExamples() []string {
 	return nil
 }
 
-// The validated manifest, with every default filled in.
+// The most used parts of the validated manifest, with every default filled in. GetAgent also returns all of it.
 type Manifest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Description string                 `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
@@ -2381,9 +2381,12 @@ type GetAgentResponse struct {
 	// What its actors use, beside its quota.
 	Use []*QuotaUse `protobuf:"bytes,2,rep,name=use,proto3" json:"use,omitempty"`
 	// The URL below which this node serves the routes of the agent. Empty if it has none.
-	Url           string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Url string `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	// The whole manifest as JSON, with every default filled in. It has the keys of `metadata` and `spec` in one object, and the
+	// flags with variants as `variantFlags`. Without the permission contents.read, a note replaces each value that needs it.
+	CompiledManifest *string `protobuf:"bytes,4,opt,name=compiled_manifest,json=compiledManifest,proto3,oneof" json:"compiled_manifest,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetAgentResponse) Reset() {
@@ -2433,6 +2436,13 @@ func (x *GetAgentResponse) GetUse() []*QuotaUse {
 func (x *GetAgentResponse) GetUrl() string {
 	if x != nil {
 		return x.Url
+	}
+	return ""
+}
+
+func (x *GetAgentResponse) GetCompiledManifest() string {
+	if x != nil && x.CompiledManifest != nil {
+		return *x.CompiledManifest
 	}
 	return ""
 }
@@ -3156,11 +3166,13 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"C\n" +
 	"\x0fGetAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"s\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\xbb\x01\n" +
 	"\x10GetAgentResponse\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.caxton.v1.AgentR\x05agent\x12%\n" +
 	"\x03use\x18\x02 \x03(\v2\x13.caxton.v1.QuotaUseR\x03use\x12\x10\n" +
-	"\x03url\x18\x03 \x01(\tR\x03url\"k\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\x120\n" +
+	"\x11compiled_manifest\x18\x04 \x01(\tH\x00R\x10compiledManifest\x88\x01\x01B\x14\n" +
+	"\x12_compiled_manifest\"k\n" +
 	"\x12DeleteAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -3383,6 +3395,7 @@ func file_caxton_v1_agent_proto_init() {
 	}
 	file_caxton_v1_agent_proto_msgTypes[1].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[14].OneofWrappers = []any{}
+	file_caxton_v1_agent_proto_msgTypes[25].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[26].OneofWrappers = []any{}
 	file_caxton_v1_agent_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}

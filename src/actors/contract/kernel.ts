@@ -332,8 +332,6 @@ export interface DeployRequest {
   readonly assumedNamespace?: string | undefined;
   /** Names the file that declares the agent. Only clients interpret it. */
   readonly origin?: string | undefined;
-  /** Whether an error of this agent's deployment may show the data of its users. */
-  readonly showsContents?: (agent: AgentManifest) => boolean;
 }
 
 export type DeployStageName = "static" | "sandbox" | "contract" | "resources";

@@ -170,7 +170,7 @@ export class Deployer {
     const hasWay = hasSameMemory(stable, revision) || wayBetween(stable, revision) !== undefined;
     if (!hasWay && !request.resetMemory) return undefined;
     const report = await this.ports.rehearse(trial, sample);
-    requirePassed(report, manifest, request.showsContents?.(manifest) === true);
+    requirePassed(report, manifest);
     return report;
   }
 

@@ -18,19 +18,13 @@ export function rehearsalWarnings(report: RehearsalReport | undefined): Finding[
   return [{ at, message: "has found no turns that it could compare", hint }];
 }
 
-/** Throws REHEARSAL_FAILED. Its findings have users' data, so they are left out unless `showsContents` is true. */
-export function requirePassed(
-  report: RehearsalReport,
-  manifest: AgentManifest,
-  showsContents: boolean,
-): void {
+/** Throws REHEARSAL_FAILED. */
+export function requirePassed(report: RehearsalReport, manifest: AgentManifest): void {
   const { newFailures, differentTurns, turnsCompared, actors } = report;
   const isStrict = manifest.upgrade.rehearse?.stopOn === "differences";
   if (newFailures === 0 && (!isStrict || differentTurns === 0)) return;
   const findings = report.findings
-    .filter(
-      ({ kind }) => showsContents && (kind === "new-failure" || (isStrict && kind === "different")),
-    )
+    .filter(({ kind }) => kind === "new-failure" || (isStrict && kind === "different"))
     .map((finding): Finding => ({
       at: `${finding.address}, turn ${finding.turn}`,
       message: [findingTitle(finding), ...changeLines(finding.changes)].join("\n"),

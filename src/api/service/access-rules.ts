@@ -65,13 +65,10 @@ const actorAnswer = { filter: visible.actorAnswer };
 const rolloutAnswer = { filter: visible.rolloutAnswer };
 
 export const AGENT_RULES: AccessRules<AgentServiceService> = {
-  deployAgent: {
-    ...change("agents.deploy", declared),
-    detail: ({ dryRun, resetMemory }) => (dryRun ? "dry run" : resetMemory ? "reset memory" : ""),
-  },
+  deployAgent: { ...change("agents.deploy", declared), filter: visible.deployment },
   listAgents: { ...list("agents.view", selected), filter: visible.agents },
   getActivity: list("agents.view", server),
-  getAgent: { ...read("agents.view", agent), ...agentAnswer },
+  getAgent: { ...read("agents.view", agent), filter: visible.inspection },
   deleteAgent: change("agents.deploy", agent),
   suspendAgent: { ...change("agents.operate", agent), ...agentAnswer },
   resumeAgent: { ...change("agents.operate", agent), ...agentAnswer },
@@ -83,13 +80,20 @@ export const AGENT_RULES: AccessRules<AgentServiceService> = {
 
 export const RELEASE_RULES: AccessRules<ReleaseServiceService> = {
   listVersions: { ...read("agents.view", agent), filter: visible.versions },
-  rollBackAgent: change("agents.deploy", agent),
+  rollBackAgent: {
+    ...change("agents.deploy", agent),
+    detail: ({ to }) => to && `to ${to}`,
+  },
   getRollout: { ...read("agents.view", agent), ...rolloutAnswer },
   pauseRollout: { ...change("agents.operate", agent), ...rolloutAnswer },
-  resumeRollout: change("agents.deploy", agent),
-  promoteRollout: change("agents.deploy", agent),
+  resumeRollout: { ...change("agents.deploy", agent), ...rolloutAnswer },
+  promoteRollout: { ...change("agents.deploy", agent), ...rolloutAnswer },
   abortRollout: { ...change("agents.operate", agent), ...rolloutAnswer },
-  pinActor: { ...change("agents.deploy", actor), ...actorAnswer },
+  pinActor: {
+    ...change("agents.deploy", actor),
+    ...actorAnswer,
+    detail: ({ version }) => version && `to ${version}`,
+  },
   unpinActor: { ...change("agents.deploy", actor), ...actorAnswer },
 };
 
@@ -122,8 +126,8 @@ export const MESSAGE_RULES: AccessRules<MessageServiceService> = {
     ),
     // With `repliesFrom`, the subscription has only the messages of one actor to the caller itself.
     permission: ({ repliesFrom }) => (repliesFrom === "" ? "contents.read" : "messages.send"),
-    filter: (event, rights, { repliesFrom }) =>
-      repliesFrom !== "" || visible.showsMessage(event.message, rights) ? event : undefined,
+    filter: (event, sight, { repliesFrom }) =>
+      repliesFrom !== "" || visible.showsMessage(event.message, sight) ? event : undefined,
   },
   traceMessage: { ...list("contents.read", server), filter: visible.trace },
 };
@@ -138,7 +142,7 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   revertActor: {
     ...change("agents.operate", actor),
     reads: actor,
-    detail: ({ to, dryRun }) => `${dryRun ? "dry run " : ""}to ${pointText(to)}`,
+    detail: ({ to }) => `to ${pointText(to)}`,
   },
   forkActor: {
     ...change("agents.operate", ({ address, key }) => ({ ...actorAt(address), key })),
@@ -160,8 +164,7 @@ export const HISTORY_RULES: AccessRules<HistoryServiceService> = {
   evaluateActor: read("contents.read", actor),
   replayActor: read("contents.read", actor),
   findActors: read("contents.read", ofAgent),
-  // The method leaves out the findings itself if the caller may not read contents.
-  rehearseAgent: read("agents.deploy", declared),
+  rehearseAgent: { ...read("agents.deploy", declared), filter: visible.rehearsal },
   exportActor: read("contents.read", actor),
 };
 
@@ -185,7 +188,7 @@ const scheduling = { ...change("agents.operate", ofAgent), detail: named };
 export const SCHEDULE_RULES: AccessRules<ScheduleServiceService> = {
   listSchedules: {
     ...list("agents.view", selected),
-    filter: ({ schedules }, rights) => ({
+    filter: ({ schedules }, { rights }) => ({
       schedules: schedules.filter((each) => rights.allows("agents.view", ofAgent(each))),
     }),
   },
@@ -197,11 +200,22 @@ export const SCHEDULE_RULES: AccessRules<ScheduleServiceService> = {
 export const FLAG_RULES: AccessRules<FlagServiceService> = {
   listFlags: {
     ...list("agents.view", selected),
-    filter: ({ flags }, rights) => ({
+    filter: ({ flags }, { rights }) => ({
       flags: flags.filter((each) => rights.allows("agents.view", ofAgent(each))),
     }),
   },
-  setFlag: { ...change("agents.deploy", ofAgent), detail: named },
+  setFlag: {
+    ...change("agents.deploy", ofAgent),
+    detail: ({ name, variant, split, keys }) =>
+      [
+        name,
+        variant,
+        split.map((each) => `${each.name}=${each.weight}`).join(),
+        ...Object.entries(keys).map(([key, own]) => `key ${key}=${own}`),
+      ]
+        .filter(Boolean)
+        .join(" "),
+  },
   removeFlag: { ...change("agents.deploy", ofAgent), detail: named },
   getFlagReport: read("agents.view", ofAgent),
 };
@@ -215,11 +229,11 @@ export const NODE_RULES: AccessRules<NodeServiceService> = {
   listNodes: read("server.view", server),
   getConfig: read("server.view", server),
   reloadConfig: { ...change("server.operate", server), repairs: true },
-  getDiagnostics: read("server.operate", server),
+  getDiagnostics: { ...read("server.operate", server), filter: visible.diagnostics },
   createBackup: change("server.backup", server),
   getAdvice: {
     ...list("agents.view", selected),
-    filter: (advice, rights) => ({
+    filter: (advice, { rights }) => ({
       agents: advice.agents.filter((each) => rights.allows("agents.view", agent(each))),
       server: rights.allows("server.view", SERVER) ? advice.server : undefined,
     }),
@@ -243,16 +257,13 @@ export const CLUSTER_RULES: AccessRules<ClusterServiceService> = {
 
 export const NAMESPACE_RULES: AccessRules<NamespaceServiceService> = {
   // The resource only names the target for the audit log: server.configure counts for everything, or not at all.
-  setNamespace: {
-    ...change("server.configure", async ({ manifest }) => ({
-      namespace: compileNamespace(manifest).name,
-    })),
-    detail: ({ dryRun }) => (dryRun ? "dry run" : ""),
-  },
+  setNamespace: change("server.configure", async ({ manifest }) => ({
+    namespace: compileNamespace(manifest).name,
+  })),
   getNamespace: read("agents.view", ({ name }) => ({ namespace: name })),
   listNamespaces: {
     ...list("agents.view", server),
-    filter: ({ namespaces }, rights) => ({
+    filter: ({ namespaces }, { rights }) => ({
       namespaces: namespaces.filter(({ name }) =>
         rights.allows("agents.view", { namespace: name }),
       ),
@@ -265,7 +276,7 @@ export const SECRET_RULES: AccessRules<SecretServiceService> = {
   setSecret: { ...change("secrets.change", inNamespace), detail: named },
   listSecrets: {
     ...list("agents.view", server),
-    filter: ({ secrets }, rights) => ({
+    filter: ({ secrets }, { rights }) => ({
       secrets: secrets.filter((each) => rights.allows("agents.view", inNamespace(each))),
     }),
   },
@@ -278,13 +289,14 @@ const scoped = ({ scope }: { scope: string }): Resource => {
   return { namespace, agent: name === "*" ? undefined : name };
 };
 const granting = { ...change("access.grant", scoped), isPartEnough: true };
-const described = ({ subject, role, scope, dryRun }: Grant & { dryRun?: boolean }): string =>
-  `${subject} ${role} ${scope}${dryRun === true ? " (dry run)" : ""}`;
+const described = ({ subject, role, scope }: Grant): string => `${subject} ${role} ${scope}`;
 
 export const TOKEN_RULES: AccessRules<TokenServiceService> = {
   createToken: {
     ...granting,
-    detail: ({ name, role, scope }) => described({ subject: `token:${name}`, role, scope }).trim(),
+    detail: ({ name, role, scope, lifetimeMs }) =>
+      described({ subject: `token:${name}`, role, scope }).trim() +
+      (lifetimeMs === 0 ? "" : ` for ${lifetimeMs} ms`),
   },
   // No change: nothing is stored, and a backend asks for a token as often as it sends messages.
   createUserToken: {
@@ -317,8 +329,7 @@ export const ACCESS_RULES: AccessRules<AccessServiceService> = {
   revokeGrant: { ...granting, detail: described },
   setRole: {
     ...change("server.configure", server),
-    detail: ({ name, permissions, dryRun }) =>
-      `${name}: ${permissions.join(" ")}${dryRun ? " (dry run)" : ""}`,
+    detail: ({ name, permissions }) => `${name}: ${permissions.join(" ")}`,
   },
   listRoles: read("none", server),
   deleteRole: { ...change("server.configure", server), detail: named },

@@ -18,13 +18,13 @@ import type {
 import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
-import type { ApiContext, CallInfo } from "../request.ts";
+import type { ApiContext } from "../request.ts";
 import { urlOfAgent } from "../web/agent-hosts.ts";
 import { checkedSource } from "./deploy-source.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";
 import { readUse } from "./quota-use.ts";
-import { encodeReport, readsContents } from "./rehearsal-methods.ts";
+import { encodeReport } from "./rehearsal-methods.ts";
 import { agentFilter, checkAgentName } from "./validate.ts";
 
 interface AgentName {
@@ -43,7 +43,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
   let deploysRunning = 0;
   let deployingBytes = 0;
   return {
-    deployAgent: async (request: DeployAgentRequest, call) => {
+    deployAgent: async (request: DeployAgentRequest) => {
       if (deploysRunning >= DEPLOYS_MAX || deployingBytes >= DEPLOYING_BYTES_MAX) {
         throw new CaxtonError("OVERLOADED", `${deploysRunning} deployments are running already.`, {
           retryAfterMs: DEPLOY_RETRY_AFTER_MS,
@@ -54,7 +54,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
       deploysRunning++;
       deployingBytes += bytes;
       try {
-        return await deploy(api, request, source, call);
+        return await deploy(api, request, source);
       } finally {
         deploysRunning--;
         deployingBytes -= bytes;
@@ -73,6 +73,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
         agent: encodeAgent(agent),
         use: useOf(`${agent.namespace}/${agent.name}`, agent.manifest.quota),
         url: urlOf(api, agent.manifest),
+        compiledManifest: JSON.stringify(agent.manifest),
       };
     },
     deleteAgent: async (request) => {
@@ -96,7 +97,6 @@ async function deploy(
   api: ApiContext,
   request: DeployAgentRequest,
   source: DeploySource,
-  call: CallInfo,
 ): Promise<DeployAgentResponse> {
   const { manifest, resetMemory, dryRun: isDryRun, again, origin, assumedNamespace } = request;
   const deployment: DeployRequest = {
@@ -107,7 +107,6 @@ async function deploy(
     again,
     origin,
     assumedNamespace,
-    showsContents: (agent) => readsContents(api, agent, call),
   };
   const result = await api.kernel.agents.deploy(deployment);
   const { namespace, name, manifest: deployed } = result.agent;
@@ -131,8 +130,7 @@ async function deploy(
     differences: [...(result.differences ?? [])],
     stages: result.stages.map(encodeStage),
     upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
-    rehearsal:
-      result.rehearsal && encodeReport(result.rehearsal, readsContents(api, deployed, call)),
+    rehearsal: result.rehearsal && encodeReport(result.rehearsal),
     ...result.impact,
   };
 }

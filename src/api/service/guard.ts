@@ -1,11 +1,12 @@
 /** Puts the methods of a service behind the pipeline, each with its access rule. Protocols get only guarded methods. */
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import type { Permission } from "../../base/access/permissions.ts";
-import { ensureError } from "../../base/errors.ts";
-import type { Rights } from "../auth/rights.ts";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
 import { type Resource, SERVER } from "../auth/scope.ts";
 import type { Access } from "../pipeline.ts";
 import type { ApiContext, IncomingCall } from "../request.ts";
+import type { Sight } from "../sight.ts";
+import { withoutEventPaths } from "./event-paths.ts";
 import type {
   GuardedName,
   Methods,
@@ -30,10 +31,10 @@ export interface AccessRule<Q, A> extends Pick<
   readonly on: (request: Q, api: ApiContext) => Resource | Promise<Resource>;
   /** Returns a resource for which the caller also needs the permission `contents.read`. */
   readonly reads?: (request: Q) => Resource;
-  /** Describes the request for the audit log. */
+  /** Describes the request for the audit log. The switches that a change has set are added to it. */
   readonly detail?: (request: Q) => string;
   /** Returns the part of an answer that the caller may see. For an event of a stream, undefined leaves it out. */
-  readonly filter?: (answer: A, rights: Rights, request: Q) => A | undefined;
+  readonly filter?: (answer: A, sight: Sight, request: Q, resource: Resource) => A | undefined;
 }
 
 /** The rules for all methods of a generated service definition. */
@@ -76,11 +77,35 @@ function guardUnary<Q, A>(
   rule: AccessRule<Q, A>,
   method: UnaryMethod<Q, A>,
 ): GuardedUnary<Q, A> {
-  const { filter } = rule;
-  return (request, call) => {
-    const answering = passing(api, rule, request, call, () => method(request, call));
-    if (filter === undefined) return answering;
-    return answering.then((answer) => filter(answer, api.gate.rightsOf(call.caller), request)!);
+  // A reply is for its sender, whatever it has.
+  if (rule.kind === "message") {
+    return (request, call) => passing(api, rule, request, call, () => method(request, call));
+  }
+  return async (request, call) => {
+    const [access, answer] = await passing(
+      api,
+      rule,
+      request,
+      call,
+      async (allowed) => [allowed, await method(request, call)] as const,
+    );
+    return viewOf(api, rule, request, access, call)(answer)!;
+  };
+}
+
+/** Returns the function through which all answers of an allowed call leave. */
+function viewOf<Q, A>(
+  api: ApiContext,
+  { filter }: AccessRule<Q, A>,
+  request: Q,
+  access: Access,
+  call: IncomingCall,
+): (answer: A) => A | undefined {
+  const sight = api.pipeline.sightOf(access, call);
+  return (answer) => {
+    const visible = filter ? filter(answer, sight, request, access.resource) : answer;
+    const hasContents = sight.hasDisclosed || access.permission === "contents.read";
+    return hasContents ? withoutEventPaths(visible, sight.rights) : visible;
   };
 }
 
@@ -91,15 +116,18 @@ function guardStream<Q, A>(
 ): GuardedStream<Q, A> {
   return async (request, call) => {
     const access = await passing(api, rule, request, call, (allowed) => Promise.resolve(allowed));
-    const shown = (answer: A): A | undefined =>
-      rule.filter ? rule.filter(answer, api.gate.rightsOf(call.caller), request) : answer;
+    const shown = viewOf(api, rule, request, access, call);
     return (reader) => {
       const write = (answer: A, sent: () => void): void => {
         const visible = shown(answer);
         if (visible === undefined) sent();
         else reader.write(visible, sent);
       };
-      const stream = method(request, { write, ended: (error) => reader.ended(error) }, call);
+      const ended = (error: Error | undefined): void =>
+        reader.ended(
+          error instanceof CaxtonError ? api.pipeline.shown(access, call, error) : error,
+        );
+      const stream = method(request, { write, ended }, call);
       const earlier = stream.earlier.flatMap((answer) => shown(answer) ?? []);
       const { leave } = stream;
       if (leave === undefined) return { ...stream, earlier };
@@ -127,7 +155,8 @@ function passing<Q, A, T>(
   const { kind, isPartEnough, shownAs, repairs } = rule;
   const needed = typeof rule.permission === "function" ? rule.permission(request) : rule.permission;
   const permission = needed === "none" ? undefined : needed;
-  const detail = rule.detail?.(request);
+  const described = rule.detail?.(request);
+  const detail = kind === "change" ? withSwitches(described ?? "", request as object) : described;
   const run = (resource: Resource): Promise<T> => {
     const access = { kind, permission, resource, isPartEnough, shownAs, repairs, detail };
     const { reads } = rule;
@@ -146,4 +175,13 @@ function passing<Q, A, T>(
     const access = { kind, permission, resource: SERVER, isPartEnough: true, detail };
     return api.pipeline.run(access, call, () => Promise.reject(ensureError(error)));
   });
+}
+
+/** Adds the switches that a request has set, such as `dry run` and `erase`, because each changes its effect. */
+function withSwitches(detail: string, request: object): string {
+  const switches = Object.entries(request)
+    .filter(([, value]) => value === true)
+    .map(([name]) => name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`))
+    .join(", ");
+  return detail === "" || switches === "" ? detail + switches : `${detail} (${switches})`;
 }

@@ -34,7 +34,7 @@ import { encodeMessage } from "./encode.ts";
 import { encodeTraceEvent } from "./encode-trace.ts";
 import { type Methods, streamOf, type StreamSource } from "./method.ts";
 import { checkMessage, refusal, refuse } from "./validate.ts";
-import { showsTraceEvent } from "./visible.ts";
+import { ownersOfEvent } from "./visible.ts";
 
 const ASK_TIMEOUT_MAX_MS = 86_400_000;
 const TRACE_TIMEOUT_DEFAULT_MS = 10_000;
@@ -109,7 +109,8 @@ async function trace(
     Math.max(0, Math.floor(Math.min(2 * wantedMs * DEADLINE_SHARE, limitMs))),
   );
   const rights = api.gate.rightsOf(call.caller);
-  const isShown = (event: TraceEvent): boolean => showsTraceEvent(encodeTraceEvent(event), rights);
+  const isShown = (event: TraceEvent): boolean =>
+    ownersOfEvent(encodeTraceEvent(event)).some((owner) => rights.allows("contents.read", owner));
   const { events, ...facts } = await api.kernel.history.trace(root, {
     timeoutMs: Math.min(wantedMs, limitMs),
     newestFirst: newestFirst === true ? isShown : undefined,

@@ -7,6 +7,7 @@ import {
 } from "../../gen/caxton/v1/node.ts";
 import type { GetTreeRequest, SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
 import { ensureError } from "../../base/errors.ts";
+import { keyHider } from "../../base/hidden-keys.ts";
 import { hostPort } from "../../base/host-port.ts";
 import { ABI_VERSION, API_VERSION, VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -73,18 +74,25 @@ export function consoleUrlOf({ config, consolePort }: ApiContext): string | unde
   return url || `${tls.cert === undefined ? "http" : "https"}://${hostPort(host, consolePort)}/`;
 }
 
-/** Returns the node's newest log lines, without those of deleted actors. If deletions can't be read, without those of any actor. */
+/**
+ * Returns the node's newest log lines, without keys, and without the lines of deleted actors. If deletions can't be read, without those
+ * of any actor.
+ */
 async function recentLines({ kernel, recentLog }: ApiContext): Promise<string[]> {
   const reading = kernel.erasure.readDeletions().catch(() => undefined);
   const { newestMs = Infinity, covers = () => true } =
     (await withTimeout(DELETIONS_WAIT_MS, reading)) ?? {};
+  const hide = keyHider(kernel.agents.manifests());
+  const hiding = (_: string, value: unknown): unknown =>
+    typeof value === "string" ? hide(value) : value;
   return recentLog.lines.flatMap((line) => {
-    const { reason, ...rest } = JSON.parse(line) as Record<string, unknown>;
+    const fields = JSON.parse(line) as Record<string, unknown>;
+    const { reason, ...rest } = fields;
     const [actor, timeMs] = [rest["actor"] ?? rest["address"], Date.parse(rest["time"] as string)];
     if (typeof actor === "string" && covers(actor, timeMs)) return [];
     // The reason of a failed request may quote an actor's exception, and its line names no actor.
     const mayQuote = reason !== undefined && "code" in rest && timeMs <= newestMs;
-    return mayQuote ? JSON.stringify(rest) : line;
+    return JSON.stringify(mayQuote ? rest : fields, hiding);
   });
 }
 

@@ -10,7 +10,7 @@ import {
 import type { Finding } from "../../base/errors.ts";
 import type { HistoryServiceService, RehearseAgentRequest } from "../../gen/caxton/v1/history.ts";
 import { RehearsalFindingKind, type RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
-import type { ApiContext, CallInfo } from "../request.ts";
+import type { ApiContext } from "../request.ts";
 import { checkedSource } from "./deploy-source.ts";
 import type { Methods } from "./method.ts";
 import { decodePoint } from "./past-point.ts";
@@ -29,7 +29,7 @@ export function rehearsalMethods(
 ): Pick<Methods<HistoryServiceService>, "rehearseAgent" | "exportActor"> {
   const { rehearsals } = api.kernel;
   return {
-    rehearseAgent: workStream((request, signal, call) => {
+    rehearseAgent: workStream((request, signal) => {
       const { manifest, resetMemory } = request;
       const { limits } = api.config.current;
       const source = checkedSource(request, limits);
@@ -39,7 +39,7 @@ export function rehearsalMethods(
       // Begins only here, so that a bad request is refused before its stream opens.
       return (async function* () {
         for await (const report of rehearsals.run({ deployment, scope }, signal)) {
-          yield { report: encodeReport(report, readsContents(api, agent, call)) };
+          yield { report: encodeReport(report) };
         }
       })();
     }),
@@ -93,18 +93,9 @@ function scopeOf(
   return sample;
 }
 
-/** Whether the caller may read the contents of all actors of the manifest's agent. */
-export function readsContents(
-  api: ApiContext,
-  { namespace, name }: AgentManifest,
-  { caller }: CallInfo,
-): boolean {
-  return api.gate.rightsOf(caller).allows("contents.read", { namespace, agent: name });
-}
-
-export function encodeReport(report: Report, showsContents: boolean): RehearsalReport {
+export function encodeReport(report: Report): RehearsalReport {
   const { isDone, isOutOfTime, findings, ...counts } = report;
-  const shown = (isDone && showsContents ? findings : []).map((finding) => ({
+  const shown = (isDone ? findings : []).map((finding) => ({
     ...finding,
     kind: KINDS[finding.kind],
     changes: [...finding.changes],

@@ -7,10 +7,9 @@ import {
   streamMsOf,
 } from "../../actors/index.ts";
 import { supports } from "../../base/cluster-version.ts";
-import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { STREAM_HEADERS } from "../http/server-sent-events.ts";
-import { withoutCause } from "../pipeline.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
 import { isOpen, type RouteCall } from "./admit-to-route.ts";
@@ -105,7 +104,7 @@ export class RouteAsker {
       });
     } catch (error) {
       close();
-      throw isOpen(route) ? withoutCause(asCaxtonError(error)) : error;
+      throw error;
     }
   }
 

@@ -4,7 +4,7 @@ import type { ServerResponse } from "node:http";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { HEARTBEAT_MS } from "../http/server-sent-events.ts";
-import { withoutCause } from "../pipeline.ts";
+import { publicError } from "../sight.ts";
 import type { ApiContext } from "../request.ts";
 import { type Problem, problemOf } from "../rest/problem.ts";
 import type { RouteCall } from "./admit-to-route.ts";
@@ -69,7 +69,7 @@ export async function sendStream(
     response.end();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
-    const problem = problemOf(withoutCause(error), call.origin.traceId);
+    const problem = problemOf(publicError(error), call.origin.traceId);
     const last = ids?.isBetweenEvents === true ? errorEvent(problem, answer) : "";
     await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
     throw error;

@@ -472,7 +472,7 @@ export interface OutdatedActors {
   examples: string[];
 }
 
-/** The validated manifest, with every default filled in. */
+/** The most used parts of the validated manifest, with every default filled in. GetAgent also returns all of it. */
 export interface Manifest {
   description: string;
   /** "durable" or "ephemeral". */
@@ -665,6 +665,11 @@ export interface GetAgentResponse {
   use: QuotaUse[];
   /** The URL below which this node serves the routes of the agent. Empty if it has none. */
   url: string;
+  /**
+   * The whole manifest as JSON, with every default filled in. It has the keys of `metadata` and `spec` in one object, and the
+   * flags with variants as `variantFlags`. Without the permission contents.read, a note replaces each value that needs it.
+   */
+  compiledManifest?: string | undefined;
 }
 
 export interface DeleteAgentRequest {
@@ -4329,7 +4334,7 @@ export const GetAgentRequest: MessageFns<GetAgentRequest> = {
 };
 
 function createBaseGetAgentResponse(): GetAgentResponse {
-  return { agent: undefined, use: [], url: "" };
+  return { agent: undefined, use: [], url: "", compiledManifest: undefined };
 }
 
 export const GetAgentResponse: MessageFns<GetAgentResponse> = {
@@ -4342,6 +4347,9 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
     }
     if (message.url !== "") {
       writer.uint32(26).string(message.url);
+    }
+    if (message.compiledManifest !== undefined) {
+      writer.uint32(34).string(message.compiledManifest);
     }
     return writer;
   },
@@ -4383,6 +4391,14 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
             message.url = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.compiledManifest = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4403,6 +4419,7 @@ export const GetAgentResponse: MessageFns<GetAgentResponse> = {
     message.agent = (object.agent !== undefined && object.agent !== null) ? Agent.fromPartial(object.agent) : undefined;
     message.use = object.use?.map((e) => QuotaUse.fromPartial(e)) || [];
     message.url = object.url ?? "";
+    message.compiledManifest = object.compiledManifest ?? undefined;
     return message;
   },
 };

@@ -506,14 +506,16 @@ class GetAgentRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class GetAgentResponse(_message.Message):
-    __slots__ = ("agent", "use", "url")
+    __slots__ = ("agent", "use", "url", "compiled_manifest")
     AGENT_FIELD_NUMBER: _ClassVar[int]
     USE_FIELD_NUMBER: _ClassVar[int]
     URL_FIELD_NUMBER: _ClassVar[int]
+    COMPILED_MANIFEST_FIELD_NUMBER: _ClassVar[int]
     agent: Agent
     use: _containers.RepeatedCompositeFieldContainer[_quota_pb2.QuotaUse]
     url: str
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ..., url: _Optional[str] = ...) -> None: ...
+    compiled_manifest: str
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ..., url: _Optional[str] = ..., compiled_manifest: _Optional[str] = ...) -> None: ...
 
 class DeleteAgentRequest(_message.Message):
     __slots__ = ("namespace", "name", "erase")
