@@ -75,6 +75,12 @@ export function addTraceCommand(message: Command): void {
         if (events.length === 0) note(`Found no such message. ${logReachText(reachMs)}`);
         else if (reachMs > 0 && printer.isTable) note(logReachText(reachMs));
         if (printer.isTable) printer.drawn(requestLines(answer.events));
+        const cut = events.filter(
+          (each) => each.contentBytes > (each.message?.content.length ?? 0),
+        );
+        if (printer.isForPrograms && cut.length > 0) {
+          note(`${cut.length} contents are cut; 'caxton actor history' shows them whole`);
+        }
         if (answer.replayFailure !== "") {
           note(`versions and HTTP requests are missing: ${answer.replayFailure}`);
         }

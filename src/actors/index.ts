@@ -103,7 +103,7 @@ export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
 export type { LastingEffect, ReplacementResult } from "./contract/replacements.ts";
 export type { EmittedEvent } from "./contract/events.ts";
-export type { StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
+export type { AddressScope, StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export type {
   EffectView,
   PastMoment,

@@ -401,6 +401,11 @@ export class FrameWriter {
   }
 }
 
+/** Whether a frame is of an owner that had lost the partition: it was stored at another sequence than its number. Readers ignore it. */
+export function isSuperseded({ frameNo }: FrameHeader, sequence: number): boolean {
+  return frameNo !== sequence;
+}
+
 /**
  * Decodes the header of a frame. Checks magic number, version, lengths and both checksums. Throws STORAGE_CORRUPT,
  * STORAGE_FORMAT_NEWER or STORAGE_FORMAT_OLDER.

@@ -2,7 +2,15 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
-import { Callers, deployTeam, PRIVATE, readAll, WITH_OPERATOR } from "../support/teams.ts";
+import {
+  agentManifest,
+  Callers,
+  deployTeam,
+  PRIVATE,
+  readAll,
+  WITH_OPERATOR,
+} from "../support/teams.ts";
+import { fixtureModule } from "../support/wire.ts";
 
 const HOUR_MS = 3_600_000;
 const LEDGER = { namespace: "pay", name: "ledger" };
@@ -76,6 +84,39 @@ test("says in the audit log why a login has failed", async () => {
   await expect(expired.node.getVersion({})).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
   const { records } = await callers.admin.audit.listAuditRecords({ result: "UNAUTHENTICATED" });
   expect(records.at(-1)!.detail).toContain('The token "shop-old" expired');
+});
+
+test("finds a team's messages in a conversation that another team has filled", async () => {
+  const options = { conversationId: "import" };
+  const keys = Array.from({ length: 400 }, (_, i) => i % 4);
+  await Promise.all(keys.map((key) => callers.admin.ask(`pay/ledger/${key}`, "", options)));
+  const long = "word ".repeat(1000);
+  await shop.ask("shop/cart/ü 1", long, options);
+  const single = await callers.as("one-cart", "reader", "shop/cart/ü 1");
+  for (const client of [shop, single]) {
+    for (const newestFirst of [false, true]) {
+      const { events } = await client.messages.traceMessage({ ...options, newestFirst });
+      expect(events.map(({ receiver }) => receiver).slice(0, 2)).toEqual(
+        Array(2).fill("shop/cart/ü 1"),
+      );
+      expect(Buffer.from(events[0]!.message!.content).toString()).toBe(long);
+    }
+  }
+  expect(await callers.admin.messages.traceMessage(options)).toMatchObject({ complete: false });
+});
+
+test("lets no team keep the history, and so the deleted actors of others, for longer", async () => {
+  const source = { $case: "module", value: fixtureModule("adder") } as const;
+  const deploy = (client: CaxtonClient, hours: number, note = "") => {
+    const spec = { history: { keepMs: hours * HOUR_MS }, config: { note } };
+    return client.deploy({ manifest: agentManifest("shop/sums", spec), source });
+  };
+  const refused = { findings: [{ at: "spec.history.keepMs" }] };
+  await expect(deploy(shop, 25)).rejects.toMatchObject(refused);
+  await deploy(shop, 24);
+  await deploy(callers.admin, 100);
+  await deploy(shop, 100, "edited");
+  await expect(deploy(shop, 101)).rejects.toMatchObject(refused);
 });
 
 test("keeps contents out of the audit log", async () => {

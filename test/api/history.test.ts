@@ -135,12 +135,18 @@ describe("tracing a message", () => {
     ]);
   });
 
-  test("cuts long contents, and finds nothing for unknown ids", async () => {
-    const text = `self ${"x".repeat(5000)}`;
-    await wire.ask({ receiver: "default/probe/long", id: "long", ...content(text) });
-    const { events } = await trace({ messageId: "long" });
-    expect(events[0]).toMatchObject({ contentBytes: 5005 });
-    expect(events[0]!.message!.content.length).toBe(1024);
+  test("cuts contents only beyond 2 MiB in total, and finds nothing for unknown ids", async () => {
+    const text = `self ${"x".repeat(199_995)}`;
+    for (let i = 0; i < 12; i++) {
+      await wire.ask({ receiver: "default/probe/long", conversationId: "long", ...content(text) });
+    }
+    const { events } = await trace({ conversationId: "long" });
+    const long = events.filter(({ contentBytes }) => contentBytes === text.length);
+    expect(long.map(({ message }) => message!.content.length)).toEqual([
+      ...Array<number>(10).fill(text.length),
+      1024,
+      1024,
+    ]);
     expect(await trace({ messageId: "nobody" })).toMatchObject({ events: [], complete: true });
   });
 

@@ -155,3 +155,16 @@ test("runs jobs on another thread, and refuses more than limits.historyJobsMax",
   expect(answers).toEqual(["10", "210", "310", "POINT_NOT_FOUND", "OVERLOADED"]);
   expect(await at(11)).toBe("11");
 });
+
+test("admits the job of a namespace while another one has taken all", async () => {
+  const inspector = new Inspector({ ...(await ports()), scheduler: systemScheduler });
+  onTestFinished(() => inspector.stop());
+  const codeFor = (address: string) =>
+    inspector.first("value", { address, expression: "1", at: { kind: "turn", turn: 999 } }).then(
+      () => "",
+      (error: unknown) => (error as { code: string }).code,
+    );
+  const addresses = [...Array<string>(5).fill(ADDRESS), ...Array<string>(3).fill("pay/bank/a")];
+  const codes = await Promise.all(addresses.map(codeFor));
+  expect(codes.flatMap((code, i) => (code === "OVERLOADED" ? [i] : []))).toEqual([4, 7]);
+});

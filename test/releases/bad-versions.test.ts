@@ -77,26 +77,29 @@ test("does not count a status of 4xx, and refuses 5xx in a rehearsal", async () 
   expect(canary!.failures).toBe(0);
 });
 
-test.for(["client", "agent"])("takes back a version for the timeouts of its callers: %s", async (caller) => {
-  const name = `slow-for-${caller}`;
-  const timeoutMs = 1500;
-  await deploy(name, handler('return "fine";'));
-  await deploy(name, handler(HANGS), { upgrade: ROLLOUT });
-  if (caller === "agent") {
-    const asking = `await ctx.ask(message.text, "", { timeoutMs: ${timeoutMs} }).catch(() => {}); return "";`;
-    await deploy("asker", handler(asking));
-  }
-  const call = (key: number) =>
-    caller === "agent"
-      ? ask(`asker/${key}`, `default/${name}/${key}`)
-      : client.ask(`default/${name}/${key}`, "", { timeoutMs });
-  await expect
-    .poll(async () => {
-      await Promise.allSettled(KEYS.map(call));
-      return (await rolloutOf(name)).state;
-    })
-    .toBe("rolled-back");
-});
+test.for(["client", "agent"])(
+  "takes back a version for the timeouts of its callers: %s",
+  async (caller) => {
+    const name = `slow-for-${caller}`;
+    const timeoutMs = 1500;
+    await deploy(name, handler('return "fine";'));
+    await deploy(name, handler(HANGS), { upgrade: ROLLOUT });
+    if (caller === "agent") {
+      const asking = `await ctx.ask(message.text, "", { timeoutMs: ${timeoutMs} }).catch(() => {}); return "";`;
+      await deploy("asker", handler(asking));
+    }
+    const call = (key: number) =>
+      caller === "agent"
+        ? ask(`asker/${key}`, `default/${name}/${key}`)
+        : client.ask(`default/${name}/${key}`, "", { timeoutMs });
+    await expect
+      .poll(async () => {
+        await Promise.allSettled(KEYS.map(call));
+        return (await rolloutOf(name)).state;
+      })
+      .toBe("rolled-back");
+  },
+);
 
 test("passes no step on sends whose handlers have not ended, and names their actors in an abort", async () => {
   await deploy("stuck", handler(""));

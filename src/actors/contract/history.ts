@@ -66,7 +66,7 @@ export type TraceEvent = TraceEventBase &
     | {
         /** The receiver's partition accepted the message. */
         readonly kind: "arrived";
-        /** The message, but with only the first bytes of its content. */
+        /** The message. In a large trace, its content may be cut. */
         readonly message: Message;
         readonly contentBytes: number;
         /** Id of the message whose handler sent this message. */
@@ -102,11 +102,16 @@ export interface Trace {
 
 export interface TraceSearch {
   readonly timeoutMs: number;
-  /**
-   * If set, the search goes back from the end of the log, and stops when that finds no more events. Only the events that this
-   * function accepts count, so that the result says nothing about the others.
-   */
-  readonly newestFirst?: ((event: TraceEvent) => boolean) | undefined;
+  /** True to go back from the end of the log, and to stop when that finds no more events. */
+  readonly isNewestFirst: boolean;
+  /** The actors whose events the caller may see. Other events count for no limit, so the result says nothing about them. */
+  readonly scopes: readonly AddressScope[];
+}
+
+/** A plain address, or the beginning of plain addresses. */
+export interface AddressScope {
+  readonly address: string;
+  readonly isPrefix: boolean;
 }
 
 /** A change of an actor's key-value state. */

@@ -330,6 +330,8 @@ export interface DeployRequest {
   readonly isDryRun?: boolean | undefined;
   /** A manifest of the agent's namespace, which a dry run uses instead of the stored one. */
   readonly assumedNamespace?: string | undefined;
+  /** Longest history that the caller may ask for, unless the agent has it already. */
+  readonly keepMsMax?: number | undefined;
   /** Names the file that declares the agent. Only clients interpret it. */
   readonly origin?: string | undefined;
 }

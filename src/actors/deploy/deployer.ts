@@ -13,6 +13,7 @@ import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
 import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
 import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
+import { checkKeepMs } from "./history-times.ts";
 import type {
   DeployRequest,
   DeployStage,
@@ -116,6 +117,7 @@ export class Deployer {
       await this.checkTopics(request, manifest);
     }
     const before = registry.find(manifest.namespace, manifest.name);
+    checkKeepMs(registry, before, manifest, request.keepMsMax);
     const deployedVersion = before && registry.revision(newestRevision(before)).version;
     const outcome = await this.build(request, manifest, before, deployedVersion);
     if (outcome.kind === "unchanged")

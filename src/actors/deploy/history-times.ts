@@ -1,5 +1,7 @@
 /** How long agents ask for their history to be kept. `defaultMs` is the setting retention.logMs. */
 import { maxOf } from "../../base/collections/long-lists.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import type { AgentManifest } from "../agent/manifest.ts";
 import { type AgentRecord, newestRevision } from "./agent-records.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
@@ -15,4 +17,21 @@ export function keepMsOf(registry: AgentRegistry, agent: AgentRecord, defaultMs:
 export function longestKeepMs(registry: AgentRegistry, defaultMs: number): number {
   const times = registry.all().map((agent) => keepMsOf(registry, agent, defaultMs));
   return times.length === 0 ? defaultMs : maxOf(times);
+}
+
+/** Throws if the manifest raises its agent's time beyond `keepMsMax`, which would delay the erasures of other teams. */
+export function checkKeepMs(
+  registry: AgentRegistry,
+  before: AgentRecord | undefined,
+  { history }: AgentManifest,
+  keepMsMax = Infinity,
+): void {
+  const allowedMs = Math.max(keepMsMax, before ? keepMsOf(registry, before, 0) : 0);
+  if ((history?.keepMs ?? 0) <= allowedMs) return;
+  const finding = {
+    at: "spec.history.keepMs",
+    message: `must be at most ${allowedMs}, because a longer history delays the erasures of all namespaces`,
+    hint: "Ask an operator to raise retention.keepMsMax, or to deploy this agent once.",
+  };
+  throw new CaxtonError("INVALID_MANIFEST", undefined, { findings: [finding] });
 }

@@ -1,11 +1,11 @@
-/** Reads the log on the main thread while the node keeps working. */
+/** Reads the valid frames of the log while the node keeps working. */
 import { setImmediate as yieldThread } from "node:timers/promises";
 import { asBuffer } from "../../base/bytes.ts";
-import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import type { FrameHeader } from "../../storage/frame-codec.ts";
 import type { Log } from "../../storage/index.ts";
 
-/** Number of bytes after which a scan lets other work on the main thread run. */
+/** Number of bytes after which a scan lets other work on its thread run. */
 const YIELD_BYTES = 256 * 1024;
 
 export interface ScannedFrame {
@@ -20,7 +20,7 @@ export interface ScannedFrame {
 
 /** Yields the valid frames from `from` to `to`, as far as the log still has them. */
 async function* scan(
-  log: Log,
+  log: Pick<Log, "scan">,
   partition: number,
   from: number,
   to: number,
@@ -33,9 +33,7 @@ async function* scan(
     // The log may be trimmed before and during the scan.
     if (sequence !== read + 1) previous = sequence - 1;
     read = sequence;
-    // Skips a superseded frame. In such a frame, the number in the header differs from the sequence number (see
-    // `PartitionRecovery`).
-    if (header.frameNo !== sequence) continue;
+    if (isSuperseded(header, sequence)) continue;
     yield { header, frame, previous };
     previous = sequence;
   }
@@ -53,7 +51,7 @@ export interface ScanRange {
  * before frames of other partitions with the message's effects, unless both were sealed in the same millisecond.
  */
 export async function* scanInTimeOrder(
-  log: Log,
+  log: Pick<Log, "scan">,
   ranges: readonly ScanRange[],
 ): AsyncGenerator<ScannedFrame, undefined> {
   const scans = ranges.map(({ partition, from, to }) => scan(log, partition, from, to));

@@ -1,6 +1,6 @@
 /**
  * Builds a trace from the log: which messages were sent, when they were handled, and what their handlers did.
- * `LogHistory` calls `add` with the frames of all partitions, in the order in which they were sealed.
+ * Its job calls `add` with the frames of all partitions, in the order in which they were sealed.
  *
  * Owns the messages of the trace, and the keys of all messages that their handlers have caused.
  * 1. A message belongs to the trace if it matches `root`, or if the handler of another message in the trace caused it.
@@ -19,14 +19,21 @@ import {
 import type { FailureFields, FrameHeader, TurnFields } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { EntryVisitor } from "../../storage/frame-entries.ts";
-import type { TraceEvent, TraceFailure, TraceRoot, TracedEffect } from "../contract/history.ts";
+import type {
+  AddressScope,
+  TraceEvent,
+  TraceFailure,
+  TraceRoot,
+  TracedEffect,
+} from "../contract/history.ts";
 import type { Deletions } from "./deletion-marks.ts";
 import type { Message } from "../message/message.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { tracedEffect } from "./logged-effects.ts";
 import { arrivesHere } from "../message/frame-messages.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
-import { sentMessageAt } from "../message/effects.ts";
+import { plainAddress } from "../message/address.ts";
+import { effectOffsets, sentMessageAt, sentMessages } from "../message/effects.ts";
 import { FLAG_REPLY, TAG_CONVERSATION_ID } from "../message/envelope-codes.ts";
 import {
   AT_CORRELATION,
@@ -39,7 +46,18 @@ import {
 
 const TRACE_ID_LENGTH = 32;
 const EVENTS_MAX = 1000;
-const CONTENT_BYTES_MAX = 1024;
+/** Total size of the contents that a trace has whole. With the cut ones, it fits into the 4 MiB that gRPC clients accept by default. */
+const WHOLE_BYTES_MAX = 2 * 1024 * 1024;
+const CUT_CONTENT_BYTES = 1024;
+/** Number of messages from which the trace follows no more roots that its caller can't see. */
+const HIDDEN_MESSAGES_MAX = 100_000;
+
+export interface TraceOptions {
+  readonly root: TraceRoot;
+  readonly scopes: readonly AddressScope[];
+  readonly partitions: number;
+  readonly deletions: Deletions;
+}
 
 interface TracedMessage {
   readonly id: string;
@@ -49,6 +67,7 @@ interface TracedMessage {
 export class MessageTrace {
   readonly events: TraceEvent[] = [];
   private readonly root: TraceRoot;
+  private readonly scopes: readonly AddressScope[];
   private readonly rootBytes: Buffer;
   private readonly partitions: number;
   private readonly deletions: Deletions;
@@ -66,8 +85,10 @@ export class MessageTrace {
   /** Ids of asks by `ownKey`. The response to an HTTP call and a missed deadline name only the number of their ask. */
   private readonly asks = new Map<string, string | undefined>();
   private header: FrameHeader | undefined;
+  private wholeBytes = 0;
 
-  constructor(root: TraceRoot, partitions: number, deletions: Deletions, firstPass?: MessageTrace) {
+  constructor({ root, scopes, partitions, deletions }: TraceOptions, firstPass?: MessageTrace) {
+    this.scopes = scopes;
     this.deletions = deletions;
     this.root = root;
     this.rootBytes = Buffer.from(root.id, "utf8");
@@ -120,22 +141,30 @@ export class MessageTrace {
       const base = this.eventBaseAt(failed.messagePosition);
       if (base === undefined) return;
       const failure = failureOf(failed);
-      this.events.push({ kind: "failed", ...base, failure, retryAtMs: failed.atMs });
+      this.record({ kind: "failed", ...base, failure, retryAtMs: failed.atMs });
     },
     deadLetter: (letter) => {
       const base = this.eventBaseAt(letter.messagePosition);
       if (base === undefined) return;
-      this.events.push({ kind: "dead-lettered", ...base, failure: failureOf(letter) });
+      this.record({ kind: "dead-lettered", ...base, failure: failureOf(letter) });
     },
   };
 
   private turn(turn: TurnFields, frame: Buffer, from: number, to: number): void {
     const base = this.eventBaseAt(turn.messagePosition);
     if (base !== undefined) this.handled(base, turn, frame, from, to);
-    for (let at = from; at < to; at += frame.readUInt32LE(at)) {
-      const message = sentMessageAt(frame, at);
-      if (message !== undefined) this.arriveIfHere(frame, message);
-    }
+    for (const message of sentMessages(frame, from, to)) this.arriveIfHere(frame, message);
+  }
+
+  private record(event: TraceEvent): void {
+    if (this.shows(event.receiver)) this.events.push(event);
+  }
+
+  private shows(party: string): boolean {
+    const plain = party.includes("/") ? plainAddress(party) : party;
+    return this.scopes.some(({ address, isPrefix }) =>
+      isPrefix ? plain.startsWith(address) : plain === address,
+    );
   }
 
   private handled(
@@ -147,7 +176,7 @@ export class MessageTrace {
   ): void {
     const { messageId: cause, receiver } = base;
     const effects: TracedEffect[] = [];
-    for (let at = from; at < to; at += frame.readUInt32LE(at)) {
+    for (const at of effectOffsets(frame, from, to)) {
       const effect = tracedEffect(frame, at);
       if (effect === undefined) continue;
       effects.push(effect);
@@ -159,7 +188,7 @@ export class MessageTrace {
         this.asks.set(`${receiver} ${number}`, effect.messageId);
       }
     }
-    this.events.push({
+    this.record({
       kind: "handled",
       ...base,
       effects,
@@ -177,15 +206,23 @@ export class MessageTrace {
   private arrive(frame: Buffer, offset: number, key: string): void {
     const causeId = this.causes.get(key);
     if (causeId === undefined && !this.isRoot(frame, offset, key)) return;
-    this.arrived.add(key);
     const decoded = decodeMessage(frame, offset);
+    const isShown = this.shows(decoded.receiver) || this.shows(decoded.sender);
+    if (!isShown && causeId === undefined && this.arrived.size >= HIDDEN_MESSAGES_MAX) return;
+    this.arrived.add(key);
     if (this.deletions.hides(decoded, this.header!, logPosition(this.header!.frameNo, offset)))
       return;
     const { id } = decoded;
     this.identities.add(identityOf(decoded));
     this.remember(frame, offset, id);
+    if (!isShown) return;
     const contentBytes = decoded.content.length;
-    const content = decoded.content.slice(0, CONTENT_BYTES_MAX);
+    const isWhole = this.wholeBytes + contentBytes <= WHOLE_BYTES_MAX;
+    if (isWhole) this.wholeBytes += contentBytes;
+    // A copy, because a view would cross the threads with its whole frame.
+    const content = new Uint8Array(
+      decoded.content.subarray(0, isWhole ? contentBytes : CUT_CONTENT_BYTES),
+    );
     const inReplyTo = this.asks.get(key);
     const message: Message = { ...(inReplyTo !== undefined && { inReplyTo }), ...decoded, content };
     const base = this.eventBase({ id, receiver: message.receiver });

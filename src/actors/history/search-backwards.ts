@@ -1,7 +1,6 @@
 /** Finds a recent trace without reading a long log. A trace is built forwards, so each round begins further back. */
 import { maxOf } from "../../base/collections/long-lists.ts";
-import type { Log } from "../../storage/index.ts";
-import type { Trace, TraceEvent } from "../contract/history.ts";
+import type { Trace } from "../contract/history.ts";
 import type { ScannedFrame, ScanRange } from "./log-scan.ts";
 
 /** Factor by which each round goes further back. */
@@ -15,13 +14,11 @@ export type Search = (
 ) => Promise<Trace>;
 
 export async function searchBackwards(
-  log: Pick<Log, "lastSequence">,
-  partitions: readonly number[],
+  ends: readonly { readonly partition: number; readonly last: number }[],
   search: Search,
-  { id, counts }: { readonly id: string; readonly counts: (event: TraceEvent) => boolean },
+  id: string,
 ): Promise<Trace> {
-  const ends = await Promise.all(partitions.map((partition) => log.lastSequence(partition)));
-  const tails = partitions.map((partition, at) => new Tail(partition, ends[at]!));
+  const tails = ends.map(({ partition, last }) => new Tail(partition, last));
   const byPartition = new Map(tails.map((tail) => [tail.partition, tail]));
   for (let last: Trace | undefined; ;) {
     let [bytes, newestMs] = [0, 0];
@@ -30,8 +27,8 @@ export async function searchBackwards(
       newestMs = Math.max(newestMs, scanned.header.timeMs);
       byPartition.get(scanned.header.partition)!.see(scanned);
     });
-    const found = trace.events.filter(counts);
-    const isNothingNew = found.length <= (last?.events.filter(counts).length ?? 0);
+    const found = trace.events;
+    const isNothingNew = found.length <= (last?.events.length ?? 0);
     if (!trace.complete && last !== undefined && isNothingNew) return last;
     const fromMs = maxOf(tails.map((tail) => tail.fromMs));
     if (fromMs === 0) return trace;

@@ -1,6 +1,6 @@
 /**
- * Collects the changes of one actor's key-value state from its partition's log. `LogHistory` calls `add` with each
- * frame in order.
+ * Collects the changes of one actor's key-value state from its partition's log. Its job calls `add` with each frame in
+ * order.
  *
  * Owns the actor's messages that are not handled yet. A turn in the log references its message, not its actor. So a
  * turn is skipped if its message was trimmed from the log.
@@ -17,7 +17,8 @@ import {
   EFFECT_AT_KIND,
   EFFECT_STATE_DELETE,
   EFFECT_STATE_PUT,
-  sentMessageAt,
+  effectOffsets,
+  sentMessages,
 } from "../message/effects.ts";
 import { decodeMessage, envelopeParts } from "../message/envelope.ts";
 
@@ -26,21 +27,21 @@ type Cause = Pick<StateChange, "messageId" | "sender" | "performative">;
 export class StateHistory {
   private readonly address: Buffer;
   private readonly prefix: string;
-  private readonly after: number;
+  private readonly from: number;
   private readonly onChange: (change: StateChange) => void;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
   private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
-  /** `onChange` is called for each change of a key that begins with `prefix`, by messages after the position `after`. */
+  /** `onChange` is called for each change of a key that begins with `prefix`, by messages from the position `from` on. */
   constructor(
     address: string,
     prefix: string,
-    after: number,
+    from: number,
     onChange: (change: StateChange) => void,
   ) {
-    this.after = after;
+    this.from = from;
     this.address = Buffer.from(address, "utf8");
     this.prefix = prefix;
     this.onChange = onChange;
@@ -64,7 +65,7 @@ export class StateHistory {
     },
     upgrade: (fields, address, frame, entry, from, to) => {
       if (fields.isReplacement !== true || address !== this.address.toString()) return;
-      if (logPosition(this.header!.frameNo, entry) < this.after) return;
+      if (logPosition(this.header!.frameNo, entry) < this.from) return;
       const replacement = this.replacements.add(fields, frame.subarray(from, to));
       if (replacement !== undefined) this.readReplacement(replacement, fields.nowMs);
     },
@@ -74,10 +75,7 @@ export class StateHistory {
         this.messages.delete(turn.messagePosition);
         this.readChanges(cause, turn.nowMs, frame, from, to);
       }
-      for (let at = from; at < to; at += frame.readUInt32LE(at)) {
-        const message = sentMessageAt(frame, at);
-        if (message !== undefined) this.addMessage(frame, message);
-      }
+      for (const message of sentMessages(frame, from, to)) this.addMessage(frame, message);
     },
   };
 
@@ -89,7 +87,7 @@ export class StateHistory {
     if (address.compare(frame, receiver, extensions) !== 0) return;
     const { id: messageId, sender, performative } = decodeMessage(frame, offset);
     const position = logPosition(this.header!.frameNo, offset);
-    if (position > this.after) this.messages.set(position, { messageId, sender, performative });
+    if (position >= this.from) this.messages.set(position, { messageId, sender, performative });
   }
 
   private readReplacement({ origin, state, changedKeys }: Replacement, atMs: number): void {
@@ -104,7 +102,7 @@ export class StateHistory {
   }
 
   private readChanges(cause: Cause, atMs: number, frame: Buffer, from: number, to: number): void {
-    for (let at = from; at < to; at += frame.readUInt32LE(at)) {
+    for (const at of effectOffsets(frame, from, to)) {
       const kind = frame[at + EFFECT_AT_KIND];
       if (kind !== EFFECT_STATE_PUT && kind !== EFFECT_STATE_DELETE) continue;
       const { key, value } = keyedEffect(frame, at);

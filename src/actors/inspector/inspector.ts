@@ -7,6 +7,7 @@ import { entryFile } from "../../base/assets.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { GUEST_STACK_MEGABYTES } from "../wasm/rewrite/bounds.ts";
+import { JobShares, ownerOf } from "./job-shares.ts";
 import type { JobItem, JobName, JobRequest } from "./jobs.ts";
 import type { PastPorts } from "../past/past.ts";
 import { servedSource } from "./remote-source.ts";
@@ -29,7 +30,7 @@ export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
 export class Inspector {
   readonly #ports: InspectorPorts;
   #thread: { readonly worker: Worker; readonly calls: ThreadCalls } | undefined;
-  #jobs = 0;
+  readonly #jobs = new JobShares();
   #cancelEnd = (): void => undefined;
 
   constructor(ports: InspectorPorts) {
@@ -43,15 +44,16 @@ export class Inspector {
     signal?: AbortSignal,
   ): AsyncGenerator<JobItem<N>, undefined> {
     const { historyJobsMax } = this.#ports.start.limits;
-    if (this.#jobs >= historyJobsMax) {
-      const text = `${historyJobsMax} requests read the history already (limits.historyJobsMax).`;
+    const owner = ownerOf(name, request);
+    if (!this.#jobs.admits(owner, historyJobsMax)) {
+      const text = `${this.#jobs.size} requests read the history already (limits.historyJobsMax).`;
       throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
     }
     const { calls } = (this.#thread ??= this.#startThread());
     this.#cancelEnd();
-    this.#jobs++;
+    this.#jobs.add(owner);
     try {
-      yield* calls.iterate<JobItem<N>>("run", [name, request], signal);
+      yield* calls.iterate<JobItem<N>>("run", [name, request, owner], signal);
     } catch (error) {
       const outage = this.#ports.outage?.();
       const isMissing = hasCode(error, "HISTORY_UNAVAILABLE") || hasCode(error, "POINT_NOT_FOUND");
@@ -59,7 +61,8 @@ export class Inspector {
       const text = `${error.message} Older history is in the archive, which can't be read.`;
       throw new CaxtonError(outage.code, `${text} ${outage.message}`);
     } finally {
-      if (--this.#jobs === 0) this.#endLater();
+      this.#jobs.remove(owner);
+      if (this.#jobs.size === 0) this.#endLater();
     }
   }
 

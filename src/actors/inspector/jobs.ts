@@ -8,6 +8,7 @@ import { record } from "../past/rehearsal/record-job.ts";
 import { rehearse } from "../past/rehearsal/rehearse-job.ts";
 import { copyActor } from "../past/replacement/copy-actor.ts";
 import { replacementTurns, takenBack } from "../past/replacement/later-turns.ts";
+import { stateChanges, trace } from "../past/views/log-jobs.ts";
 import { contents, search, value, watch } from "../past/views/script-jobs.ts";
 import { steps } from "../past/views/steps-job.ts";
 import { explain } from "../past/views/trace-job.ts";
@@ -21,7 +22,9 @@ export const JOBS = {
   value,
   watch,
   search,
+  trace,
   explain,
+  stateChanges,
   rehearse,
   record,
   copyActor,

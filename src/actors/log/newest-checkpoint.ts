@@ -1,7 +1,7 @@
 /** Finds the checkpoint that a partition's recovery starts from. */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import { checkpointOf } from "../../storage/frame-entries.ts";
 import type { CheckpointFields } from "../../storage/frame-codec.ts";
 import type { Blobs, Log } from "../../storage/index.ts";
@@ -67,7 +67,7 @@ export async function newestValidFrame(
 ): Promise<Buffer | undefined> {
   for (let sequence = lastSequence; ; sequence--) {
     const frame = await frameAt(log, partition, sequence);
-    if (frame === undefined || readFrameHeader(frame).frameNo === sequence) return frame;
+    if (frame === undefined || !isSuperseded(readFrameHeader(frame), sequence)) return frame;
   }
 }
 

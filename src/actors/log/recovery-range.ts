@@ -8,7 +8,7 @@
  * 3. Frames up to the one that has led to the checkpoint may reference newer ones. `caxton cluster recover` has discarded those.
  */
 import { asBuffer } from "../../base/bytes.ts";
-import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import type { LogRecord } from "../../storage/index.ts";
 
 export type RangeFinding = "follows" | "hole" | "checkpoint";
@@ -33,7 +33,7 @@ export class RecoveryRange {
     if (sequence !== this.next) return "hole";
     if (this.next++ <= this.end) return "follows";
     const header = readFrameHeader(asBuffer(frame));
-    const isValid = header.frameNo === sequence;
+    const isValid = !isSuperseded(header, sequence);
     return isValid && header.checkpointFrameNo > this.checkpointFrameNo ? "checkpoint" : "follows";
   }
 }

@@ -123,6 +123,19 @@ export class EffectRing {
   }
 }
 
+/** Yields the offset of each effect in a range. Code that runs for every turn has plain loops, which are faster. */
+export function* effectOffsets(bytes: Buffer, from = 0, to = bytes.length): Generator<number> {
+  for (let at = from; at < to; at += bytes.readUInt32LE(at)) yield at;
+}
+
+/** Yields the offset of each envelope that the effects in a range send. */
+export function* sentMessages(bytes: Buffer, from: number, to: number): Generator<number> {
+  for (const at of effectOffsets(bytes, from, to)) {
+    const envelope = sentMessageAt(bytes, at);
+    if (envelope !== undefined) yield envelope;
+  }
+}
+
 /** Returns the offset of the envelope that an effect sends, or undefined if the effect sends no message. */
 export function sentMessageAt(bytes: Buffer, effect: number): number | undefined {
   const kind = bytes[effect + EFFECT_AT_KIND];

@@ -29,6 +29,8 @@ export interface PastPorts extends CursorPorts {
   /** Secret key for the tokens of events, which replays must make again. */
   readonly eventKey: string;
   bounds(address: string): Promise<HistoryBounds>;
+  /** Lets other jobs of the thread run. */
+  readonly giveWay?: () => Promise<void>;
 }
 
 export class Past {
@@ -104,7 +106,7 @@ export class Past {
 
   /** Lets other jobs run. Rejects if the job was cancelled. Jobs call it in long loops that yield nothing. */
   async pause(): Promise<void> {
-    await yieldThread();
+    await (this.ports.giveWay ?? yieldThread)();
     this.ports.signal?.throwIfAborted();
   }
 

@@ -18,7 +18,8 @@ import type {
 import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
-import type { ApiContext } from "../request.ts";
+import { SERVER } from "../auth/scope.ts";
+import type { ApiContext, CallInfo } from "../request.ts";
 import { urlOfAgent } from "../web/agent-hosts.ts";
 import { checkedSource } from "./deploy-source.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
@@ -43,7 +44,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
   let deploysRunning = 0;
   let deployingBytes = 0;
   return {
-    deployAgent: async (request: DeployAgentRequest) => {
+    deployAgent: async (request: DeployAgentRequest, call) => {
       if (deploysRunning >= DEPLOYS_MAX || deployingBytes >= DEPLOYING_BYTES_MAX) {
         throw new CaxtonError("OVERLOADED", `${deploysRunning} deployments are running already.`, {
           retryAfterMs: DEPLOY_RETRY_AFTER_MS,
@@ -54,7 +55,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
       deploysRunning++;
       deployingBytes += bytes;
       try {
-        return await deploy(api, request, source);
+        return await deploy(api, request, source, call);
       } finally {
         deploysRunning--;
         deployingBytes -= bytes;
@@ -97,9 +98,13 @@ async function deploy(
   api: ApiContext,
   request: DeployAgentRequest,
   source: DeploySource,
+  call: CallInfo,
 ): Promise<DeployAgentResponse> {
   const { manifest, resetMemory, dryRun: isDryRun, again, origin, assumedNamespace } = request;
+  const { logMs, keepMsMax = logMs } = api.config.current.retention;
+  const isTeam = !api.gate.rightsOf(call.caller).allows("agents.deploy", SERVER);
   const deployment: DeployRequest = {
+    keepMsMax: isTeam ? keepMsMax : undefined,
     manifest,
     source,
     resetMemory,

@@ -3,6 +3,7 @@
  * message, so it has to be fast.
  */
 import {
+  type AddressScope,
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
@@ -12,11 +13,11 @@ import {
   type MessageFilter,
   type SendInput,
   TEXT_FIELDS,
-  type TraceEvent,
   UNNAMED_CLIENT,
 } from "../../actors/index.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import { clientNameOf } from "../auth/caller.ts";
+import { pathOf, type Scope } from "../auth/scope.ts";
 import type {
   AskRequest,
   AskResponse,
@@ -34,7 +35,6 @@ import { encodeMessage } from "./encode.ts";
 import { encodeTraceEvent } from "./encode-trace.ts";
 import { type Methods, streamOf, type StreamSource } from "./method.ts";
 import { checkMessage, refusal, refuse } from "./validate.ts";
-import { ownersOfEvent } from "./visible.ts";
 
 const ASK_TIMEOUT_MAX_MS = 86_400_000;
 const TRACE_TIMEOUT_DEFAULT_MS = 10_000;
@@ -88,6 +88,12 @@ export function askInput(api: ApiContext, request: AskRequest, call: CallInfo): 
   return input;
 }
 
+function addressesIn(scope: Scope): AddressScope {
+  const { namespace, key, isPrefix = false } = scope;
+  if (key !== undefined) return { address: pathOf({ ...scope, isPrefix: false }), isPrefix };
+  return { address: namespace === undefined ? "" : `${pathOf(scope)}/`, isPrefix: true };
+}
+
 async function trace(
   api: ApiContext,
   { conversationId, messageId, anyId, timeoutMs, newestFirst }: TraceMessageRequest,
@@ -109,11 +115,10 @@ async function trace(
     Math.max(0, Math.floor(Math.min(2 * wantedMs * DEADLINE_SHARE, limitMs))),
   );
   const rights = api.gate.rightsOf(call.caller);
-  const isShown = (event: TraceEvent): boolean =>
-    ownersOfEvent(encodeTraceEvent(event)).some((owner) => rights.allows("contents.read", owner));
   const { events, ...facts } = await api.kernel.history.trace(root, {
     timeoutMs: Math.min(wantedMs, limitMs),
-    newestFirst: newestFirst === true ? isShown : undefined,
+    isNewestFirst: newestFirst === true,
+    scopes: rights.scopesOf("contents.read").map(addressesIn),
   });
   try {
     const explained = await api.kernel.past.explain(events, signal);

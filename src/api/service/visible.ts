@@ -185,7 +185,7 @@ function ownersOf(message: Message | undefined): Resource[] {
   return message === undefined ? [] : [partyOf(message.sender), partyOf(message.receiver)];
 }
 
-export function ownersOfEvent({ receiver, message }: TraceEvent): Resource[] {
+function ownersOfEvent({ receiver, message }: TraceEvent): Resource[] {
   return [partyOf(receiver), ...ownersOf(message)];
 }
 

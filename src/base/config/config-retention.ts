@@ -61,6 +61,17 @@ export const retentionSchema = z
       "Default of `spec.history.keepMs`. Past turns, message traces, state histories and resumed subscriptions reach back for the longest time that an agent asks for, or less if space is short. With cluster.peers, at least a minute is kept.",
       RELOADABLE,
     ),
+    keepMsMax: z
+      .int()
+      .min(0)
+      .max(365 * DAY_MS)
+      .optional()
+      .meta({
+        description:
+          "Longest `spec.history.keepMs` that a deployer of only some namespaces may set, unless the agent has it already. The longest time of any agent delays the erasures of all namespaces.",
+        defaultText: "retention.logMs",
+        ...RELOADABLE,
+      }),
     logBytesMax: z
       .int()
       .min(0)

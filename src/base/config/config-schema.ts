@@ -258,7 +258,12 @@ const limitsSchema = z
       32 * MIB,
       "Size of the compressed memory, the key-value state and the timers that a revert or a fork writes to the log.",
     ),
-    historyJobsMax: count(1, 64, 4, "Requests that rebuild past moments of actors at once."),
+    historyJobsMax: count(
+      1,
+      64,
+      4,
+      "Requests that read the history at once: traces, searches, reverts and others. A namespace below its equal share of them is admitted beyond this limit, up to twice as many in total.",
+    ),
     rehearsalMsMax: count(
       1,
       240_000,
@@ -445,6 +450,7 @@ export interface SnapshotConfig {
 /** Settings for the part of the log that is kept although recovery no longer needs it. */
 export interface RetentionConfig {
   readonly logMs: number;
+  readonly keepMsMax?: number | undefined;
   readonly logBytesMax: number;
 }
 

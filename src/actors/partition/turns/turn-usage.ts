@@ -1,5 +1,5 @@
 /** Counts finished turns for the comparison of two versions (see ../state/usage.ts), and for advice. */
-import { sentMessageAt } from "../../message/effects.ts";
+import { sentMessages } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, findHeader } from "../../message/envelope.ts";
 import { isServerError, STATUS_HEADER } from "../../message/web-headers.ts";
@@ -31,9 +31,8 @@ export function countTurn(batch: TurnBatch, i: number, wallMs: number): void {
 /** Counts the responses with a status of 5xx among a turn's effects. Web frameworks answer so in place of throwing. */
 function serverErrors(bytes: Buffer, from: number, to: number): number {
   let count = 0;
-  for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
-    const envelope = sentMessageAt(bytes, at);
-    if (envelope === undefined || (envelopeFlags(bytes, envelope) & FLAG_CLIENT) === 0) continue;
+  for (const envelope of sentMessages(bytes, from, to)) {
+    if ((envelopeFlags(bytes, envelope) & FLAG_CLIENT) === 0) continue;
     if (isServerError(findHeader(bytes, envelope, STATUS_HEADER))) count++;
   }
   return count;

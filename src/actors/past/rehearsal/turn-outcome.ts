@@ -74,7 +74,7 @@ export function outcomeOfEffects(bytes: Buffer, own: number): TurnOutcome {
   const outcome = emptyOutcome();
   const { effects, waits, cancels } = outcome;
   let rootSeq = own;
-  for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
+  for (const at of effect.effectOffsets(bytes)) {
     const kind = bytes[at + effect.EFFECT_AT_KIND]!;
     const text = effectText(bytes, at, rootSeq === own);
     if (text !== undefined) effects.push(text);

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { LastingEffect, TakenBack } from "../../contract/replacements.ts";
 import { tracedEffect } from "../../history/logged-effects.ts";
 import { plainAddress } from "../../message/address.ts";
-import { sentMessageAt } from "../../message/effects.ts";
+import { effectOffsets, sentMessageAt } from "../../message/effects.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { ReplacementOrigin } from "../../partition/replacement/replacement.ts";
@@ -30,7 +30,7 @@ export async function* takenBack(
     const { step } = walk;
     if (isAtRest(walk.actor)) undoTurn = walk.turn;
     if (step?.kind !== "turn") continue;
-    for (let at = 0; at < step.effects.length; at += step.effects.readUInt32LE(at)) {
+    for (const at of effectOffsets(step.effects)) {
       const effect = lastingEffect(step.effects, at);
       if (effect === undefined) continue;
       counts[effect.kind]++;

@@ -16,6 +16,7 @@ import {
   EFFECT_TIMER_HEADER_BYTES,
   HANDLER_DONE,
   HANDLER_REFUSED,
+  effectOffsets,
   sentMessageAt,
 } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
@@ -111,7 +112,7 @@ export class StepViews {
         // Source maps are loaded only for code that has run.
         if (failure && rerun)
           failure.reason = this.#past.executor.mapTrace(actor!.revision, failure.reason);
-        const effects = offsetsIn(bytes).flatMap((at) => this.#effect(bytes, at) ?? []);
+        const effects = [...effectOffsets(bytes)].flatMap((at) => this.#effect(bytes, at) ?? []);
         return { ...view, ...input, kind: "turn", effects, failure, open: step.fields.open };
       }
       case "failed":
@@ -199,18 +200,12 @@ function isAnswer(envelope: Buffer): boolean {
   return (envelopeFlags(envelope, 0) & (FLAG_REPLY | FLAG_FAILURE)) !== 0;
 }
 
-function offsetsIn(effects: Buffer): number[] {
-  const offsets: number[] = [];
-  for (let at = 0; at < effects.length; at += effects.readUInt32LE(at)) offsets.push(at);
-  return offsets;
-}
-
 /** Returns the failure of the first handler that a turn has ended with an exception. */
 function handlerFailure(
   effects: Buffer,
 ): { code: string; reason: string; attempts: 1 } | undefined {
   const howOf = (at: number): number => effects.readUInt16LE(at + EFFECT_AT_SHORT);
-  const end = offsetsIn(effects).find(
+  const end = [...effectOffsets(effects)].find(
     (at) => effects[at + EFFECT_AT_KIND] === EFFECT_HANDLER_END && howOf(at) !== HANDLER_DONE,
   );
   if (end === undefined) return undefined;

@@ -389,7 +389,7 @@ export interface TraceEvent {
   messageId: string;
   /** The actor that received the message, or the client that received a reply. */
   receiver: string;
-  /** Arrived: the message, with the first 1,024 bytes of its content. */
+  /** Arrived: the message. A trace has whole contents up to 2 MiB in total, and the first 1,024 bytes of the others. */
   message:
     | Message
     | undefined;
