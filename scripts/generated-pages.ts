@@ -7,7 +7,7 @@ import { ApiMetrics } from "../src/api/index.ts";
 import { variableName } from "../src/base/config/config.ts";
 import { configSchema } from "../src/base/config/config-schema.ts";
 import { DEPRECATIONS } from "../src/base/deprecations.ts";
-import { ERRORS } from "../src/base/errors.ts";
+import { effectOf, ERRORS } from "../src/base/errors.ts";
 import { EXIT, EXIT_TEXT, type ExitName, exitCodeOfStatus } from "../src/base/exit-codes.ts";
 import { type Setting, settingsOf } from "../src/base/config/schema.ts";
 import { quantityOf } from "../src/base/quantities/amounts.ts";
@@ -102,6 +102,7 @@ function errorsPage(): string {
     String(definition.http),
     String(exitCodeOfStatus(definition.grpc)),
     definition.retryable ? "yes" : "no",
+    effectOf(name),
     definition.text,
     definition.hint,
   ]);
@@ -111,7 +112,8 @@ function errorsPage(): string {
   ]);
   return page("Errors", [
     "Every failure has one of these codes. In gRPC, the trailer `caxton-error-bin` has a `caxton.v1.ErrorDetail` with code, message, hint, findings and trace id. For some errors it also says how long to wait before a retry.",
-    table(["code", "gRPC", "HTTP", "exit", "retry", "what", "how to fix"], rows),
+    "**retry** says whether the same call may succeed later. **effect** says whether the failed call may have changed something: `possible`, `none` for this attempt, or `never` if no earlier attempt with the same message id was accepted either. Errors carry both facts as `retryable` and `noEffect`. Use these fields: `noEffect` is false, whatever the code, if an ask fails after its message was accepted.",
+    table(["code", "gRPC", "HTTP", "exit", "retry", "effect", "what", "how to fix"], rows),
     "## Exit codes of `caxton`",
     table(["exit code", "meaning"], exits),
   ]);

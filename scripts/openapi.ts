@@ -273,6 +273,7 @@ function problemSchema(): Json {
       findingsOmitted: { type: "integer" },
       traceId: text,
       retryable: { type: "boolean" },
+      noEffect: { type: "boolean" },
       retryAfterMs: { type: "integer" },
     },
     required: ["type", "title", "status", "detail", "code", "traceId", "retryable"],

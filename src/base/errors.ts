@@ -1,5 +1,6 @@
 import { AGENT_ERRORS } from "./error-codes/agent.ts";
 import { ARCHIVE_ERRORS } from "./error-codes/archive.ts";
+import type { Effect, GrpcStatusName } from "./error-codes/definition.ts";
 import { HISTORY_ERRORS } from "./error-codes/history.ts";
 import { NAMESPACE_ERRORS } from "./error-codes/namespace.ts";
 import { NODE_ERRORS } from "./error-codes/node.ts";
@@ -24,6 +25,24 @@ export const ERRORS = {
 };
 
 export type ErrorCode = keyof typeof ERRORS;
+
+/** Whether the status says that the request itself is wrong. */
+export function isInvalidRequest(status: string): boolean {
+  return status === "INVALID_ARGUMENT" || status === "NOT_FOUND" || status === "ALREADY_EXISTS";
+}
+
+const TURNED_AWAY: readonly GrpcStatusName[] = [
+  "UNAUTHENTICATED",
+  "PERMISSION_DENIED",
+  "UNIMPLEMENTED",
+];
+
+/** Returns what a call that fails with the code may have changed. An unknown code is one of a later release. */
+export function effectOf(code: string): Effect {
+  if (!Object.hasOwn(ERRORS, code)) return "possible";
+  const { effect, grpc } = ERRORS[code as ErrorCode];
+  return effect ?? (isInvalidRequest(grpc) || TURNED_AWAY.includes(grpc) ? "none" : "possible");
+}
 
 /** One problem with an input. An error lists all problems of its input. */
 export interface Finding {
@@ -71,14 +90,17 @@ export class CaxtonError extends Error {
   readonly retryAfterMs: number | undefined;
   /** Replaces the hint of the code in answers over HTTP. For callers of routes, to whom advice about the API is no help. */
   readonly hint: string | undefined;
+  /** True if the error came after the message was accepted or the work was done, whatever its code says. */
+  readonly isAfterEffect: boolean;
 
   constructor(
     code: ErrorCode,
     message?: string,
     options: {
       findings?: readonly Finding[];
-      retryAfterMs?: number;
-      hint?: string;
+      retryAfterMs?: number | undefined;
+      hint?: string | undefined;
+      isAfterEffect?: boolean;
       cause?: unknown;
     } = {},
   ) {
@@ -93,7 +115,24 @@ export class CaxtonError extends Error {
     this.findingsOmitted = findings.length - this.findings.length;
     this.retryAfterMs = options.retryAfterMs;
     this.hint = options.hint;
+    this.isAfterEffect = options.isAfterEffect ?? false;
   }
+}
+
+/** Returns the two facts by which a client decides on a retry. Every protocol sends them with the error. */
+export function retryFactsOf({ code, isAfterEffect }: CaxtonError): {
+  retryable: boolean;
+  noEffect: boolean;
+} {
+  const noEffect = !isAfterEffect && effectOf(code) !== "possible";
+  return { retryable: ERRORS[code].retryable, noEffect };
+}
+
+/** Returns the error for a call whose work may be done already. */
+export function afterEffect(thrown: unknown): CaxtonError {
+  const { code, message, findings, retryAfterMs, hint, cause } = asCaxtonError(thrown);
+  const options = { findings, retryAfterMs, hint, cause, isAfterEffect: true };
+  return new CaxtonError(code, message, options);
 }
 
 /** Returns the error for settings that can't be used. */

@@ -99,7 +99,9 @@ type ErrorDetail struct {
 	// The same request may succeed later without a change.
 	Retryable bool `protobuf:"varint,7,opt,name=retryable,proto3" json:"retryable,omitempty"`
 	// How long to wait before a retry; 0 if the server gives no advice.
-	RetryAfterMs  int64 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	RetryAfterMs int64 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	// This attempt has certainly changed nothing. If false, it may have taken effect. Earlier releases never set it.
+	NoEffect      bool `protobuf:"varint,9,opt,name=no_effect,json=noEffect,proto3" json:"no_effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -190,6 +192,13 @@ func (x *ErrorDetail) GetRetryAfterMs() int64 {
 	return 0
 }
 
+func (x *ErrorDetail) GetNoEffect() bool {
+	if x != nil {
+		return x.NoEffect
+	}
+	return false
+}
+
 var File_caxton_v1_error_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_error_proto_rawDesc = "" +
@@ -198,7 +207,7 @@ const file_caxton_v1_error_proto_rawDesc = "" +
 	"\aFinding\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\tR\x02at\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
-	"\x04hint\x18\x03 \x01(\tR\x04hint\"\x89\x02\n" +
+	"\x04hint\x18\x03 \x01(\tR\x04hint\"\xa6\x02\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
@@ -207,7 +216,8 @@ const file_caxton_v1_error_proto_rawDesc = "" +
 	"\x10findings_omitted\x18\x05 \x01(\rR\x0ffindingsOmitted\x12\x19\n" +
 	"\btrace_id\x18\x06 \x01(\tR\atraceId\x12\x1c\n" +
 	"\tretryable\x18\a \x01(\bR\tretryable\x12$\n" +
-	"\x0eretry_after_ms\x18\b \x01(\x03R\fretryAfterMsBx\n" +
+	"\x0eretry_after_ms\x18\b \x01(\x03R\fretryAfterMs\x12\x1b\n" +
+	"\tno_effect\x18\t \x01(\bR\bnoEffectBx\n" +
 	"\rcom.caxton.v1B\n" +
 	"ErrorProtoP\x01Z\x16caxton/client/caxtonv1\xa2\x02\x03CXX\xaa\x02\tCaxton.V1\xca\x02\tCaxton\\V1\xe2\x02\x15Caxton\\V1\\GPBMetadata\xea\x02\n" +
 	"Caxton::V1b\x06proto3"

@@ -325,7 +325,11 @@ type OutgoingMessage struct {
 	Headers        map[string]string `protobuf:"bytes,12,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Name of the client, shown as the sender. A message id is unique for a client and a receiver, so clients that number
 	// their messages need different names.
-	Client        string `protobuf:"bytes,13,opt,name=client,proto3" json:"client,omitempty"`
+	Client string `protobuf:"bytes,13,opt,name=client,proto3" json:"client,omitempty"`
+	// For a retry: the time since the start of the first attempt that may have been accepted. From three quarters of
+	// `limits.dedupWindowMs` on, the server only returns the result that it has for the id. If it has none, the call fails with
+	// SEND_OUTCOME_UNKNOWN. Earlier releases ignore this field over gRPC.
+	RetryAgeMs    *uint32 `protobuf:"varint,14,opt,name=retry_age_ms,json=retryAgeMs,proto3,oneof" json:"retry_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +453,13 @@ func (x *OutgoingMessage) GetClient() string {
 		return x.Client
 	}
 	return ""
+}
+
+func (x *OutgoingMessage) GetRetryAgeMs() uint32 {
+	if x != nil && x.RetryAgeMs != nil {
+		return *x.RetryAgeMs
+	}
+	return 0
 }
 
 type SendMessageRequest struct {
@@ -1768,7 +1779,7 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\aheaders\x18\x0e \x03(\v2\x1f.caxton.v1.Message.HeadersEntryR\aheaders\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf1\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\x04\n" +
 	"\x0fOutgoingMessage\x12\x1a\n" +
 	"\breceiver\x18\x01 \x01(\tR\breceiver\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\"\n" +
@@ -1784,10 +1795,13 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	" \x01(\tR\blanguage\x12\x1a\n" +
 	"\bprotocol\x18\v \x01(\tR\bprotocol\x12A\n" +
 	"\aheaders\x18\f \x03(\v2'.caxton.v1.OutgoingMessage.HeadersEntryR\aheaders\x12\x16\n" +
-	"\x06client\x18\r \x01(\tR\x06client\x1a:\n" +
+	"\x06client\x18\r \x01(\tR\x06client\x12%\n" +
+	"\fretry_age_ms\x18\x0e \x01(\rH\x00R\n" +
+	"retryAgeMs\x88\x01\x01\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"J\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
+	"\r_retry_age_ms\"J\n" +
 	"\x12SendMessageRequest\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.caxton.v1.OutgoingMessageR\amessage\"w\n" +
 	"\x13SendMessageResponse\x12\x0e\n" +
@@ -2007,6 +2021,7 @@ func file_caxton_v1_message_proto_init() {
 	}
 	file_caxton_v1_error_proto_init()
 	file_caxton_v1_http_message_proto_init()
+	file_caxton_v1_message_proto_msgTypes[1].OneofWrappers = []any{}
 	file_caxton_v1_message_proto_msgTypes[7].OneofWrappers = []any{
 		(*MessageAnswer_Sent)(nil),
 		(*MessageAnswer_Replied)(nil),

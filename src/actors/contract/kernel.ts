@@ -58,6 +58,11 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
    * in flight already and would overtake its repeat.
    */
   readonly waitsForMailbox?: boolean;
+  /**
+   * True to get the result of an earlier message with this id, whatever its content was. Rejects with MESSAGE_NOT_FOUND if
+   * there is none.
+   */
+  readonly isLookup?: boolean;
 }
 
 /** Sender of the messages of clients that have no name. */
@@ -78,11 +83,6 @@ export const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 export interface AskInput extends SendInput {
   /** Maximum time to wait for the reply, in milliseconds. Default: ASK_TIMEOUT_DEFAULT_MS. */
   readonly timeoutMs?: number;
-  /**
-   * True to wait for the reply to an earlier ask with this id, whatever its content was. Rejects with MESSAGE_NOT_FOUND if
-   * there is none.
-   */
-  readonly isLookup?: boolean;
   /**
    * True to reject with ASK_TIMEOUT as soon as the ask is durable, unless it is a repeat that has its outcome already.
    * Ignored for ephemeral agents, which keep no outcome for a later lookup.

@@ -1,5 +1,5 @@
 /** Finds the reason why a turn failed, from the error that was thrown by the guest or a host call. */
-import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
@@ -65,19 +65,12 @@ export function explainFailure(
   return { code: "AGENT_TRAPPED", reason: error.message + lastWords };
 }
 
-/** Codes of failures that are caused by more than the actor's memory and the message. A retry may succeed. */
-const MAY_PASS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
-  "OVERLOADED",
-  "QUOTA_EXHAUSTED",
-  "MAILBOX_FULL",
-]);
-
 /**
  * Returns true if a retry is pointless: the agent refused the message, or the turn used neither clock nor random
  * numbers and would fail in the same way.
  */
 export function isFinal(code: ErrorCode, usedChance: boolean): boolean {
-  return code === "AGENT_REFUSED" || (!usedChance && !MAY_PASS.has(code));
+  return code === "AGENT_REFUSED" || (!usedChance && !ERRORS[code].retryable);
 }
 
 function tooDeep(limit: number): TurnFailure {

@@ -4,7 +4,7 @@
  */
 import { A2AError, RequestMalformedError, TaskNotFoundError } from "@a2a-js/sdk/errors";
 import type { AskInput } from "../../actors/index.ts";
-import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
+import { asCaxtonError, type CaxtonError, ERRORS, isInvalidRequest } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json-object.ts";
 import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { actorAt } from "../auth/scope.ts";
@@ -151,7 +151,7 @@ export class Task {
     if (isRefused && !this.#exchange.response.headersSent) throw error;
     const details = { message, metadata: { code, retryable: String(retryable) } };
     if (code === "MESSAGE_NOT_FOUND") throw new TaskNotFoundError(details);
-    if (grpc === "INVALID_ARGUMENT" || grpc === "NOT_FOUND" || grpc === "ALREADY_EXISTS") {
+    if (isInvalidRequest(grpc)) {
       throw new RequestMalformedError(details);
     }
     if (retryable || isRefused) throw new A2AError(details);

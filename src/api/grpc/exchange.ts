@@ -10,7 +10,7 @@
  */
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { CaxtonError } from "../../base/errors.ts";
+import { afterEffect, CaxtonError } from "../../base/errors.ts";
 import type {
   ExchangeLimits,
   ExchangeMessagesRequest,
@@ -72,6 +72,7 @@ export class Exchange {
   #answers: MessageAnswer[] = [];
   #answerBytes = 0;
   #isYielding = false;
+  #hasTakenCalls = false;
   #hasAllRequests = false;
   /** The error of all further calls, and then of the stream. */
   #refusal: CaxtonError | undefined;
@@ -134,6 +135,7 @@ export class Exchange {
       this.#end(request);
       return;
     }
+    this.#hasTakenCalls = true;
     const { api } = this.#ports;
     this.#received.add(-(PREFIX_BYTES + encodedBytesOf(request)));
     const incoming = this.#ports.incoming();
@@ -234,7 +236,8 @@ export class Exchange {
     if (this.#isEnded) return;
     this.#isEnded = true;
     if (!this.#stream.destroyed) this.#write();
-    this.#ports.end(error);
+    // The error counts for all calls whose answers the client lacks.
+    this.#ports.end(error && this.#hasTakenCalls ? afterEffect(error) : error);
     this.#leave();
   }
 }

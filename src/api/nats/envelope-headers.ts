@@ -2,7 +2,7 @@
 import type { JsMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type Msg, type MsgHdrs } from "@nats-io/transport-node";
 import { TEXT_FIELDS } from "../../actors/index.ts";
-import { type CaxtonError, ensureError, ERRORS, shorten } from "../../base/errors.ts";
+import { type CaxtonError, ensureError, ERRORS, shorten, retryFactsOf } from "../../base/errors.ts";
 import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { refusal } from "../service/validate.ts";
 
@@ -130,14 +130,22 @@ export function errorAnswer(
   error: CaxtonError,
   facts: { readonly subject: string; readonly id: string },
 ): ErrorAnswer {
-  const { hint, retryable } = ERRORS[error.code];
+  const { hint } = ERRORS[error.code];
   const headers = newHeaders();
   headers.set(ERROR_CODE_HEADER, error.code);
   headers.set("Content-Type", "application/json");
   const { code, message, findings, retryAfterMs } = error;
   const more = { ...(findings.length === 0 ? {} : { findings }), retryAfterMs };
   const id = shorten(facts.id, SHOWN_ID_LENGTH_MAX);
-  const body = JSON.stringify({ code, message, hint, retryable, ...facts, id, ...more });
+  const body = JSON.stringify({
+    code,
+    message,
+    hint,
+    ...retryFactsOf(error),
+    ...facts,
+    id,
+    ...more,
+  });
   return { headers, body };
 }
 

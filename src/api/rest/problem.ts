@@ -1,7 +1,7 @@
 /** Converts errors to problem details (RFC 9457), with the codes of docs/errors.md. */
 import { STATUS_CODES } from "node:http";
 import type { DescMessage } from "@bufbuild/protobuf";
-import { type CaxtonError, ERRORS } from "../../base/errors.ts";
+import { type CaxtonError, ERRORS, retryFactsOf } from "../../base/errors.ts";
 import type { HttpRule } from "./schema.ts";
 
 export const PROBLEM_TYPE = "application/problem+json";
@@ -18,12 +18,13 @@ export interface Problem {
   readonly findingsOmitted?: number;
   readonly traceId: string;
   readonly retryable: boolean;
+  readonly noEffect: boolean;
   readonly retryAfterMs?: number;
 }
 
 /** `rule` describes the request, if the error is in a request. Its findings then get the names that JSON uses. */
 export function problemOf(error: CaxtonError, traceId: string, rule?: HttpRule): Problem {
-  const { http, hint, retryable } = ERRORS[error.code];
+  const { http, hint } = ERRORS[error.code];
   return {
     type: `urn:caxton:error:${error.code}`,
     title: STATUS_CODES[http] ?? String(http),
@@ -34,7 +35,7 @@ export function problemOf(error: CaxtonError, traceId: string, rule?: HttpRule):
     findings: error.findings.map((finding) => ({ ...finding, at: jsonPathOf(rule, finding.at) })),
     ...(error.findingsOmitted > 0 && { findingsOmitted: error.findingsOmitted }),
     traceId,
-    retryable,
+    ...retryFactsOf(error),
     ...(error.retryAfterMs !== undefined && { retryAfterMs: error.retryAfterMs }),
   };
 }

@@ -1,7 +1,7 @@
 /** Converts errors to a gRPC status and details, for the trailer of a call or for an answer in a batch. */
 import { status } from "@grpc/grpc-js";
 import type { GrpcStatusName } from "../../base/error-codes/definition.ts";
-import { type CaxtonError, ERRORS, shortenMiddle } from "../../base/errors.ts";
+import { type CaxtonError, ERRORS, retryFactsOf, shortenMiddle } from "../../base/errors.ts";
 import { ErrorDetail } from "../../gen/caxton/v1/error.ts";
 import type { CallFailure } from "../../gen/caxton/v1/message.ts";
 
@@ -41,13 +41,12 @@ export function encodeFailure(
  * number.
  */
 function encodeDetail(error: CaxtonError, traceId: string): ErrorDetail {
-  const definition = ERRORS[error.code];
   const detail = ErrorDetail.create({
     code: error.code,
     message: traced(error.message),
-    hint: definition.hint,
+    hint: ERRORS[error.code].hint,
     traceId,
-    retryable: definition.retryable,
+    ...retryFactsOf(error),
     retryAfterMs: error.retryAfterMs ?? 0,
   });
   for (const [index, { at, message, hint }] of error.findings.entries()) {

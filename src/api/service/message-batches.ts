@@ -19,7 +19,7 @@ import { type Access, isRefusal, type Passage } from "../pipeline.ts";
 import { type ApiContext, type IncomingCall, RequestRecord } from "../request.ts";
 import { sendingTo } from "./access-rules.ts";
 import { encodeFailure } from "./encode-failure.ts";
-import { askInput, encodeAsked, sendInput } from "./message-service.ts";
+import { askInput, encodeAsked, resultOf, sendInput } from "./message-service.ts";
 
 /** The request or the stream that carries calls. */
 export interface Batch {
@@ -109,7 +109,9 @@ class BatchedCall implements Passage, CallOrigin {
         ? askInput(api, call, info)
         : sendInput(api, call.message, "inform", info);
       input.waitsForMailbox = true;
-      this.#await(call.ask ? api.kernel.messages.ask(input) : api.kernel.messages.send(input));
+      const { messages } = api.kernel;
+      const result = call.ask ? messages.ask(input) : messages.send(input);
+      this.#await(resultOf<SendResult | AskResult>(input, result));
     } catch (error) {
       this.#failed(error);
     }

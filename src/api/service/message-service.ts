@@ -15,7 +15,7 @@ import {
   TEXT_FIELDS,
   UNNAMED_CLIENT,
 } from "../../actors/index.ts";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { clientNameOf } from "../auth/caller.ts";
 import { pathOf, type Scope } from "../auth/scope.ts";
 import type {
@@ -41,6 +41,8 @@ const TRACE_TIMEOUT_DEFAULT_MS = 10_000;
 const TRACE_TIMEOUT_MAX_MS = 300_000;
 /** Share of the time until the caller's deadline that a trace may take. The answer needs the rest. */
 const DEADLINE_SHARE = 0.9;
+/** Share of limits.dedupWindowMs in which a retry may be accepted as new. The rest is for its way to the partition. */
+const RETRY_AGE_SHARE = 0.75;
 /** Approximate size of an envelope without its content. */
 const ENVELOPE_BYTES = 512;
 
@@ -61,15 +63,26 @@ async function send(
   call: CallInfo,
 ): Promise<SendMessageResponse> {
   const input = sendInput(api, request.message, "inform", call);
-  const sent = await api.kernel.messages.send(input);
+  const sent = await resultOf(input, api.kernel.messages.send(input));
   if (!sent.duplicate) api.metrics.messageAccepted();
   return sent;
 }
 
 async function ask(api: ApiContext, request: AskRequest, call: CallInfo): Promise<AskResponse> {
-  const asked = await api.kernel.messages.ask(askInput(api, request, call));
+  const input = askInput(api, request, call);
+  const asked = await resultOf(input, api.kernel.messages.ask(input));
   if (!asked.duplicate) api.metrics.messageAccepted();
   return encodeAsked(asked);
+}
+
+/** Explains the failure of a late retry whose id the partition does not have. */
+export function resultOf<R>({ isLookup, id }: SendInput, result: Promise<R>): Promise<R> {
+  if (isLookup !== true) return result;
+  return result.catch((error: unknown) => {
+    if (!hasCode(error, "MESSAGE_NOT_FOUND")) throw error;
+    const text = `An earlier attempt of message ${id} may have been accepted, and its id forgotten since (limits.dedupWindowMs).`;
+    throw new CaxtonError("SEND_OUTCOME_UNKNOWN", text);
+  });
 }
 
 export function encodeAsked({ id, duplicate, reply }: AskResult): AskResponse {
@@ -148,6 +161,8 @@ export function sendInput(
     headers: message.headers,
   };
   if (message.id !== "") input.id = message.id;
+  const ageMsMax = api.config.current.limits.dedupWindowMs * RETRY_AGE_SHARE;
+  if (message.id !== "" && (message.retryAgeMs ?? 0) >= ageMsMax) input.isLookup = true;
   if (message.contentType !== "") input.contentType = message.contentType;
   for (const name of TEXT_FIELDS) if (message[name] !== "") input[name] = message[name];
   const client = clientNameOf(caller, message.client);

@@ -14,11 +14,23 @@ export type GrpcStatusName =
   | "DATA_LOSS"
   | "INTERNAL";
 
+/**
+ * What a failed call may have changed.
+ * - "possible": the call may have taken effect.
+ * - "none": this attempt had no effect. An earlier attempt may have had one.
+ * - "never": the partition has looked for the id of the message before it refused it, so no earlier attempt was accepted either.
+ */
+export type Effect = "possible" | "none" | "never";
+
 export interface ErrorDefinition {
   readonly grpc: GrpcStatusName;
   readonly http: number;
   /** True if the same request may succeed later without a change. */
   readonly retryable: boolean;
+  /** Set if the error is not retryable, but ends when an operator acts. A WebSocket can then be resumed. */
+  readonly isPassing?: true;
+  /** Needed only where the default of `effectOf` for the status does not fit. */
+  readonly effect?: Effect;
   /** Description of what happened. Clients get this text. */
   readonly text: string;
   /** Advice on what the client or the operator can do about the error. */

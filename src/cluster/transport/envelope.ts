@@ -10,6 +10,8 @@ interface SentError {
   readonly message: string;
   readonly findings: readonly Finding[];
   readonly retryAfterMs: number | undefined;
+  /** Earlier releases neither send nor read it. */
+  readonly isAfterEffect?: boolean;
 }
 
 export type CallContent =

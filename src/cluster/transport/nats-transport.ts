@@ -229,8 +229,12 @@ export class NatsTransport implements Transport {
       case "answer":
         return this.pending.take(call.id)?.resolve(call.answer);
       case "error": {
-        const { code, message, findings, retryAfterMs } = call.error;
-        const options = { findings, ...(retryAfterMs !== undefined && { retryAfterMs }) };
+        const { code, message, findings, retryAfterMs, isAfterEffect = false } = call.error;
+        const options = {
+          findings,
+          isAfterEffect,
+          ...(retryAfterMs !== undefined && { retryAfterMs }),
+        };
         return this.pending.take(call.id)?.reject(new CaxtonError(code, message, options));
       }
       default:
@@ -272,9 +276,9 @@ export class NatsTransport implements Transport {
 
 function failureOf(
   id: number,
-  { code, message, findings, retryAfterMs }: CaxtonError,
+  { code, message, findings, retryAfterMs, isAfterEffect }: CaxtonError,
 ): CallContent {
-  return { type: "error", id, error: { code, message, findings, retryAfterMs } };
+  return { type: "error", id, error: { code, message, findings, retryAfterMs, isAfterEffect } };
 }
 
 function unanswered(node: string): CaxtonError {

@@ -9,7 +9,8 @@
  *    affected.
  */
 import { copyOf } from "../../../base/bytes.ts";
-import type { ErrorCode } from "../../../base/errors.ts";
+import { supports } from "../../../base/cluster-version.ts";
+import { type ErrorCode, ERRORS } from "../../../base/errors.ts";
 import { MOVED_OVERHEAD_BYTES, TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
@@ -483,7 +484,7 @@ export class Turns {
         this.frames.writer.turnFailed({ ...failure, atMs: clock.nowMs() + delayMs });
       }
       this.state.turnFailed(actor, message, attempts);
-      if (isLast) this.abandon(actor, message, code, reason);
+      if (isLast) this.abandon(actor, message, finalCode(code, this.state.clusterVersion), reason);
       else this.host.backOff(actor, retryAtMs);
       if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
     });
@@ -530,4 +531,13 @@ export class Turns {
       this.wake(actor);
     });
   }
+}
+
+/**
+ * Returns the code for the dead letter and the caller, whose retry would get the same stored failure. The failed attempts keep
+ * their own code in the log, because replays compare it.
+ */
+function finalCode(code: ErrorCode, clusterVersion: number): ErrorCode {
+  const isLimit = ERRORS[code].retryable && supports(clusterVersion, "turnLimitCode");
+  return isLimit ? "TURN_LIMIT_EXCEEDED" : code;
 }

@@ -314,7 +314,7 @@ export class LocalPartitions implements PartitionCalls {
         return;
       case "failure": {
         const code = Object.hasOwn(ERRORS, result.code) ? result.code : "AGENT_FAILED";
-        reject(new CaxtonError(code as ErrorCode, result.reason));
+        reject(new CaxtonError(code as ErrorCode, result.reason, { isAfterEffect: true }));
         return;
       }
     }

@@ -8,7 +8,7 @@ import { hash, randomBytes } from "node:crypto";
 import * as z from "zod";
 import { CLOSE_REASON_BYTES_MAX, type Output } from "../../../actors/index.ts";
 import { asBuffer } from "../../../base/bytes.ts";
-import { CaxtonError, type ErrorCode, ERRORS } from "../../../base/errors.ts";
+import { CaxtonError, ERRORS } from "../../../base/errors.ts";
 
 export const SUBPROTOCOL = "caxton.v1";
 /** Start of a second subprotocol that a client offers. It carries the hello, because browsers can't set headers. */
@@ -31,12 +31,6 @@ const CLOSE_TRY_AGAIN = 1013;
 export const CLOSE_RECONNECTING = 4499;
 /** The code of a refusal is this plus its HTTP status. */
 const CLOSE_REFUSED = 4000;
-/** Errors that pass although a repeated request would get them too. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  "AGENT_SUSPENDED",
-  "ACTOR_QUARANTINED",
-  "SUBSCRIBER_TOO_SLOW",
-]);
 
 export interface Close {
   readonly code: number;
@@ -114,7 +108,7 @@ export function frameOf(output: Output, hasHead: boolean): Frame {
 
 /** Whether the client may resume its socket after this error. */
 export function isPassing({ code }: CaxtonError): boolean {
-  return ERRORS[code].retryable || PASSING.has(code);
+  return ERRORS[code].retryable || ERRORS[code].isPassing === true;
 }
 
 export function closeFor(error: CaxtonError): Close {

@@ -31,6 +31,8 @@ export interface ErrorDetail {
   retryable: boolean;
   /** How long to wait before a retry; 0 if the server gives no advice. */
   retryAfterMs: number;
+  /** This attempt has certainly changed nothing. If false, it may have taken effect. Earlier releases never set it. */
+  noEffect: boolean;
 }
 
 function createBaseFinding(): Finding {
@@ -122,6 +124,7 @@ function createBaseErrorDetail(): ErrorDetail {
     traceId: "",
     retryable: false,
     retryAfterMs: 0,
+    noEffect: false,
   };
 }
 
@@ -150,6 +153,9 @@ export const ErrorDetail: MessageFns<ErrorDetail> = {
     }
     if (message.retryAfterMs !== 0) {
       writer.uint32(64).int64(message.retryAfterMs);
+    }
+    if (message.noEffect !== false) {
+      writer.uint32(72).bool(message.noEffect);
     }
     return writer;
   },
@@ -231,6 +237,14 @@ export const ErrorDetail: MessageFns<ErrorDetail> = {
             message.retryAfterMs = longToNumber(reader.int64());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.noEffect = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -256,6 +270,7 @@ export const ErrorDetail: MessageFns<ErrorDetail> = {
     message.traceId = object.traceId ?? "";
     message.retryable = object.retryable ?? false;
     message.retryAfterMs = object.retryAfterMs ?? 0;
+    message.noEffect = object.noEffect ?? false;
     return message;
   },
 };

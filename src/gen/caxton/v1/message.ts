@@ -236,6 +236,12 @@ export interface OutgoingMessage {
    * their messages need different names.
    */
   client: string;
+  /**
+   * For a retry: the time since the start of the first attempt that may have been accepted. From three quarters of
+   * `limits.dedupWindowMs` on, the server only returns the result that it has for the id. If it has none, the call fails with
+   * SEND_OUTCOME_UNKNOWN. Earlier releases ignore this field over gRPC.
+   */
+  retryAgeMs?: number | undefined;
 }
 
 export interface OutgoingMessage_HeadersEntry {
@@ -742,6 +748,7 @@ function createBaseOutgoingMessage(): OutgoingMessage {
     protocol: "",
     headers: {},
     client: "",
+    retryAgeMs: undefined,
   };
 }
 
@@ -785,6 +792,9 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
     });
     if (message.client !== "") {
       writer.uint32(106).string(message.client);
+    }
+    if (message.retryAgeMs !== undefined) {
+      writer.uint32(112).uint32(message.retryAgeMs);
     }
     return writer;
   },
@@ -909,6 +919,14 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
             message.client = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.retryAgeMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -947,6 +965,7 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
       {},
     );
     message.client = object.client ?? "";
+    message.retryAgeMs = object.retryAgeMs ?? undefined;
     return message;
   },
 };

@@ -36,8 +36,12 @@ describe("a message that fails", () => {
     expect(deadLetters(driver)).toEqual([{ code: "AGENT_FAILED", attempts: 1 }]);
   });
 
-  test("is tried again when that may help", () => {
+  test.for([
+    [7, "OVERLOADED"],
+    [8, "TURN_LIMIT_EXCEEDED"],
+  ] as const)("is tried again when that may help, at cluster version %i", ([version, code]) => {
     const driver = new ShardDriver([shop]);
+    driver.control({ kind: "cluster-version", version });
     driver.submit(ONE, "timers");
     for (let attempt = 1; attempt < 3; attempt++) {
       driver.settle();
@@ -45,7 +49,9 @@ describe("a message that fails", () => {
       driver.nowMs += 10_000;
       driver.tick();
     }
-    expect(deadLetters(driver)).toEqual([{ code: "OVERLOADED", attempts: 3 }]);
+    expect(deadLetters(driver)).toEqual([{ code, attempts: 3 }]);
+    driver.restart();
+    expect(deadLetters(driver)).toEqual([{ code, attempts: 3 }]);
   });
 
   test("gives its asker the new answer when it is retried and the same id asks again", () => {

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/error.proto\x12\tcaxton.v1\"4\n\x07\x46inding\x12\n\n\x02\x61t\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04hint\x18\x03 \x01(\t\"\xb7\x01\n\x0b\x45rrorDetail\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04hint\x18\x03 \x01(\t\x12$\n\x08\x66indings\x18\x04 \x03(\x0b\x32\x12.caxton.v1.Finding\x12\x18\n\x10\x66indings_omitted\x18\x05 \x01(\r\x12\x10\n\x08trace_id\x18\x06 \x01(\t\x12\x11\n\tretryable\x18\x07 \x01(\x08\x12\x16\n\x0eretry_after_ms\x18\x08 \x01(\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/error.proto\x12\tcaxton.v1\"4\n\x07\x46inding\x12\n\n\x02\x61t\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04hint\x18\x03 \x01(\t\"\xca\x01\n\x0b\x45rrorDetail\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04hint\x18\x03 \x01(\t\x12$\n\x08\x66indings\x18\x04 \x03(\x0b\x32\x12.caxton.v1.Finding\x12\x18\n\x10\x66indings_omitted\x18\x05 \x01(\r\x12\x10\n\x08trace_id\x18\x06 \x01(\t\x12\x11\n\tretryable\x18\x07 \x01(\x08\x12\x16\n\x0eretry_after_ms\x18\x08 \x01(\x03\x12\x11\n\tno_effect\x18\t \x01(\x08\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -24,5 +24,5 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_FINDING']._serialized_start=43
   _globals['_FINDING']._serialized_end=95
   _globals['_ERRORDETAIL']._serialized_start=98
-  _globals['_ERRORDETAIL']._serialized_end=281
+  _globals['_ERRORDETAIL']._serialized_end=300
 # @@protoc_insertion_point(module_scope)

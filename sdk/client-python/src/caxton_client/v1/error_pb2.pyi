@@ -16,7 +16,7 @@ class Finding(_message.Message):
     def __init__(self, at: _Optional[str] = ..., message: _Optional[str] = ..., hint: _Optional[str] = ...) -> None: ...
 
 class ErrorDetail(_message.Message):
-    __slots__ = ("code", "message", "hint", "findings", "findings_omitted", "trace_id", "retryable", "retry_after_ms")
+    __slots__ = ("code", "message", "hint", "findings", "findings_omitted", "trace_id", "retryable", "retry_after_ms", "no_effect")
     CODE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     HINT_FIELD_NUMBER: _ClassVar[int]
@@ -25,6 +25,7 @@ class ErrorDetail(_message.Message):
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     RETRYABLE_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    NO_EFFECT_FIELD_NUMBER: _ClassVar[int]
     code: str
     message: str
     hint: str
@@ -33,4 +34,5 @@ class ErrorDetail(_message.Message):
     trace_id: str
     retryable: bool
     retry_after_ms: int
-    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., hint: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., findings_omitted: _Optional[int] = ..., trace_id: _Optional[str] = ..., retryable: bool = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+    no_effect: bool
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., hint: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., findings_omitted: _Optional[int] = ..., trace_id: _Optional[str] = ..., retryable: bool = ..., retry_after_ms: _Optional[int] = ..., no_effect: bool = ...) -> None: ...

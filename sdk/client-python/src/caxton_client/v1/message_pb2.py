@@ -16,7 +16,7 @@ from caxton_client.v1 import error_pb2 as caxton__client_dot_v1_dot_error__pb2
 from caxton_client.v1 import http_message_pb2 as caxton__client_dot_v1_dot_http__message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/message.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/error.proto\x1a#caxton_client/v1/http_message.proto\"\xe3\x02\n\x07Message\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x10\n\x08receiver\x18\x03 \x01(\t\x12\x14\n\x0cperformative\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x07 \x01(\t\x12\x12\n\nreply_with\x18\x08 \x01(\t\x12\x13\n\x0bin_reply_to\x18\t \x01(\t\x12\x13\n\x0breply_by_ms\x18\n \x01(\x03\x12\x10\n\x08ontology\x18\x0b \x01(\t\x12\x10\n\x08language\x18\x0c \x01(\t\x12\x10\n\x08protocol\x18\r \x01(\t\x12\x30\n\x07headers\x18\x0e \x03(\x0b\x32\x1f.caxton.v1.Message.HeadersEntry\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xde\x02\n\x0fOutgoingMessage\x12\x10\n\x08receiver\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x14\n\x0cperformative\x18\x03 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x04 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x06 \x01(\t\x12\x12\n\nreply_with\x18\x07 \x01(\t\x12\x13\n\x0bin_reply_to\x18\x08 \x01(\t\x12\x10\n\x08ontology\x18\t \x01(\t\x12\x10\n\x08language\x18\n \x01(\t\x12\x10\n\x08protocol\x18\x0b \x01(\t\x12\x38\n\x07headers\x18\x0c \x03(\x0b\x32\'.caxton.v1.OutgoingMessage.HeadersEntry\x12\x0e\n\x06\x63lient\x18\r \x01(\t\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"A\n\x12SendMessageRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\"V\n\x13SendMessageResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\"M\n\nAskRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x12\n\ntimeout_ms\x18\x02 \x01(\r\"O\n\x0b\x41skResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12!\n\x05reply\x18\x03 \x01(\x0b\x32\x12.caxton.v1.Message\"\x81\x01\n\x0bMessageCall\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12+\n\x07message\x18\x02 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x0b\n\x03\x61sk\x18\x03 \x01(\x08\x12\x12\n\ntimeout_ms\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\"\xb0\x01\n\rMessageAnswer\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12.\n\x04sent\x18\x02 \x01(\x0b\x32\x1e.caxton.v1.SendMessageResponseH\x00\x12)\n\x07replied\x18\x03 \x01(\x0b\x32\x16.caxton.v1.AskResponseH\x00\x12)\n\x07\x66\x61ilure\x18\x04 \x01(\x0b\x32\x16.caxton.v1.CallFailureH\x00\x42\x08\n\x06result\"I\n\x0b\x43\x61llFailure\x12\x13\n\x0bgrpc_status\x18\x01 \x01(\r\x12%\n\x05\x65rror\x18\x02 \x01(\x0b\x32\x16.caxton.v1.ErrorDetail\"=\n\x14\x42\x61tchMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"B\n\x15\x42\x61tchMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\"@\n\x17\x45xchangeMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"p\n\x18\x45xchangeMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\x12)\n\x06limits\x18\x02 \x01(\x0b\x32\x19.caxton.v1.ExchangeLimits\"U\n\x0e\x45xchangeLimits\x12\x11\n\tcalls_max\x18\x01 \x01(\r\x12\x17\n\x0f\x62\x61tch_calls_max\x18\x02 \x01(\r\x12\x17\n\x0f\x62\x61tch_bytes_max\x18\x03 \x01(\r\"\x97\x01\n\x18SubscribeMessagesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x15\n\rperformatives\x18\x02 \x03(\t\x12\x17\n\x0f\x63onversation_id\x18\x03 \x01(\t\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\x12\x14\n\x0creplies_from\x18\x05 \x01(\t\x12\x0e\n\x06\x63lient\x18\x06 \x01(\t\"x\n\x19SubscribeMessagesResponse\x12#\n\x07message\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x11\n\tpartition\x18\x02 \x01(\r\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\"\xa2\x01\n\x13TraceMessageRequest\x12\x17\n\x0f\x63onversation_id\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\x12\x13\n\x06\x61ny_id\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x19\n\x0cnewest_first\x18\x05 \x01(\x08H\x01\x88\x01\x01\x42\t\n\x07_any_idB\x0f\n\r_newest_first\"\xad\x01\n\x14TraceMessageResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.caxton.v1.TraceEvent\x12\x10\n\x08\x63omplete\x18\x02 \x01(\x08\x12\x16\n\x0ereplay_failure\x18\x03 \x01(\t\x12\x10\n\x08reach_ms\x18\x04 \x01(\x03\x12\x1d\n\x10searched_from_ms\x18\x05 \x01(\x03H\x00\x88\x01\x01\x42\x13\n\x11_searched_from_ms\"\xe7\x02\n\nTraceEvent\x12\'\n\x04kind\x18\x01 \x01(\x0e\x32\x19.caxton.v1.TraceEventKind\x12\r\n\x05\x61t_ms\x18\x02 \x01(\x03\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\x12\x12\n\nmessage_id\x18\x05 \x01(\t\x12\x10\n\x08receiver\x18\x06 \x01(\t\x12#\n\x07message\x18\x07 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x15\n\rcontent_bytes\x18\x08 \x01(\x03\x12\x10\n\x08\x63\x61use_id\x18\t \x01(\t\x12\'\n\x07\x65\x66\x66\x65\x63ts\x18\n \x03(\x0b\x32\x16.caxton.v1.TraceEffect\x12\x0c\n\x04open\x18\x0b \x01(\x08\x12\x0c\n\x04\x63ode\x18\x0c \x01(\t\x12\x0e\n\x06reason\x18\r \x01(\t\x12\x10\n\x08\x61ttempts\x18\x0e \x01(\r\x12\x13\n\x0bretry_at_ms\x18\x0f \x01(\x03\x12\x0f\n\x07version\x18\x10 \x01(\t\"\x91\x01\n\x0bTraceEffect\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.caxton.v1.TraceEffectKind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nmessage_id\x18\x03 \x01(\t\x12\r\n\x05\x62ytes\x18\x04 \x01(\x03\x12\'\n\x07request\x18\x05 \x01(\x0b\x32\x16.caxton.v1.HttpMessage*\xaf\x01\n\x0eTraceEventKind\x12 \n\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n\x18TRACE_EVENT_KIND_HANDLED\x10\x02\x12\x1b\n\x17TRACE_EVENT_KIND_FAILED\x10\x03\x12\"\n\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xaf\x02\n\x0fTraceEffectKind\x12!\n\x1dTRACE_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16TRACE_EFFECT_KIND_SEND\x10\x01\x12\x19\n\x15TRACE_EFFECT_KIND_ASK\x10\x02\x12\x1b\n\x17TRACE_EFFECT_KIND_REPLY\x10\x03\x12\x1f\n\x1bTRACE_EFFECT_KIND_STATE_PUT\x10\x04\x12\"\n\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\x07\x12\"\n\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\x08\x32\x86\x04\n\x0eMessageService\x12N\n\x0bSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"\x00\x12\x36\n\x03\x41sk\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"\x00\x12T\n\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"\x00\x12_\n\x10\x45xchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x01\x30\x01\x12\x62\n\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x00\x30\x01\x12Q\n\x0cTraceMessage\x12\x1e.caxton.v1.TraceMessageRequest\x1a\x1f.caxton.v1.TraceMessageResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/message.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/error.proto\x1a#caxton_client/v1/http_message.proto\"\xe3\x02\n\x07Message\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x10\n\x08receiver\x18\x03 \x01(\t\x12\x14\n\x0cperformative\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x07 \x01(\t\x12\x12\n\nreply_with\x18\x08 \x01(\t\x12\x13\n\x0bin_reply_to\x18\t \x01(\t\x12\x13\n\x0breply_by_ms\x18\n \x01(\x03\x12\x10\n\x08ontology\x18\x0b \x01(\t\x12\x10\n\x08language\x18\x0c \x01(\t\x12\x10\n\x08protocol\x18\r \x01(\t\x12\x30\n\x07headers\x18\x0e \x03(\x0b\x32\x1f.caxton.v1.Message.HeadersEntry\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x8a\x03\n\x0fOutgoingMessage\x12\x10\n\x08receiver\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x14\n\x0cperformative\x18\x03 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x04 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x06 \x01(\t\x12\x12\n\nreply_with\x18\x07 \x01(\t\x12\x13\n\x0bin_reply_to\x18\x08 \x01(\t\x12\x10\n\x08ontology\x18\t \x01(\t\x12\x10\n\x08language\x18\n \x01(\t\x12\x10\n\x08protocol\x18\x0b \x01(\t\x12\x38\n\x07headers\x18\x0c \x03(\x0b\x32\'.caxton.v1.OutgoingMessage.HeadersEntry\x12\x0e\n\x06\x63lient\x18\r \x01(\t\x12\x19\n\x0cretry_age_ms\x18\x0e \x01(\rH\x00\x88\x01\x01\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x0f\n\r_retry_age_ms\"A\n\x12SendMessageRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\"V\n\x13SendMessageResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\"M\n\nAskRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x12\n\ntimeout_ms\x18\x02 \x01(\r\"O\n\x0b\x41skResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12!\n\x05reply\x18\x03 \x01(\x0b\x32\x12.caxton.v1.Message\"\x81\x01\n\x0bMessageCall\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12+\n\x07message\x18\x02 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x0b\n\x03\x61sk\x18\x03 \x01(\x08\x12\x12\n\ntimeout_ms\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\"\xb0\x01\n\rMessageAnswer\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12.\n\x04sent\x18\x02 \x01(\x0b\x32\x1e.caxton.v1.SendMessageResponseH\x00\x12)\n\x07replied\x18\x03 \x01(\x0b\x32\x16.caxton.v1.AskResponseH\x00\x12)\n\x07\x66\x61ilure\x18\x04 \x01(\x0b\x32\x16.caxton.v1.CallFailureH\x00\x42\x08\n\x06result\"I\n\x0b\x43\x61llFailure\x12\x13\n\x0bgrpc_status\x18\x01 \x01(\r\x12%\n\x05\x65rror\x18\x02 \x01(\x0b\x32\x16.caxton.v1.ErrorDetail\"=\n\x14\x42\x61tchMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"B\n\x15\x42\x61tchMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\"@\n\x17\x45xchangeMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"p\n\x18\x45xchangeMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\x12)\n\x06limits\x18\x02 \x01(\x0b\x32\x19.caxton.v1.ExchangeLimits\"U\n\x0e\x45xchangeLimits\x12\x11\n\tcalls_max\x18\x01 \x01(\r\x12\x17\n\x0f\x62\x61tch_calls_max\x18\x02 \x01(\r\x12\x17\n\x0f\x62\x61tch_bytes_max\x18\x03 \x01(\r\"\x97\x01\n\x18SubscribeMessagesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x15\n\rperformatives\x18\x02 \x03(\t\x12\x17\n\x0f\x63onversation_id\x18\x03 \x01(\t\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\x12\x14\n\x0creplies_from\x18\x05 \x01(\t\x12\x0e\n\x06\x63lient\x18\x06 \x01(\t\"x\n\x19SubscribeMessagesResponse\x12#\n\x07message\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x11\n\tpartition\x18\x02 \x01(\r\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\"\xa2\x01\n\x13TraceMessageRequest\x12\x17\n\x0f\x63onversation_id\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\x12\x13\n\x06\x61ny_id\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x19\n\x0cnewest_first\x18\x05 \x01(\x08H\x01\x88\x01\x01\x42\t\n\x07_any_idB\x0f\n\r_newest_first\"\xad\x01\n\x14TraceMessageResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.caxton.v1.TraceEvent\x12\x10\n\x08\x63omplete\x18\x02 \x01(\x08\x12\x16\n\x0ereplay_failure\x18\x03 \x01(\t\x12\x10\n\x08reach_ms\x18\x04 \x01(\x03\x12\x1d\n\x10searched_from_ms\x18\x05 \x01(\x03H\x00\x88\x01\x01\x42\x13\n\x11_searched_from_ms\"\xe7\x02\n\nTraceEvent\x12\'\n\x04kind\x18\x01 \x01(\x0e\x32\x19.caxton.v1.TraceEventKind\x12\r\n\x05\x61t_ms\x18\x02 \x01(\x03\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\x12\x12\n\nmessage_id\x18\x05 \x01(\t\x12\x10\n\x08receiver\x18\x06 \x01(\t\x12#\n\x07message\x18\x07 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x15\n\rcontent_bytes\x18\x08 \x01(\x03\x12\x10\n\x08\x63\x61use_id\x18\t \x01(\t\x12\'\n\x07\x65\x66\x66\x65\x63ts\x18\n \x03(\x0b\x32\x16.caxton.v1.TraceEffect\x12\x0c\n\x04open\x18\x0b \x01(\x08\x12\x0c\n\x04\x63ode\x18\x0c \x01(\t\x12\x0e\n\x06reason\x18\r \x01(\t\x12\x10\n\x08\x61ttempts\x18\x0e \x01(\r\x12\x13\n\x0bretry_at_ms\x18\x0f \x01(\x03\x12\x0f\n\x07version\x18\x10 \x01(\t\"\x91\x01\n\x0bTraceEffect\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.caxton.v1.TraceEffectKind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nmessage_id\x18\x03 \x01(\t\x12\r\n\x05\x62ytes\x18\x04 \x01(\x03\x12\'\n\x07request\x18\x05 \x01(\x0b\x32\x16.caxton.v1.HttpMessage*\xaf\x01\n\x0eTraceEventKind\x12 \n\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n\x18TRACE_EVENT_KIND_HANDLED\x10\x02\x12\x1b\n\x17TRACE_EVENT_KIND_FAILED\x10\x03\x12\"\n\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xaf\x02\n\x0fTraceEffectKind\x12!\n\x1dTRACE_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16TRACE_EFFECT_KIND_SEND\x10\x01\x12\x19\n\x15TRACE_EFFECT_KIND_ASK\x10\x02\x12\x1b\n\x17TRACE_EFFECT_KIND_REPLY\x10\x03\x12\x1f\n\x1bTRACE_EFFECT_KIND_STATE_PUT\x10\x04\x12\"\n\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\x07\x12\"\n\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\x08\x32\x86\x04\n\x0eMessageService\x12N\n\x0bSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"\x00\x12\x36\n\x03\x41sk\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"\x00\x12T\n\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"\x00\x12_\n\x10\x45xchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x01\x30\x01\x12\x62\n\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x00\x30\x01\x12Q\n\x0cTraceMessage\x12\x1e.caxton.v1.TraceMessageRequest\x1a\x1f.caxton.v1.TraceMessageResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -27,54 +27,54 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_MESSAGE_HEADERSENTRY']._serialized_options = b'8\001'
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._options = None
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_options = b'8\001'
-  _globals['_TRACEEVENTKIND']._serialized_start=3050
-  _globals['_TRACEEVENTKIND']._serialized_end=3225
-  _globals['_TRACEEFFECTKIND']._serialized_start=3228
-  _globals['_TRACEEFFECTKIND']._serialized_end=3531
+  _globals['_TRACEEVENTKIND']._serialized_start=3094
+  _globals['_TRACEEVENTKIND']._serialized_end=3269
+  _globals['_TRACEEFFECTKIND']._serialized_start=3272
+  _globals['_TRACEEFFECTKIND']._serialized_end=3575
   _globals['_MESSAGE']._serialized_start=113
   _globals['_MESSAGE']._serialized_end=468
   _globals['_MESSAGE_HEADERSENTRY']._serialized_start=422
   _globals['_MESSAGE_HEADERSENTRY']._serialized_end=468
   _globals['_OUTGOINGMESSAGE']._serialized_start=471
-  _globals['_OUTGOINGMESSAGE']._serialized_end=821
+  _globals['_OUTGOINGMESSAGE']._serialized_end=865
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_start=422
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_end=468
-  _globals['_SENDMESSAGEREQUEST']._serialized_start=823
-  _globals['_SENDMESSAGEREQUEST']._serialized_end=888
-  _globals['_SENDMESSAGERESPONSE']._serialized_start=890
-  _globals['_SENDMESSAGERESPONSE']._serialized_end=976
-  _globals['_ASKREQUEST']._serialized_start=978
-  _globals['_ASKREQUEST']._serialized_end=1055
-  _globals['_ASKRESPONSE']._serialized_start=1057
-  _globals['_ASKRESPONSE']._serialized_end=1136
-  _globals['_MESSAGECALL']._serialized_start=1139
-  _globals['_MESSAGECALL']._serialized_end=1268
-  _globals['_MESSAGEANSWER']._serialized_start=1271
-  _globals['_MESSAGEANSWER']._serialized_end=1447
-  _globals['_CALLFAILURE']._serialized_start=1449
-  _globals['_CALLFAILURE']._serialized_end=1522
-  _globals['_BATCHMESSAGESREQUEST']._serialized_start=1524
-  _globals['_BATCHMESSAGESREQUEST']._serialized_end=1585
-  _globals['_BATCHMESSAGESRESPONSE']._serialized_start=1587
-  _globals['_BATCHMESSAGESRESPONSE']._serialized_end=1653
-  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_start=1655
-  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_end=1719
-  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_start=1721
-  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_end=1833
-  _globals['_EXCHANGELIMITS']._serialized_start=1835
-  _globals['_EXCHANGELIMITS']._serialized_end=1920
-  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_start=1923
-  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_end=2074
-  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_start=2076
-  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_end=2196
-  _globals['_TRACEMESSAGEREQUEST']._serialized_start=2199
-  _globals['_TRACEMESSAGEREQUEST']._serialized_end=2361
-  _globals['_TRACEMESSAGERESPONSE']._serialized_start=2364
-  _globals['_TRACEMESSAGERESPONSE']._serialized_end=2537
-  _globals['_TRACEEVENT']._serialized_start=2540
-  _globals['_TRACEEVENT']._serialized_end=2899
-  _globals['_TRACEEFFECT']._serialized_start=2902
-  _globals['_TRACEEFFECT']._serialized_end=3047
-  _globals['_MESSAGESERVICE']._serialized_start=3534
-  _globals['_MESSAGESERVICE']._serialized_end=4052
+  _globals['_SENDMESSAGEREQUEST']._serialized_start=867
+  _globals['_SENDMESSAGEREQUEST']._serialized_end=932
+  _globals['_SENDMESSAGERESPONSE']._serialized_start=934
+  _globals['_SENDMESSAGERESPONSE']._serialized_end=1020
+  _globals['_ASKREQUEST']._serialized_start=1022
+  _globals['_ASKREQUEST']._serialized_end=1099
+  _globals['_ASKRESPONSE']._serialized_start=1101
+  _globals['_ASKRESPONSE']._serialized_end=1180
+  _globals['_MESSAGECALL']._serialized_start=1183
+  _globals['_MESSAGECALL']._serialized_end=1312
+  _globals['_MESSAGEANSWER']._serialized_start=1315
+  _globals['_MESSAGEANSWER']._serialized_end=1491
+  _globals['_CALLFAILURE']._serialized_start=1493
+  _globals['_CALLFAILURE']._serialized_end=1566
+  _globals['_BATCHMESSAGESREQUEST']._serialized_start=1568
+  _globals['_BATCHMESSAGESREQUEST']._serialized_end=1629
+  _globals['_BATCHMESSAGESRESPONSE']._serialized_start=1631
+  _globals['_BATCHMESSAGESRESPONSE']._serialized_end=1697
+  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_start=1699
+  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_end=1763
+  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_start=1765
+  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_end=1877
+  _globals['_EXCHANGELIMITS']._serialized_start=1879
+  _globals['_EXCHANGELIMITS']._serialized_end=1964
+  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_start=1967
+  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_end=2118
+  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_start=2120
+  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_end=2240
+  _globals['_TRACEMESSAGEREQUEST']._serialized_start=2243
+  _globals['_TRACEMESSAGEREQUEST']._serialized_end=2405
+  _globals['_TRACEMESSAGERESPONSE']._serialized_start=2408
+  _globals['_TRACEMESSAGERESPONSE']._serialized_end=2581
+  _globals['_TRACEEVENT']._serialized_start=2584
+  _globals['_TRACEEVENT']._serialized_end=2943
+  _globals['_TRACEEFFECT']._serialized_start=2946
+  _globals['_TRACEEFFECT']._serialized_end=3091
+  _globals['_MESSAGESERVICE']._serialized_start=3578
+  _globals['_MESSAGESERVICE']._serialized_end=4096
 # @@protoc_insertion_point(module_scope)
