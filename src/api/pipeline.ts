@@ -9,7 +9,7 @@
  * 4. An error leaves only as the caller may see it (see Sight).
  */
 import type { Permission } from "../base/access/permissions.ts";
-import { asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
+import { afterEffect, asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
 import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
@@ -117,7 +117,11 @@ export class Pipeline {
   /** Called when the work has succeeded. Throws if the caller may no longer get the answer, and then `fail` must follow. */
   leave(passage: Passage): void {
     const { access, caller, grant, version } = passage;
-    if (this.gate.version !== version) this.#authorize(access, caller);
+    try {
+      if (this.gate.version !== version) this.#authorize(access, caller);
+    } catch (error) {
+      throw afterEffect(error);
+    }
     this.#audit.allowed(auditedOf(access, passage, grant), "OK");
   }
 

@@ -65,6 +65,7 @@ export class Sight {
     const text = !isSender && COUNTING_CODES.has(code) ? message : ERRORS[code].text;
     return new CaxtonError(code, `${text} The details need the permission contents.read.`, {
       findings: findings.filter(({ at }) => at.startsWith("spec.")),
+      isAfterEffect: error.isAfterEffect,
     });
   }
 }
@@ -133,5 +134,6 @@ export function publicError(error: CaxtonError): CaxtonError {
     ...(retryAfterMs !== undefined && { retryAfterMs }),
     ...(hint !== undefined && { hint }),
     cause: error.cause,
+    isAfterEffect: error.isAfterEffect,
   });
 }
