@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -37,6 +39,11 @@ type call struct {
 	repeatable bool
 	failures   int
 	sent       bool
+	// attemptStart is the start of the last attempt, and attemptSent is true if it had a connection.
+	attemptStart time.Time
+	attemptSent  bool
+	// uncertainSince is the start of the first attempt that may have taken effect, or zero.
+	uncertainSince time.Time
 	// tried has the endpoints of the nodes that were tried.
 	tried []string
 }
@@ -45,7 +52,9 @@ type call struct {
 func (c *call) run(ctx context.Context, attempt func(*node) error) error {
 	for {
 		var err error
+		c.attemptSent = false
 		if target := c.nodes.pick(ctx, c.end, c.note); target != nil {
+			c.attemptStart = time.Now()
 			err = attempt(target)
 		} else {
 			err = c.failure(ctx, nil, status.Error(codes.Unavailable, "no connection in time"), nil)
@@ -71,8 +80,45 @@ func (c *call) unary(ctx context.Context, target *node, deadline time.Time, meth
 		return nil
 	}
 	// gRPC names the peer only if the call got a stream on a connection.
-	c.sent = c.sent || server.Addr != nil
-	return c.failure(ctx, target, err, trailer)
+	c.noteSent(server.Addr != nil)
+	e := c.failure(ctx, target, err, trailer)
+	if e.Status == codes.Internal && !e.Answered && (server.Addr == nil || !canEncode(request)) {
+		// gRPC has refused the headers or the request.
+		e.Retryable = false
+	}
+	return e
+}
+
+func canEncode(request any) bool {
+	message, ok := request.(proto.Message)
+	if !ok {
+		return false
+	}
+	_, err := proto.Marshal(message)
+	return err == nil
+}
+
+func (c *call) noteSent(sent bool) {
+	c.attemptSent = sent
+	c.sent = c.sent || sent
+}
+
+// complete adds the facts that cover all attempts to the error of the last one.
+func (c *call) complete(e *Error) *Error {
+	if c.attemptSent && !e.NoEffect && c.uncertainSince.IsZero() {
+		c.uncertainSince = c.attemptStart
+	}
+	e.Sent, e.NoEffect = c.sent, c.uncertainSince.IsZero()
+	return e
+}
+
+// retryAgeMs returns the value for OutgoingMessage.retry_age_ms. Only the wall clock runs while the machine sleeps.
+func retryAgeMs(uncertainSince time.Time) *uint32 {
+	if uncertainSince.IsZero() {
+		return nil
+	}
+	age := max(time.Since(uncertainSince), time.Since(uncertainSince.Round(0)))
+	return proto.Uint32(uint32(min(age.Milliseconds(), math.MaxUint32)))
 }
 
 func (c *call) note(target *node) {
@@ -100,8 +146,7 @@ func (c *call) failure(ctx context.Context, target *node, cause error, trailer m
 	if (!e.Answered || e.Status == codes.Unavailable) && len(c.tried) > 1 {
 		e.Message += fmt.Sprintf(" Tried: %s.", strings.Join(c.tried, ", "))
 	}
-	e.Sent = c.sent
-	return e
+	return c.complete(e)
 }
 
 func (c *call) cancelled(ctx context.Context) *Error {
@@ -109,8 +154,7 @@ func (c *call) cancelled(ctx context.Context) *Error {
 	if c.isClosed() {
 		e.Message, e.cause = "The client is closed.", ErrClosed
 	}
-	e.Sent = c.sent
-	return e
+	return c.complete(e)
 }
 
 // awaitRetry waits until the next attempt is due and returns nil, or returns the error with which the call ends.
@@ -146,5 +190,6 @@ func (c *call) awaitRetry(ctx context.Context, err error) error {
 			return err
 		}
 	}
+	c.attemptSent = false
 	return c.cancelled(ctx)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 
 	"caxton/client/caxtonv1"
 )
@@ -80,15 +81,18 @@ func endOf(ctx context.Context, timeout time.Duration) time.Time {
 
 // stream makes one attempt to start a stream.
 func (c *call) stream(ctx context.Context, target *node, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	token, err := c.currentToken(ctx)
+	token, err := c.tokenUntil(ctx, c.end)
 	if err != nil {
 		return nil, err
 	}
 	started, err := target.conn.NewStream(withToken(ctx, token), desc, method, options...)
 	if err != nil {
-		return nil, c.failure(ctx, target, err, nil)
+		e := c.failure(ctx, target, err, nil)
+		// With this status, gRPC has refused the headers.
+		e.Retryable = e.Retryable && e.Status != codes.Internal
+		return nil, e
 	}
-	c.sent = true
+	c.noteSent(true)
 	return &typedStream{started, func(err error) error { return c.failure(ctx, target, err, started.Trailer()) }}, nil
 }
 

@@ -53,6 +53,8 @@ type Error struct {
 	Answered bool
 	// Sent is false if no attempt had a connection, so that the call can't have had an effect.
 	Sent bool
+	// NoEffect is true if no attempt of the call can have taken effect.
+	NoEffect bool
 
 	cause error
 }
@@ -90,6 +92,7 @@ func answerIn(trailer metadata.MD, cause error) *Error {
 		RetryAfter:      time.Duration(detail.RetryAfterMs) * time.Millisecond,
 		Status:          status.Code(cause),
 		Answered:        true,
+		NoEffect:        detail.NoEffect,
 		cause:           cause,
 	}
 }
@@ -118,8 +121,8 @@ func failureOnTheWay(cause error, endpoint string) *Error {
 		if strings.HasPrefix(e.Message, "Received message larger") {
 			e.Hint = "Send less. To deploy a program, import less, or raise limits.moduleBytesMax of the server."
 		}
-		// A proxy resets a call when it has lost its connection to the server.
-		e.Retryable = strings.Contains(e.Message, "RST_STREAM")
+		// A node sends its trailer with every error. So a proxy has ended the call, for instance because it lost its node.
+		e.Retryable = e.Status == codes.Unknown || e.Status == codes.Internal || e.Status == codes.Canceled
 	}
 	return e
 }

@@ -36,6 +36,8 @@ type pending struct {
 	bytes int
 	end   time.Time
 	done  chan struct{}
+	// uncertainSince is that of the call.
+	uncertainSince time.Time
 
 	written, abandoned bool
 	// The outcome is answer, or else err with its trailer.
@@ -198,6 +200,7 @@ func (x *exchange) batch() (calls []*caxtonv1.MessageCall, isLast bool) {
 			x.lastID++
 		}
 		p.call.CallId, p.written, x.unanswered[x.lastID] = x.lastID, true, p
+		p.call.Message.RetryAgeMs = retryAgeMs(p.uncertainSince)
 		if p.call.Ask {
 			p.call.TimeoutMs = askTimeoutMs(p.end)
 		}

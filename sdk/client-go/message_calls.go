@@ -26,7 +26,7 @@ const (
 	// unsupportedFor is the time for which the client makes single calls after it has found no stream.
 	unsupportedFor = time.Minute
 	// callBytes is the most that a call adds to a request besides its message and its trace context.
-	callBytes = 32
+	callBytes = 40
 	// receiversMax is the number of receivers from which on all free series are forgotten.
 	receiversMax = 65536
 )
@@ -132,11 +132,14 @@ func (ch *channel) exchangeMessage(ctx context.Context, out *outgoing, ask bool)
 		deadline = deadline.Add(answerGrace)
 	}
 	err = c.run(ctx, func(target *node) error {
-		token, err := c.tokenUntil(ctx, deadline)
+		token, err := c.tokenUntil(ctx, c.end)
 		if err != nil {
 			return err
 		}
+		// A stream adds the age when it writes the call, which may be much later.
+		out.message.RetryAgeMs = nil
 		if answer, err = c.streamed(ctx, target, token, deadline, out.message, ask); err == errNoStream {
+			out.message.RetryAgeMs = retryAgeMs(c.uncertainSince)
 			answer, err = c.single(withToken(ctx, token), target, deadline, out.message, ask)
 		}
 		return err
@@ -169,6 +172,7 @@ func (c *call) streamed(ctx context.Context, target *node, token string, deadlin
 	if p == nil {
 		return nil, errNoStream
 	}
+	p.uncertainSince = c.uncertainSince
 	x := c.messages.enqueue(p, target, token)
 	if x == nil {
 		return nil, errNoStream
@@ -183,7 +187,7 @@ func (c *call) streamed(ctx context.Context, target *node, token string, deadlin
 	case <-ctx.Done():
 		cause = ctx.Err()
 	}
-	c.sent = x.abandon(p) || c.sent
+	c.noteSent(x.abandon(p))
 	return nil, c.failure(ctx, target, status.FromContextError(cause).Err(), nil)
 }
 
@@ -191,7 +195,7 @@ func (c *call) outcomeOf(ctx context.Context, target *node, p *pending) (*caxton
 	if p.err == errNoStream {
 		return nil, errNoStream
 	}
-	c.sent = c.sent || p.written || len(p.trailer) > 0
+	c.noteSent(p.written || len(p.trailer) > 0)
 	if p.err != nil {
 		return nil, c.failure(ctx, target, p.err, p.trailer)
 	}

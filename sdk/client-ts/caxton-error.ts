@@ -25,6 +25,8 @@ export class CaxtonError extends Error {
   readonly isAnswer: boolean;
   /** False if there was no connection, so that the call can't have had an effect. */
   readonly isSent: boolean;
+  /** True if no attempt of the call can have taken effect. */
+  readonly noEffect: boolean;
 
   /**
    * `tried` has the endpoints of the nodes that the client has tried for this call. The last call went to `endpoint`. A call in
@@ -51,7 +53,25 @@ export class CaxtonError extends Error {
     this.status = status[error.code];
     this.isAnswer = answer !== undefined;
     this.isSent = !isConnectionFailure(error.details);
+    this.noEffect = detail.noEffect || !this.isSent;
   }
+}
+
+/** Returns a copy with other facts. The calls of a lost connection share one error, so it must not change. */
+export function withFacts(
+  error: CaxtonError,
+  facts: Partial<Pick<CaxtonError, "retryable" | "noEffect">>,
+): CaxtonError {
+  const copy = new Error(error.message, { cause: error.cause });
+  return Object.assign(Object.setPrototypeOf(copy, CaxtonError.prototype) as Error, error, facts);
+}
+
+/**
+ * Whether a proxy has ended the call, for instance because it has lost its node. A node sends its trailer with every error.
+ * The caller must rule out that the client itself has ended the call.
+ */
+export function isCutOff(error: CaxtonError): boolean {
+  return !error.isAnswer && ["UNKNOWN", "INTERNAL", "CANCELLED"].includes(error.status);
 }
 
 /** Returns an error like those of grpc-js. */
@@ -86,9 +106,6 @@ function failureOnTheWay(error: ServiceError, endpoint: string): ErrorDetail {
         code,
         message,
         hint: message.startsWith("Received message larger") ? TOO_LARGE : "",
-        // A proxy resets a call with RST_STREAM when the proxy has lost its connection to the server. A retry may then
-        // succeed.
-        retryable: error.message.includes("RST_STREAM"),
       });
     }
   }

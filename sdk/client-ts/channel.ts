@@ -16,8 +16,8 @@ import {
 } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { setTimeout as delay } from "node:timers/promises";
-import type { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
-import { CaxtonError, statusError } from "./caxton-error.ts";
+import { ErrorDetail } from "../../src/gen/caxton/v1/error.ts";
+import { CaxtonError, isCutOff, statusError, withFacts } from "./caxton-error.ts";
 import { changingHeaders, headersOf, type Token } from "./headers.ts";
 import { type Node, Nodes, type NodesOptions } from "./nodes.ts";
 
@@ -94,6 +94,7 @@ interface StartedStream<E> {
   readonly headers: Promise<Metadata>;
   /** Rejects if the call fails. */
   readonly ended: Promise<void>;
+  readonly cancel: () => void;
 }
 
 /** Longest timeout that a request can contain: 49 days. */
@@ -131,19 +132,25 @@ export class Channel {
     const endMs = endOf(plan.timeoutMs);
     const request = completed(method, plan.request);
     const tried = new Set<string>();
+    let mayHaveEffect = false;
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.once(method, request, endMs, await this.route(endMs, tried));
       } catch (error) {
         const isSafe = plan.repeatable || (error instanceof CaxtonError && !error.isSent);
-        if (!isSafe || !(await this.mayRepeat(error, attempt, endMs))) throw error;
+        mayHaveEffect ||= error instanceof CaxtonError && !error.noEffect;
+        if (isSafe && (await this.mayRepeat(error, attempt, endMs))) continue;
+        throw lastError(error, mayHaveEffect);
       }
     }
   }
 
   /** Chooses the node and the token of an attempt. Adds the endpoints that it tries to `tried`. */
   async route(endMs: number, tried: Set<string>): Promise<Route> {
-    const headers = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
+    const headers =
+      typeof this.#headers === "function"
+        ? await this.#inTime(this.#headers(), endMs)
+        : this.#headers;
     const { signal } = this.#closing;
     const node =
       this.#nodes.ready ?? (signal.aborted ? undefined : await this.#nodes.connect(endMs, tried));
@@ -152,6 +159,28 @@ export class Channel {
       ? statusError(status.CANCELLED, "The client is closed.")
       : statusError(status.UNAVAILABLE, "No connection established in time");
     throw new CaxtonError(error, [...tried].at(-1) ?? this.endpoint, [...tried]);
+  }
+
+  /** Ends the wait for the program's token function at the deadline, and when the client is closed. */
+  #inTime(headers: Promise<Metadata>, endMs: number): Promise<Metadata> {
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#inFlight.delete(wait);
+      };
+      const fail = (code: status, message: string): void => {
+        end();
+        const detail = ErrorDetail.create({ code: status[code], message, noEffect: true });
+        const error = new CaxtonError(statusError(code, message), this.endpoint, [], detail);
+        reject(Object.assign(error, { isAnswer: false, isSent: false }));
+      };
+      const late = "The token function has not returned in time.";
+      const leftMs = Math.min(Math.max(0, endMs - Date.now()), ATTEMPT_MS_MAX);
+      const timer = setTimeout(fail, leftMs, status.DEADLINE_EXCEEDED, late);
+      const wait = { cancel: () => fail(status.CANCELLED, "The client is closed.") };
+      this.#inFlight.add(wait);
+      headers.finally(end).then(resolve, reject);
+    });
   }
 
   /** Makes one attempt. */
@@ -168,7 +197,8 @@ export class Channel {
         (error, answer) => {
           this.#inFlight.delete(call);
           if (error === null) resolve(answer!);
-          else reject(this.failure(error, route));
+          else if (canEncode(method, request)) reject(this.failure(error, route));
+          else reject(new CaxtonError(error, route.node.endpoint, []));
         },
       );
       this.#inFlight.add(call);
@@ -191,7 +221,9 @@ export class Channel {
   /** Returns the error of an attempt. After UNAVAILABLE, the next attempt goes to another node. */
   failure(error: ServiceError, { node, tried }: Route, answer?: ErrorDetail): CaxtonError {
     if (error.code === status.UNAVAILABLE) this.#nodes.leave(node);
-    return new CaxtonError(error, node.endpoint, [...tried.add(node.endpoint)], answer);
+    const failure = new CaxtonError(error, node.endpoint, [...tried.add(node.endpoint)], answer);
+    const isLost = isCutOff(failure) && !this.#closing.signal.aborted;
+    return isLost ? withFacts(failure, { retryable: true }) : failure;
   }
 
   stream<Q, E>(method: Method<Q, E>, request: Partial<Q>): EventStream<E> {
@@ -210,9 +242,7 @@ export class Channel {
       },
       close: () => {
         started.then(
-          ({ events }) => {
-            events.cancel();
-          },
+          ({ cancel }) => cancel(),
           () => undefined,
         );
       },
@@ -258,8 +288,17 @@ export class Channel {
     );
     this.#inFlight.add(events);
     events.once("status", () => this.#inFlight.delete(events));
+    let isCancelled = false;
+    const cancel = (): void => {
+      isCancelled = true;
+      events.cancel();
+    };
     const ended = new Promise<void>((resolve, reject) => {
-      events.on("error", (error) => reject(this.failure(error as ServiceError, route)));
+      events.on("error", (error) => {
+        const failure = this.failure(error as ServiceError, route);
+        const isOwn = isCutOff(failure) && (isCancelled || !canEncode(method, request));
+        reject(isOwn ? withFacts(failure, { retryable: false }) : failure);
+      });
       // Comes after the error, if there is one.
       events.once("status", () => resolve());
     });
@@ -269,7 +308,7 @@ export class Channel {
         if (isFromNode(metadata)) resolve(metadata);
       });
     });
-    return { events, headers, ended };
+    return { events, headers, ended, cancel };
   }
 }
 
@@ -277,6 +316,22 @@ export class Channel {
 export function endOf(timeoutMs: number): number {
   if (timeoutMs >= 0) return Date.now() + Math.min(timeoutMs, TIMEOUT_MS_MAX);
   throw new RangeError(`timeoutMs must be 0 or more milliseconds, found ${timeoutMs}`);
+}
+
+/** Returns the error that ends a call. `mayHaveEffect` covers all its attempts. */
+export function lastError(error: unknown, mayHaveEffect: boolean): unknown {
+  const isCorrected = mayHaveEffect && error instanceof CaxtonError && error.noEffect;
+  return isCorrected ? withFacts(error, { noEffect: false }) : error;
+}
+
+/** grpc-js reports a request that it can't encode with the same status as a call that a proxy has ended. */
+function canEncode<Q>(method: Method<Q, unknown>, request: Q): boolean {
+  try {
+    method.requestSerialize(request);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Returns false for the error page of a proxy that can't reach a node. grpc-js reports the headers of such a page too. */

@@ -94,7 +94,7 @@ export interface ConnectOptions {
  * id yourself.
  */
 export type SendOptions = CallOptions &
-  Readonly<Partial<Omit<OutgoingMessage, "receiver" | "content">>>;
+  Readonly<Partial<Omit<OutgoingMessage, "receiver" | "content" | "retryAgeMs">>>;
 
 export type AskOptions = SendOptions & {
   /** Called with each part of the reply that the actor sends before the reply itself (`ctx.write`). */

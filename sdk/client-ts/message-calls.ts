@@ -17,7 +17,7 @@ import {
 } from "../../src/gen/caxton/v1/message.ts";
 import { CallQueue } from "./call-queue.ts";
 import { CaxtonError, statusError } from "./caxton-error.ts";
-import { ATTEMPT_MS_MAX, type Channel, endOf, type Route } from "./channel.ts";
+import { ATTEMPT_MS_MAX, type Channel, endOf, lastError, type Route } from "./channel.ts";
 import { Exchange } from "./exchange.ts";
 import { IdSeries, type Series } from "./id-series.ts";
 
@@ -30,6 +30,7 @@ const BATCH_BYTES = 256 * 1024;
 /** Bounds for what a call, and each of its headers, has besides its texts and its content. */
 const CALL_BYTES = 160;
 const HEADER_BYTES = 16;
+const RETRY_AGE_MS_MAX = 0xffffffff;
 
 type Answer = SendMessageResponse | AskResponse;
 
@@ -41,6 +42,10 @@ interface Call {
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: unknown) => void;
   attempts: number;
+  /** Start of the attempt in flight, on the wall clock, which also runs while the machine sleeps. */
+  attemptMs: number | undefined;
+  /** Start of the first attempt that may have been accepted. */
+  uncertainSinceMs: number | undefined;
   /** Undefined if the caller has chosen the id, and before the first attempt. */
   series: Series | undefined;
   /** Undefined during a single call, which has a deadline of its own. */
@@ -90,6 +95,8 @@ export class MessageCalls {
         resolve,
         reject,
         attempts: 0,
+        attemptMs: undefined,
+        uncertainSinceMs: undefined,
         series: undefined,
         timer: undefined,
         error: undefined,
@@ -200,6 +207,7 @@ export class MessageCalls {
         break;
       } else {
         this.#beginAttempt(call);
+        stamp(call, nowMs);
         const timeoutMs = isAsk ? Math.max(1, Math.ceil(endMs - nowMs)) : 0;
         exchange.add(call, { callId: 0, message, ask: isAsk, timeoutMs, traceparent: "" });
         calls++;
@@ -227,6 +235,7 @@ export class MessageCalls {
     if (holdsBack) this.#holdBack(call);
     try {
       const route = await channel.route(endMs, this.#tried);
+      stamp(call, Date.now());
       const timeoutMs = Math.max(1, Math.ceil(endMs - Date.now()));
       const { ask, sendMessage } = MessageServiceService;
       const answer = call.isAsk
@@ -261,6 +270,9 @@ export class MessageCalls {
 
   #failed(call: Call, error: unknown): void {
     if (call.isSettled) return;
+    const isRefused = error instanceof CaxtonError && error.noEffect;
+    if (!isRefused) call.uncertainSinceMs ??= call.attemptMs;
+    call.attemptMs = undefined;
     const delayMs = this.#channel.delayBeforeRepeat(error, call.attempts, call.endMs);
     if (delayMs === undefined) {
       this.#reject(call, error);
@@ -287,7 +299,7 @@ export class MessageCalls {
   }
 
   #reject(call: Call, error: unknown): void {
-    if (this.#settle(call)) call.reject(error);
+    if (this.#settle(call)) call.reject(lastError(error, call.uncertainSinceMs !== undefined));
   }
 
   /** Returns false if the call was settled before. */
@@ -326,6 +338,13 @@ export class MessageCalls {
     for (const call of held.calls) this.#queue.putBack(call);
     this.#wake();
   }
+}
+
+/** Called just before an attempt is written. `OutgoingMessage.retry_age_ms` says why. */
+function stamp(call: Call, nowMs: number): void {
+  call.attemptMs = nowMs;
+  if (call.uncertainSinceMs === undefined) return;
+  call.message.retryAgeMs = Math.min(Math.max(0, nowMs - call.uncertainSinceMs), RETRY_AGE_MS_MAX);
 }
 
 /** A character of a JavaScript string has at most three bytes in UTF-8. */

@@ -16,6 +16,7 @@ export interface Attempt {
   readonly id: string;
   readonly text: string;
   readonly token: string;
+  readonly retryAgeMs: number | undefined;
   /** Only an attempt on a stream can be refused. */
   answer(refusal?: Refusal): void;
 }
@@ -84,12 +85,12 @@ export class BatchingNode {
 
   #see(
     way: Attempt["way"],
-    { id, content }: OutgoingMessage,
+    { id, content, retryAgeMs }: OutgoingMessage,
     { metadata }: Pick<Stream, "metadata">,
     answer: Attempt["answer"],
   ): void {
     const token = String(metadata.get("authorization")).replace("Bearer ", "");
-    const attempt = { way, id, text: Buffer.from(content).toString(), token, answer };
+    const attempt = { way, id, text: Buffer.from(content).toString(), token, retryAgeMs, answer };
     this.attempts.push(attempt);
     this.onAttempt(attempt);
   }

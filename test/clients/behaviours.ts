@@ -8,6 +8,7 @@ import { fixtureModule, manifest } from "../support/wire.ts";
 import { LOGINS } from "./login-behaviours.ts";
 import { expectNumbers, OVERLAPS } from "./overlap-behaviours.ts";
 import { laggingNode, refusingNode } from "./refusing-node.ts";
+import { RETRIES } from "./retry-behaviours.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { streaming, subscribed } from "./scene.ts";
 
@@ -330,6 +331,7 @@ export const BEHAVIOURS = {
   ...MESSAGES,
   ...OVERLAPS,
   ...REPEATS,
+  ...RETRIES,
   ...NODES,
   ...SUBSCRIPTIONS,
   ...LOGINS,

@@ -94,6 +94,7 @@ export interface Failure {
   readonly retryAfterMs: number;
   readonly isAnswer: boolean;
   readonly isSent: boolean;
+  readonly noEffect: boolean;
 }
 
 interface DriverEvent {

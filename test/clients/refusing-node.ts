@@ -17,14 +17,17 @@ import {
 import type { SendMessageRequest } from "../../src/gen/caxton/v1/message.ts";
 import type { Certificate } from "../support/certificates.ts";
 
+/** Without a code it has no trailer, like the error of a proxy. */
 export type Refusal = Partial<ErrorDetail> & { readonly status?: status };
 
 /** Takes an answer out of `refusals` for each attempt, and accepts when none is left. `ids` has the message id of each attempt. */
 export async function refusingNode(refusals: Refusal[], certificate?: Certificate) {
   const ids: string[] = [];
+  const ages: (number | undefined)[] = [];
   const sendMessage: handleUnaryCall<SendMessageRequest, SendMessageResponse> = (call, answer) => {
-    const { id } = call.request.message!;
+    const { id, retryAgeMs } = call.request.message!;
     ids.push(id);
+    ages.push(retryAgeMs);
     const refusal = refusals.shift();
     if (refusal === undefined) {
       answer(null, SendMessageResponse.create({ id }));
@@ -32,10 +35,10 @@ export async function refusingNode(refusals: Refusal[], certificate?: Certificat
     }
     const metadata = new Metadata();
     const detail = ErrorDetail.encode(ErrorDetail.create(refusal)).finish();
-    metadata.set("caxton-error-bin", Buffer.from(detail));
+    if (refusal.code !== undefined) metadata.set("caxton-error-bin", Buffer.from(detail));
     answer({ code: refusal.status ?? status.RESOURCE_EXHAUSTED, details: "refused", metadata });
   };
-  return { endpoint: await serve({ sendMessage }, certificate), ids };
+  return { endpoint: await serve({ sendMessage }, certificate), ids, ages };
 }
 
 /** Answers the ask with this id at once. Its events have the first part before that, and the rest after `lagMs`. */

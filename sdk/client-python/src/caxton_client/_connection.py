@@ -18,9 +18,11 @@ import grpc
 from google.protobuf.message import Message
 
 from ._endpoints import Node
-from ._errors import CaxtonError
+from ._errors import CaxtonError, DeadlineExceededError
 from ._failures import failure, unreachable
 from ._transport import Metadata, Scope, Transport
+from .v1.error_pb2 import ErrorDetail
+from .v1.message_pb2 import OutgoingMessage
 
 T = TypeVar("T")
 Token = str | Callable[[], str] | None
@@ -46,10 +48,18 @@ class Attempts:
     deadline: float
     failed: int = 0
     tried: set[str] = field(default_factory=set)
+    uncertain_since: float | None = None
+    """Start of the first attempt that may have taken effect. Only the wall clock runs while the machine sleeps."""
 
     @property
     def time_left(self) -> float:
         return max(0.001, self.deadline - time.monotonic())
+
+    def stamp(self, message: OutgoingMessage) -> OutgoingMessage:
+        """Called just before an attempt is written. `OutgoingMessage.retry_age_ms` in message.proto says why."""
+        if self.uncertain_since is not None:
+            message.retry_age_ms = min(max(0, int((time.time() - self.uncertain_since) * 1000)), 2**32 - 1)
+        return message
 
 
 class Connection:
@@ -74,9 +84,14 @@ class Connection:
         self._current = 0 if in_order else random.randrange(len(self._nodes))
         self._is_reachable = False
 
-    @property
-    def metadata(self) -> Metadata:
-        return _metadata_of(self._token()) if callable(self._token) else self._metadata
+    async def metadata(self, attempts: Attempts, scope: Scope) -> Metadata:
+        if not callable(self._token):
+            return self._metadata
+        token = await self.transport.token(self._token, attempts.time_left, scope)
+        if token is None:
+            detail = ErrorDetail(code="DEADLINE_EXCEEDED", message="The token function has not returned in time.")
+            raise DeadlineExceededError(detail.code, detail, is_answer=False, is_sent=False)
+        return _metadata_of(token)
 
     @property
     def current(self) -> Node:
@@ -91,20 +106,24 @@ class Connection:
             timeout = max(self.timeout, DEPLOY_TIMEOUT)
         is_repeatable = REPEATABLE.search(path) is not None
         attempts = self.attempts(timeout)
-        return await self.repeating(
-            lambda: self.attempt(path, lambda _: request, attempts, self.metadata, self.scope),
-            attempts,
-            self.scope,
-            is_repeatable,
-        )
+
+        async def attempt() -> bytes:
+            metadata = await self.metadata(attempts, self.scope)
+            return await self.attempt(path, lambda _: request, attempts, metadata, self.scope)
+
+        return await self.repeating(attempt, attempts, self.scope, is_repeatable)
 
     async def repeating(
         self, attempt: Callable[[], Awaitable[T]], attempts: Attempts, scope: Scope, is_repeatable: bool = True
     ) -> T:
         while True:
+            started = time.time()
             try:
                 return await attempt()
             except CaxtonError as error:
+                if attempts.uncertain_since is None and not error.no_effect:
+                    attempts.uncertain_since = started
+                error.no_effect = attempts.uncertain_since is None
                 if (error.is_sent and not is_repeatable) or not await self.may_repeat(error, attempts, scope):
                     raise
 

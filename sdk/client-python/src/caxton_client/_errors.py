@@ -27,6 +27,8 @@ class CaxtonError(Exception):
         """True if the server answered. Otherwise it is unknown whether a call that was sent took effect."""
         self.is_sent = is_sent
         """False if there was no connection, so that the last attempt had no effect."""
+        self.no_effect = detail.no_effect or not is_sent
+        """True if no attempt of the call can have taken effect."""
 
     def __str__(self) -> str:
         findings = [f"{finding.at}: {finding.message}" for finding in self.findings]

@@ -110,7 +110,7 @@ class Exchange:
             calls_max, bytes_max = self._limits.calls_max, self._limits.batch_bytes_max
             space = min(self._limits.batch_calls_max, calls_max - len(self._unanswered))
             while space > 0 and (call := queue.peek()):
-                added = call.message.ByteSize() + CALL_BYTES
+                added = call.attempts.stamp(call.message).ByteSize() + CALL_BYTES
                 if size and size + added > min(BATCH_BYTES, bytes_max):
                     break
                 queue.pop()

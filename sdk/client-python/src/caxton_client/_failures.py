@@ -89,8 +89,8 @@ def failure(error: grpc.RpcError, endpoint: str, tried: Collection[str]) -> Caxt
         hint = "Look at 'caxton node status' and the server's log."
         detail = ErrorDetail(code=status, message=f"The server at {endpoint} did not answer in time.", hint=hint)
     else:
-        # A proxy resets a call when it has lost its connection to the server.
-        detail = ErrorDetail(code=status, message=text, retryable="RST_STREAM" in text)
+        # A node sends its trailer with every error. So a proxy has ended the call, as it does when it loses its node.
+        detail = ErrorDetail(code=status, message=text, retryable=status in ("UNKNOWN", "INTERNAL", "CANCELLED"))
     if status == "UNAVAILABLE" or not is_answer:
         detail.message += _list_of(tried)
     is_sent = is_answer or status != "UNAVAILABLE" or not NO_CONNECTION.match(text)

@@ -58,7 +58,7 @@ class MessageCalls:
 
     async def _attempt(self, call: Call) -> MessageAnswer:
         connection = self._connection
-        call.metadata = connection.metadata
+        call.metadata = await connection.metadata(call.attempts, connection.scope)
         if self._enqueue(call):
             if not await call.signal.wait(call.attempts.time_left):
                 await self._overdue(call)
@@ -137,13 +137,16 @@ async def single(
     connection: Connection, message: OutgoingMessage, is_ask: bool, attempts: Attempts, metadata: Metadata, scope: Scope
 ) -> MessageAnswer:
     """Makes one attempt as a single call."""
+
+    def send(_: float) -> SendMessageRequest:
+        return SendMessageRequest(message=attempts.stamp(message))
+
     if not is_ask:
-        send = SendMessageRequest(message=message)
-        payload = await connection.attempt(f"{SERVICE}/SendMessage", lambda _: send, attempts, metadata, scope)
+        payload = await connection.attempt(f"{SERVICE}/SendMessage", send, attempts, metadata, scope)
         return MessageAnswer(sent=SendMessageResponse.FromString(payload))
 
     def request(seconds_left: float) -> AskRequest:
-        return AskRequest(message=message, timeout_ms=math.ceil(seconds_left * 1000))
+        return AskRequest(message=attempts.stamp(message), timeout_ms=math.ceil(seconds_left * 1000))
 
     payload = await connection.attempt(f"{SERVICE}/Ask", request, attempts, metadata, scope, ANSWER_GRACE)
     return MessageAnswer(replied=AskResponse.FromString(payload))

@@ -187,7 +187,7 @@ func failure(e *client.Error) object {
 	return object{
 		"code": e.Code, "status": code.Code(e.Status).String(), "message": e.Message, "hint": e.Hint,
 		"findings": findings, "traceId": e.TraceID, "retryable": e.Retryable,
-		"retryAfterMs": e.RetryAfter.Milliseconds(), "isAnswer": e.Answered, "isSent": e.Sent,
+		"retryAfterMs": e.RetryAfter.Milliseconds(), "isAnswer": e.Answered, "isSent": e.Sent, "noEffect": e.NoEffect,
 	}
 }
 

@@ -94,17 +94,18 @@ public final class Driver {
     } catch (CaxtonException failure) {
       write(
           "error",
-          Map.of(
-              "code", failure.code(),
-              "status", failure.status(),
-              "message", failure.getMessage(),
-              "hint", failure.hint(),
-              "findings", failure.findings().stream().map(Finding::getAt).toList(),
-              "traceId", failure.traceId(),
-              "retryable", failure.isRetryable(),
-              "retryAfterMs", failure.retryAfter().toMillis(),
-              "isAnswer", failure.isAnswer(),
-              "isSent", failure.isSent()));
+          Map.ofEntries(
+              Map.entry("code", failure.code()),
+              Map.entry("status", failure.status()),
+              Map.entry("message", failure.getMessage()),
+              Map.entry("hint", failure.hint()),
+              Map.entry("findings", failure.findings().stream().map(Finding::getAt).toList()),
+              Map.entry("traceId", failure.traceId()),
+              Map.entry("retryable", failure.isRetryable()),
+              Map.entry("retryAfterMs", failure.retryAfter().toMillis()),
+              Map.entry("isAnswer", failure.isAnswer()),
+              Map.entry("isSent", failure.isSent()),
+              Map.entry("noEffect", failure.hasNoEffect())));
     } catch (RuntimeException other) {
       write("thrown", other.toString());
     }

@@ -75,5 +75,6 @@ def of_error(error):
             "retryAfterMs": error.retry_after * 1000,
             "isAnswer": error.is_answer,
             "isSent": error.is_sent,
+            "noEffect": error.no_effect,
         }
     }

@@ -1,5 +1,5 @@
 /** The driver of the library for TypeScript. test/clients/driver.ts describes the commands. */
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { type CaxtonClient, CaxtonError, connect } from "@caxton/client";
 import type { Commands } from "../../driver.ts";
@@ -22,7 +22,7 @@ async function run(command: Command, emit: (event: object) => void): Promise<obj
   switch (command.op) {
     case "connect": {
       const { endpoints: endpoint, tokenFile } = command;
-      const token = tokenFile ? () => readFileSync(tokenFile, "utf8") : command.token;
+      const token = tokenFile ? () => readFile(tokenFile, "utf8") : command.token;
       clients.set(command.id, connect({ ...command, endpoint, token }));
       return {};
     }
@@ -85,7 +85,19 @@ function failure(error: unknown): object {
   const { code, status, message, hint, traceId, retryable, retryAfterMs, isAnswer, isSent } = error;
   const findings = error.findings.map(({ at }) => at);
   const advice = { hint, retryable, retryAfterMs };
-  return { error: { code, status, message, findings, traceId, isAnswer, isSent, ...advice } };
+  return {
+    error: {
+      code,
+      status,
+      message,
+      findings,
+      traceId,
+      isAnswer,
+      isSent,
+      noEffect: error.noEffect,
+      ...advice,
+    },
+  };
 }
 
 for await (const line of createInterface(process.stdin)) {

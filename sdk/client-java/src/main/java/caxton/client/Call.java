@@ -2,6 +2,7 @@ package caxton.client;
 
 import caxton.client.Nodes.Node;
 import caxton.v1.ErrorDetail;
+import caxton.v1.OutgoingMessage;
 import io.grpc.Attributes;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
@@ -45,6 +46,16 @@ final class Call {
   private volatile Deadline end;
   private volatile boolean isSent;
   private volatile boolean isAttemptSent;
+  private volatile boolean isCancelled;
+  private volatile String token;
+  private volatile long attemptStartMs;
+
+  /**
+   * Start of the first attempt that may have taken effect, or 0. Only the wall clock runs while the
+   * machine sleeps.
+   */
+  private volatile long uncertainSinceMs;
+
   private int failures;
 
   Call(Connection connection, Duration timeout, boolean isRepeatable) {
@@ -78,10 +89,29 @@ final class Call {
     }
   }
 
+  /** Called before the client itself ends a stream, which is then not retried. */
+  void noteCancellation() {
+    isCancelled = true;
+  }
+
+  /** Returns the token of the present attempt. */
+  String token() {
+    return token;
+  }
+
+  /** Called just before an attempt is written. The field retry_age_ms in message.proto says why. */
+  OutgoingMessage stamped(OutgoingMessage message) {
+    if (uncertainSinceMs == 0) {
+      return message;
+    }
+    long ageMs = Math.max(0, System.currentTimeMillis() - uncertainSinceMs);
+    return message.toBuilder().setRetryAgeMs((int) Math.min(ageMs, Integer.MAX_VALUE)).build();
+  }
+
   /** Calls a method with one response. */
   <Q, A> CompletableFuture<A> unary(MethodDescriptor<Q, A> method, Q request) {
     return run(
-        node -> once(node, method, request, connection.headers(), Duration.ZERO, same -> same),
+        node -> once(node, method, request, Connection.headersOf(token), Duration.ZERO, same -> same),
         null);
   }
 
@@ -159,7 +189,7 @@ final class Call {
   }
 
   <Q, A> void start(ClientCall<Q, A> attempt, ClientCall.Listener<A> listener, Q request) {
-    start(attempt, listener, request, connection.headers());
+    start(attempt, listener, request, Connection.headersOf(token));
   }
 
   private static <Q, A> void start(
@@ -179,6 +209,12 @@ final class Call {
     ErrorDetail detail =
         answer.orElseGet(() -> Failures.onTheWay(status, node.endpoint(), isAttemptSent));
     boolean isLost = answer.isEmpty() && Failures.isOfConnection(status, isAttemptSent);
+    if (answer.isEmpty() && !isLost && !isCancelled && Failures.isCutOff(status)) {
+      detail = detail.toBuilder().setRetryable(true).build();
+    }
+    if (uncertainSinceMs == 0 && isAttemptSent && !detail.getNoEffect()) {
+      uncertainSinceMs = attemptStartMs;
+    }
     if (isLost || status.getCode() == Status.Code.UNAVAILABLE) {
       connection.nodes.leave(node);
     }
@@ -190,13 +226,18 @@ final class Call {
   private CaxtonException exception(ErrorDetail detail, Status status, boolean isAnswer) {
     boolean isOfNode = !isAnswer || status.getCode() == Status.Code.UNAVAILABLE;
     String others = isOfNode && tried.size() > 1 ? " Tried: " + String.join(", ", tried) + "." : "";
-    ErrorDetail named = detail.toBuilder().setMessage(detail.getMessage() + others).build();
+    ErrorDetail named =
+        detail.toBuilder()
+            .setMessage(detail.getMessage() + others)
+            .setNoEffect(uncertainSinceMs == 0)
+            .build();
     return new CaxtonException(named, status, isAnswer, isSent || isAnswer);
   }
 
   private CaxtonException closed() {
     Status status = Status.CANCELLED.withDescription("The client is closed.");
-    return new CaxtonException(Failures.onTheWay(status, "", isSent), status, false, isSent);
+    ErrorDetail.Builder detail = Failures.onTheWay(status, "", isSent).toBuilder();
+    return new CaxtonException(detail.setNoEffect(!isSent).build(), status, false, isSent);
   }
 
   private <T> void next(Function<Node, CompletableFuture<T>> attempt, CompletableFuture<T> result) {
@@ -206,11 +247,13 @@ final class Call {
     connection
         .nodes
         .pick(end, node -> tried.add(node.endpoint()))
+        .thenCompose(node -> node.isEmpty() ? CompletableFuture.completedFuture(node) : login(node))
         .thenAccept(
             node -> {
               if (result.isDone()) {
                 return;
               }
+              attemptStartMs = System.currentTimeMillis();
               CompletableFuture<T> outcome = node.map(attempt).orElseGet(this::unreached);
               result.whenComplete((value, failure) -> outcome.cancel(true));
               outcome.whenComplete(
@@ -230,6 +273,32 @@ final class Call {
                 result.completeExceptionally(bug.getCause());
               }
             });
+  }
+
+  /** Gets the token, and passes the node on. The program's function may hang, so it gets a thread. */
+  private CompletableFuture<Optional<Node>> login(Optional<Node> node) {
+    if (!connection.renewsToken) {
+      token = connection.token();
+      return CompletableFuture.completedFuture(node);
+    }
+    return CompletableFuture.supplyAsync(() -> Optional.of(connection.token()), Futures.THREADS)
+        .completeOnTimeout(Optional.empty(), remainingMs(), TimeUnit.MILLISECONDS)
+        // Leaves the timer's thread, which all futures of the JVM share.
+        .thenApplyAsync(
+            given -> {
+              token = given.orElseThrow(this::lateToken);
+              return node;
+            },
+            Futures.THREADS);
+  }
+
+  private CaxtonException lateToken() {
+    ErrorDetail detail =
+        ErrorDetail.newBuilder()
+            .setCode(Status.Code.DEADLINE_EXCEEDED.name())
+            .setMessage("The token function has not returned in time.")
+            .build();
+    return exception(detail, Status.DEADLINE_EXCEEDED, false);
   }
 
   private <T> CompletableFuture<T> unreached() {

@@ -73,6 +73,11 @@ public final class CaxtonException extends RuntimeException {
     return isSent;
   }
 
+  /** Returns true if no attempt of the call can have taken effect. */
+  public boolean hasNoEffect() {
+    return detail.getNoEffect();
+  }
+
   @Override
   public String toString() {
     return "%s: %s: %s %s".formatted(getClass().getName(), code(), getMessage(), hint()).strip();

@@ -41,10 +41,6 @@ final class Connection {
     return tokens.get();
   }
 
-  Metadata headers() {
-    return headersOf(token());
-  }
-
   static Metadata headersOf(String token) {
     Metadata headers = new Metadata();
     if (!token.isEmpty()) {

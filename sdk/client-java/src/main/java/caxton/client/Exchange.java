@@ -143,7 +143,7 @@ final class Exchange extends ClientCall.Listener<ExchangeMessagesResponse> {
     entry.call.noteAttempt(true);
     return MessageCall.newBuilder()
         .setCallId(lastId)
-        .setMessage(entry.message)
+        .setMessage(entry.call.stamped(entry.message))
         .setAsk(entry.isAsk)
         .setTimeoutMs(entry.isAsk ? (int) entry.call.remainingMs() : 0)
         .build();

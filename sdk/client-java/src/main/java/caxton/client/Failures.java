@@ -108,8 +108,18 @@ final class Failures {
           "Send less. To deploy a program, import less, or raise limits.moduleBytesMax of the"
               + " server.");
     }
-    // A proxy resets a call when it has lost its connection to the server.
-    return detail.setRetryable(text.contains("RST_STREAM")).build();
+    return detail.build();
+  }
+
+  /**
+   * Returns true if a proxy has ended a call that has no answer, as it does when it loses its node.
+   * A node sends its trailer with every error.
+   */
+  static boolean isCutOff(Status status) {
+    return switch (status.getCode()) {
+      case UNKNOWN, INTERNAL, CANCELLED -> true;
+      default -> false;
+    };
   }
 
   /** Returns true if a connection was lost or not made. gRPC has several statuses for that. */

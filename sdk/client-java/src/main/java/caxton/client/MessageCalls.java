@@ -75,7 +75,7 @@ final class MessageCalls {
   }
 
   private CompletableFuture<MessageAnswer> attempt(Entry entry, Node found) {
-    String token = connection.token();
+    String token = entry.call.token();
     CompletableFuture<MessageAnswer> outcome = new CompletableFuture<>();
     entry.call.noteAttempt(false);
     synchronized (this) {
@@ -205,11 +205,12 @@ final class MessageCalls {
 
   private static CompletableFuture<MessageAnswer> once(Entry entry, Node target) {
     Metadata headers = Connection.headersOf(entry.token);
+    OutgoingMessage message = entry.call.stamped(entry.message);
     if (!entry.isAsk) {
       return entry.call.once(
           target,
           MessageServiceGrpc.getSendMessageMethod(),
-          SendMessageRequest.newBuilder().setMessage(entry.message).build(),
+          SendMessageRequest.newBuilder().setMessage(message).build(),
           headers,
           Duration.ZERO,
           sent -> MessageAnswer.newBuilder().setSent(sent).build());
@@ -218,7 +219,7 @@ final class MessageCalls {
     return entry.call.once(
         target,
         MessageServiceGrpc.getAskMethod(),
-        AskRequest.newBuilder().setMessage(entry.message).setTimeoutMs(timeoutMs).build(),
+        AskRequest.newBuilder().setMessage(message).setTimeoutMs(timeoutMs).build(),
         headers,
         ANSWER_GRACE,
         replied -> MessageAnswer.newBuilder().setReplied(replied).build());

@@ -83,6 +83,7 @@ final class ServerStream<E> extends ClientCall.Listener<E> {
   }
 
   synchronized void cancel() {
+    call.noteCancellation();
     attempt.cancel("The stream is closed.", null);
   }
 
