@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { fstatSync, readFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { CaxtonError, type Content } from "../../sdk/client-ts/index.ts";
 import { ensureError, shorten } from "../../src/base/errors.ts";
@@ -190,7 +190,7 @@ async function repeatable<T>(id: string, call: Promise<T>): Promise<T> {
   try {
     return await call;
   } catch (error) {
-    if (error instanceof CaxtonError && error.retryable && error.isSent) {
+    if (error instanceof CaxtonError && (error.retryable || !error.isAnswer) && !error.noEffect) {
       note(`to repeat this message, add --id ${id}`);
     }
     throw error;
@@ -256,12 +256,23 @@ function readContent(options: MessageOptions, stdin: string | undefined): Uint8A
     throw new UsageError(`Unexpected argument "${stdin}".`, "Give the content with --content.");
   }
   if (stdin === "-") return readFileSync(process.stdin.fd);
+  if ((content ?? contentFile) === undefined && hasPipedInput()) {
+    note(
+      "the content is empty: add - to send the standard input, or --content '' to hide this note",
+    );
+  }
   if (contentFile === undefined) return Buffer.from(content ?? "");
   try {
     return readFileSync(contentFile);
   } catch (error) {
     throw new UsageError(`Can't read ${contentFile}: ${ensureError(error).message}`);
   }
+}
+
+/** Does not read the input, which may belong to a loop of the shell around the command. */
+function hasPipedInput(): boolean {
+  const input = fstatSync(0);
+  return input.isFIFO() || (input.isFile() && input.size > 0);
 }
 
 function contentTypeOf(content: Uint8Array): string {

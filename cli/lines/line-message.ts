@@ -43,15 +43,30 @@ export function messageOf({ number, bytes }: Line, defaults: Defaults): Outgoing
     throw invalid(`is not one JSON value: ${ensureError(error).message}`);
   }
   if (defaults.receiver !== "") return withContent(defaults, json);
-  const problem = problemOf(value);
+  const given = isObject(value) ? withoutNulls(value) : value;
+  const problem = problemOf(given);
   if (problem !== undefined) throw invalid(problem);
-  const { contentBase64, headers, ...fields } = value as Partial<Defaults> & {
+  const { contentBase64, headers, ...fields } = given as Partial<Defaults> & {
     contentBase64?: string;
   };
   const message = { ...defaults, ...fields, headers: { ...defaults.headers, ...headers } };
   const content = memberText(json, "content");
   if (content !== undefined) return withContent(message, content);
   return { ...message, content: Buffer.from(contentBase64 ?? "", "base64") };
+}
+
+/** Throws INVALID_LINE if a valid line without a line feed may be the start of a longer one. In JSON, only a number can. */
+export function requireEnd({ number, bytes }: Line): void {
+  if (!/\d/.test(String.fromCharCode(bytes.at(-1)!))) return;
+  const text = `Line ${number} is a number without a line feed, so more digits may follow. End it with a line feed.`;
+  throw new CaxtonError("INVALID_LINE", text);
+}
+
+/** A field that is null is absent. A content that is null is this JSON value. */
+function withoutNulls(fields: object): object {
+  const isAbsent = ([name, value]: [string, unknown]): boolean =>
+    value === null && (name === "headers" || TEXT_FIELDS.includes(name));
+  return Object.fromEntries(Object.entries(fields).filter((field) => !isAbsent(field)));
 }
 
 /** Uses the text of the JSON value, so that large numbers keep their digits. */

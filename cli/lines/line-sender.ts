@@ -4,6 +4,7 @@
  * 1. A round has one line for each receiver at most, unless any order is allowed. Otherwise a line could overtake one that
  *    the server has refused.
  * 2. Lines that an earlier run left in flight are the first round. They keep their ids, so the server recognises repeats.
+ * 3. A refusal for now ends the command only if the server has accepted no line for a whole round.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import {
@@ -11,11 +12,17 @@ import {
   CaxtonError as CallError,
   IdSeries,
 } from "../../sdk/client-ts/index.ts";
-import { CaxtonError, ensureError, shorten } from "../../src/base/errors.ts";
+import {
+  CaxtonError,
+  effectOf,
+  ensureError,
+  isInvalidRequest,
+  shorten,
+} from "../../src/base/errors.ts";
 import type { OutgoingMessage } from "../../src/gen/caxton/v1/message.ts";
 import { note } from "../output.ts";
 import { CALL_TIMEOUT_MS } from "../session.ts";
-import { type Defaults, messageOf } from "./line-message.ts";
+import { type Defaults, messageOf, requireEnd } from "./line-message.ts";
 import type { ProgressFile } from "./progress-file.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import type { Line } from "./read-lines.ts";
@@ -27,11 +34,8 @@ const WINDOW_BYTES = 16 * 1024 * 1024;
 const LISTED_LENGTH_MAX = 2000;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1000;
-/** Statuses which say that the line itself is wrong. */
-const WRONG_LINE = ["INVALID_ARGUMENT", "NOT_FOUND", "ALREADY_EXISTS"];
-/** Codes with which a partition refuses a message only after it has looked for its id. */
-const FULL = ["MAILBOX_FULL", "QUOTA_EXHAUSTED", "DEDUP_WINDOW_FULL"];
-const DENIED = ["PERMISSION_DENIED", "UNAUTHENTICATED"];
+/** Share of its time after which a round that has made progress leaves its refused lines to the next one. */
+const ROUND_SHARE = 0.25;
 
 export interface SenderOptions {
   readonly defaults: Defaults;
@@ -52,6 +56,20 @@ export interface SenderOptions {
 interface Pending extends Line {
   message?: OutgoingMessage;
   isSettled?: boolean;
+}
+
+interface Round {
+  readonly endMs: number;
+  readonly isRepeat: boolean;
+  /** Whether a line that the server has refused for now waits for the next round, in which it has all the time again. */
+  readonly postpones: (isOutOfTime: boolean) => boolean;
+}
+
+interface Failure {
+  readonly error: Error;
+  /** True if the server certainly does not have the line, from any attempt or run. */
+  readonly isRefused: boolean;
+  readonly isPostponed?: boolean;
 }
 
 export class LineSender {
@@ -120,12 +138,15 @@ export class LineSender {
       return { line, series, message: { ...message, id } };
     });
     this.#save();
-    const endMs = Date.now() + timeoutMs;
+    const [startMs, acceptedBefore] = [Date.now(), progress.accepted];
+    const postpones = (isOutOfTime: boolean): boolean =>
+      progress.accepted > acceptedBefore &&
+      (isOutOfTime || Date.now() > startMs + timeoutMs * ROUND_SHARE);
+    const round = { endMs: startMs + timeoutMs, isRepeat, postpones };
     const failures = await Promise.all(
       calls.map(async ({ line, series, message }) => {
-        const failed = await this.#deliver(message, endMs);
-        if (failed !== undefined)
-          return this.#failed(line, failed.error, isRepeat || failed.isRepeat);
+        const failed = await this.#deliver(message, round);
+        if (failed !== undefined) return this.#failed(line, failed);
         if (series !== undefined) this.#ids.putBack(series);
         this.#settle(line, "accepted");
         return undefined;
@@ -143,19 +164,24 @@ export class LineSender {
   /** Repeats the message until `endMs` while that may help. Resolves with undefined when the server has accepted it. */
   async #deliver(
     { receiver, content, ...fields }: OutgoingMessage,
-    endMs: number,
-  ): Promise<{ error: Error; isRepeat: boolean } | undefined> {
+    { endMs, isRepeat, postpones }: Round,
+  ): Promise<Failure | undefined> {
+    let isRefused = !isRepeat;
     for (let attempt = 0; ; attempt++) {
       try {
         const timeoutMs = Math.max(1, endMs - Date.now());
         await this.#client.send(receiver, content, { ...fields, timeoutMs });
         return undefined;
       } catch (error) {
-        const failed = { error: ensureError(error), isRepeat: attempt > 0 };
-        if (!(error instanceof CallError) || !error.retryable) return failed;
+        if (!(error instanceof CallError)) return { error: ensureError(error), isRefused: false };
+        isRefused = (isRefused && error.noEffect) || effectOf(error.code) === "never";
+        const failed = { error, isRefused };
+        if (!error.retryable) return failed;
         const ownMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** attempt);
         const delayMs = Math.max(ownMs, error.retryAfterMs);
-        if (Date.now() + 2 * delayMs > endMs) return failed;
+        const isOutOfTime = Date.now() + 2 * delayMs > endMs;
+        if (isRefused && postpones(isOutOfTime)) return { ...failed, isPostponed: true };
+        if (isOutOfTime) return failed;
         this.#options.waiting(error.message);
         if (!(await delay(delayMs, true, { signal: this.#options.signal }).catch(() => false)))
           return failed;
@@ -194,11 +220,12 @@ export class LineSender {
     for (const line of this.#pending) {
       if (lines.length === linesMax || line.number >= first.number + WINDOW_LINES) break;
       let receiver: string;
+      // The writer of a growing file may not have finished its last line.
+      const mayChange = mayGrow && line.isOpen === true;
       try {
         receiver = actorOf(this.#messageOf(line).receiver);
+        if (mayChange) requireEnd(line);
       } catch (error) {
-        // The writer of a growing file may not have finished its last line.
-        const mayChange = mayGrow && line.isOpen === true;
         if (keepGoing && !mayChange) this.#skip(line, ensureError(error).message);
         else if (line === first) throw error;
         else break;
@@ -215,17 +242,15 @@ export class LineSender {
   }
 
   /** Returns the error if it ends the command. The line stays in flight unless the server certainly does not have it. */
-  #failed(line: Pending, error: Error, isRepeat: boolean): Error | undefined {
-    if (!(error instanceof CallError) || !error.isAnswer) return error;
-    const isWrong = WRONG_LINE.includes(error.status);
+  #failed(line: Pending, { error, isRefused, isPostponed }: Failure): Error | undefined {
+    // Every attempt of a wrong line fails in the same way.
+    const isWrong = error instanceof CallError && error.isAnswer && isInvalidRequest(error.status);
     if (isWrong && this.#options.keepGoing) {
       this.#skip(line, `Line ${line.number}: ${error.message}`);
       return undefined;
     }
-    if (isWrong || FULL.includes(error.code) || (!isRepeat && DENIED.includes(error.status))) {
-      this.#progress.refused(line);
-    }
-    return error;
+    if (isWrong || isRefused) this.#progress.refused(line);
+    return isPostponed === true ? undefined : error;
   }
 
   #skip(line: Pending, message: string): void {

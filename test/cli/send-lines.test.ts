@@ -1,10 +1,11 @@
 /** `caxton message send --lines` against a real server. */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { LINE_BYTES_MAX } from "../../cli/lines/read-lines.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
@@ -151,6 +152,59 @@ test("skips no last line that a growing file may still complete", async () => {
   writeFileSync(file, `x\n${line("grow", 1)}`);
   expect((await send(file, "--keep-going", "--progress", progress)).code).toBe(EXIT.ok);
   expect(await seen("grow")).toEqual(["1"]);
+});
+
+test("sends no number that a growing file may still make longer", async () => {
+  const file = fileWith('"a"\n-1.5');
+  const options = ["--to", "default/list/digits", "--progress", join(folder, "digits")];
+  expect((await send(file, ...options)).stderr).toContain("Line 2 is a number without a line feed");
+  writeFileSync(file, '"a"\n-1.5e3\n[7]');
+  expect((await send(file, ...options)).code).toBe(EXIT.ok);
+  expect(await seen("digits")).toEqual(["a", "-1.5e3", "[7]"]);
+});
+
+test("takes a field that is null as absent, except for the content", async () => {
+  const nulls = { id: null, headers: null, performative: null, contentBase64: null, content: null };
+  const file = fileWith(JSON.stringify({ receiver: "default/list/nulls", ...nulls }));
+  await send(file, "--header", "show=all", "--performative", "request");
+  expect(await seen("nulls")).toEqual(["request application/json all null"]);
+  for (const wrong of ['{"receiver":null}', '{"receiver":"default/list","colour":null}'])
+    expect((await send(fileWith(wrong))).stderr).toContain("INVALID_LINE");
+});
+
+test("continues at any later time after a quota has refused lines", async () => {
+  const deploy = (actorsMax: number) =>
+    wire.deployTypeScript(manifest("few", `{quota: {actorsMax: ${actorsMax}}}`), {
+      "index.ts": AGENT,
+    });
+  await deploy(1);
+  const file = fileWith(Array.from({ length: 40 }, (_, i) => line(`k${i}`, i, "few")).join(""));
+  expect((await send(file)).stderr).toContain("ACTOR_QUOTA_EXCEEDED");
+  await deploy(1000);
+  passAnHour();
+  expect((await send(file)).stdout).toContain("40 lines accepted");
+});
+
+test("goes on for longer than a round while a rate limit lets lines pass", async () => {
+  await wire.deployTypeScript(manifest("slow", "{quota: {messagesPerSecond: 10}}"), {
+    "index.ts": AGENT,
+  });
+  const file = fileWith(Array.from({ length: 45 }, (_, i) => line(`k${i}`, i, "slow")).join(""));
+  // The command's minute passes in the time that 30 lines need.
+  const { now } = Date;
+  const startMs = now();
+  vi.spyOn(Date, "now").mockImplementation(() => startMs + 25 * (now() - startMs));
+  expect((await send(file)).stdout).toContain("45 lines accepted");
+});
+
+test("says so if a piped content is not sent", async () => {
+  const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
+  const notesOf = async (command: string): Promise<string> => {
+    const script = `echo hi | "$0" message ${command} --to default/list/piped`;
+    return (await promisify(execFile)("sh", ["-c", script, LAUNCHER], { env })).stderr;
+  };
+  expect(await notesOf("send")).toContain("add - to send the standard input");
+  expect(await notesOf("send --content ''")).toBe("");
 });
 
 test("waits for a server that is unreachable for a while", async () => {
