@@ -33,9 +33,9 @@ afterAll(async () => {
 
 const inBatch = (ask: boolean) => async (message: OutgoingMessage) => {
   const calls = [MessageCall.create({ message, ask })];
-  const { result } = (await caxton.messages.batchMessages({ calls })).answers[0]!;
-  if (result!.$case === "failure") throw Object.assign(new Error("failed"), result.value.error);
-  return result!.value;
+  const result = (await caxton.messages.batchMessages({ calls })).answers[0]!.result!;
+  if (result.$case === "failure") throw Object.assign(new Error("failed"), result.value.error);
+  return result.value;
 };
 const WAYS = {
   send: (message: OutgoingMessage) => caxton.messages.sendMessage({ message }),

@@ -99,7 +99,7 @@ final class Call {
     return token;
   }
 
-  /** Called just before an attempt is written. The field retry_age_ms in message.proto says why. */
+  /** Called just before an attempt is written. See retry_age_ms in message.proto. */
   OutgoingMessage stamped(OutgoingMessage message) {
     if (uncertainSinceMs == 0) {
       return message;
@@ -275,7 +275,7 @@ final class Call {
             });
   }
 
-  /** Gets the token, and passes the node on. The program's function may hang, so it gets a thread. */
+  /** Gets the token, and passes the node on. A token function may hang, so it gets a thread. */
   private CompletableFuture<Optional<Node>> login(Optional<Node> node) {
     if (!connection.renewsToken) {
       token = connection.token();
