@@ -5,10 +5,13 @@ import { parseMapping } from "../../src/base/config/schema.ts";
 import { CaxtonError, type Finding } from "../../src/base/errors.ts";
 import { readText } from "../../src/base/read-text.ts";
 import { CODE_EXTENSIONS, MANIFEST_FILES, readAgent, reading } from "../agent-source.ts";
+import { note } from "../output.ts";
 import { UsageError } from "../usage-error.ts";
 import { type AccessManifest, accessManifestsIn } from "./access-manifests.ts";
 
 const MANIFEST_EXTENSIONS = [".yaml", ".yml", ".json"];
+/** Names that a manifest gets by mistake, or as a copy: `pay.yaml.txt`, `pay.jsonc`, `pay.txt`. */
+const LOOKALIKE = /\.(?:ya?ml|json(?!l$)).|\.txt$/i;
 const API_VERSION = /apiVersion["']?\s*:\s*["']?caxton\//;
 /** Files that mark the folder of a build tool's output, or a virtual environment of Python. */
 const TOOL_MARKS = ["CACHEDIR.TAG", "pyvenv.cfg"];
@@ -43,17 +46,28 @@ function manifestsBelow(folder: string, above: ReadonlySet<string>): string[] {
 /** Tells manifests from the files of other tools. A damaged manifest counts, so that it is reported. */
 function isManifest(file: string): boolean {
   if (MANIFEST_FILES.includes(basename(file))) return true;
-  if (!MANIFEST_EXTENSIONS.includes(extname(file))) return false;
+  const isApplied = hasManifestExtension(file);
+  if (!isApplied && !LOOKALIKE.test(basename(file))) return false;
   // Without its zero bytes, a text in UTF-16 matches too.
   const text = readFileSync(file, "utf8").replaceAll("\0", "");
   if (!API_VERSION.test(text)) return false;
+  if (!isApplied) {
+    note(
+      `warning: skipped ${file}. It looks like a manifest, but its name does not end with .yaml, .yml or .json`,
+    );
+    return false;
+  }
   const parsed = parseMapping(text);
   return !parsed.ok || String(parsed.value["apiVersion"]).startsWith("caxton/");
 }
 
+function hasManifestExtension(file: string): boolean {
+  return MANIFEST_EXTENSIONS.includes(extname(file).toLowerCase());
+}
+
 /** Returns undefined if the file is that of an agent. */
 export function readAccessManifests(file: string): AccessManifest[] | undefined {
-  if (!MANIFEST_EXTENSIONS.includes(extname(file))) return undefined;
+  if (!hasManifestExtension(file)) return undefined;
   return accessManifestsIn(
     file,
     reading(file, () => readText(file)),
@@ -69,7 +83,7 @@ export function readDeclared(
   namespace: string | undefined,
 ): ReturnType<typeof readAgent> {
   const options = namespace === undefined ? {} : { namespace };
-  if (!MANIFEST_EXTENSIONS.includes(extname(file))) return readAgent(file, options);
+  if (!hasManifestExtension(file)) return readAgent(file, options);
   checkKind(reading(file, () => readText(file)));
   const stem = file.slice(0, -extname(file).length);
   const beside = MANIFEST_FILES.includes(basename(file))

@@ -280,3 +280,15 @@ test("a diff has context and gaps, and stays small for texts that have nothing i
   expect(unifiedDiff("", "", 2)).toEqual([]);
   expect(unifiedDiff("a\n".repeat(50_000), "b\n".repeat(50_000), 2)).toHaveLength(100_000);
 });
+
+test("applies a manifest whose extension has capitals, and reports one with another extension", async () => {
+  const folder = write("capitals", {
+    "upper.YAML": manifest("capitals/upper"),
+    "upper.wasm": ECHO,
+    "saved.yaml.txt": manifest("capitals/saved"),
+    "notes.txt": "No manifest.",
+  });
+  const { code, stderr } = await caxton("apply", "-f", folder);
+  expect([code, await namesIn("capitals")]).toEqual([EXIT.ok, ["upper"]]);
+  expect(stderr.match(/skipped \S+/g)).toEqual([`skipped ${join(folder, "saved.yaml.txt")}.`]);
+});
