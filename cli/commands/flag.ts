@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError } from "commander";
+import { nearest } from "../../src/base/config/nearest.ts";
 import {
   type Flag,
   type FlagComparison,
@@ -102,6 +103,20 @@ function setFlag(
     const named = Object.keys(flag.keys).length;
     const others = named > 0 ? `, with ${many(named, "named key")}` : "";
     printer.sentence(`${name} of ${namespace}/${agent} is ${splitText(flag)}${others}`, flag);
+    if (!flag.inManifest) {
+      // The flag is set, also if the caller may not list the others.
+      const listed = await client.flags.listFlags({ namespace, agent }).catch(() => undefined);
+      const declared = (listed?.flags ?? []).filter(({ inManifest }) => inManifest);
+      const meant = nearest(
+        name,
+        declared.map((each) => each.name),
+      );
+      if (meant !== undefined) {
+        note(
+          `warning: the manifest declares ${meant}, not ${name}. If you meant ${meant}, set it, and remove ${name}.`,
+        );
+      }
+    }
     const isShared = weights.filter(({ weight }) => weight > 0).length > 1;
     if (isShared && !restart && !printer.isForPrograms) {
       note("Actors that have a variant keep it. With --restart, the weights apply to all.");

@@ -136,6 +136,13 @@ test("replays long turns exactly, also if the flag has changed while they ran", 
   expect(await ask("thinker")).toBe(`${seen}l`);
 });
 
+test("warns of a flag whose name is close to a declared one", async () => {
+  for (const name of ["Fast", "fas_"]) {
+    expect((await caxton(`flag set shop ${name} true`)).stderr).toContain("declares fast, not");
+    await printed(`flag remove shop ${name}`);
+  }
+});
+
 test("lets what is set take precedence over deployments, until it is removed", async () => {
   await printed("flag set shop fast true");
   await deploy({ fast: false, prompt: { split: { manifest: 100 } } });
