@@ -9,7 +9,7 @@ import {
   printableJson,
 } from "../src/base/printable.ts";
 import { type Output, valueAt } from "./output-format.ts";
-import { enumName, plain } from "./plain.ts";
+import { plain } from "./plain.ts";
 import { bold, statusStyled } from "./style.ts";
 import { writeError, writeOut } from "./terminal.ts";
 
@@ -212,7 +212,7 @@ export function tableLines<T>(rows: readonly T[], columns: readonly Column<T>[])
 }
 
 function cell(value: string | number | boolean): string {
-  const text = typeof value === "string" ? enumName(value) : String(value);
+  const text = String(value);
   return text === "" ? "-" : printableCell(text);
 }
 

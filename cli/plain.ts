@@ -7,7 +7,19 @@ const ENUM_PREFIX =
 
 type Plain = string | number | ExactNumber | boolean | null | Plain[] | { [key: string]: Plain };
 
-/** JSON of a user, which `plain` must not take for names of enum values. */
+/** The fields of the API whose type is an enum. Elsewhere `reason` is a text, so it is named with the field above it. */
+const ENUM_FIELDS = new Set([
+  "kind",
+  "level",
+  "stage",
+  "status",
+  "verdict",
+  "outdatedActors.reason",
+]);
+/** The maps of texts. Users choose their keys, which are no fields. */
+const TEXT_MAPS = new Set(["config", "facts", "files", "headers", "keys", "runtime"]);
+
+/** JSON of a user, which `plain` parses and leaves as it is. */
 export class JsonText {
   readonly text: string;
 
@@ -17,11 +29,19 @@ export class JsonText {
 }
 
 export function plain(value: unknown): Plain {
+  return plainIn(value, "", "");
+}
+
+/** `field` has the value, and `above` has the object with that field. */
+function plainIn(value: unknown, field: string, above: string): Plain {
   if (value instanceof JsonText) return parseExactly(value.text) as Plain;
-  if (typeof value === "string") return enumName(value);
+  if (typeof value === "string") {
+    const isEnum = ENUM_FIELDS.has(field) || ENUM_FIELDS.has(`${above}.${field}`);
+    return isEnum && !TEXT_MAPS.has(above) ? enumName(value) : value;
+  }
   if (typeof value === "number" || typeof value === "boolean") return value;
-  if (Array.isArray(value)) return value.map(plain);
-  if (typeof value === "object" && value !== null) return plainObject(value);
+  if (Array.isArray(value)) return value.map((item) => plainIn(item, field, above));
+  if (typeof value === "object" && value !== null) return plainObject(value, field);
   return null;
 }
 
@@ -30,12 +50,12 @@ export function enumName(value: string): string {
   return ENUM_PREFIX.test(value) ? value.replace(ENUM_PREFIX, "").toLowerCase() : value;
 }
 
-function plainObject(value: object): Plain {
+function plainObject(value: object, field: string): Plain {
   const contentType = "contentType" in value ? String(value.contentType) : "text/plain";
   const result: { [key: string]: Plain } = {};
   for (const [key, inner] of Object.entries(value)) {
     if (inner instanceof Uint8Array) Object.assign(result, plainBytes(key, inner, contentType));
-    else if (inner !== undefined) result[key] = plain(inner);
+    else if (inner !== undefined) result[key] = plainIn(inner, key, field);
   }
   return result;
 }

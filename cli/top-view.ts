@@ -1,6 +1,7 @@
 /** Formats the data of `caxton top` as lines of text. */
 import { printableCell } from "../src/base/printable.ts";
 import { type Column, durationText, exactTimeText, many, tableLines } from "./output.ts";
+import { enumName } from "./plain.ts";
 import { bold, statusStyled, styled } from "./style.ts";
 import type { NodeStatus } from "../src/gen/caxton/v1/node.ts";
 import type { AgentRow, LoadRow, NodeRow, TopData } from "./top-data.ts";
@@ -10,7 +11,7 @@ export type AgentOrder = (typeof SORTS)[number];
 
 const AGENT_COLUMNS: readonly Column<AgentRow>[] = [
   { title: "AGENT", value: (row) => row.agent },
-  { title: "STATUS", value: (row) => row.status, isStatus: true },
+  { title: "STATUS", value: (row) => enumName(row.status), isStatus: true },
   { title: "ACTORS", value: (row) => count(row.actors) },
   { title: "HANDLED/S", value: (row) => count(row.handledPerSecond) },
   { title: "FAILED/S", value: (row) => count(row.failedPerSecond) },

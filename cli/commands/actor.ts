@@ -6,6 +6,7 @@ import { confirm, withYes, type YesOptions } from "../confirm.ts";
 import type { Column } from "../output.ts";
 import { collectPages } from "../paging.ts";
 import { pastPoint, POINT_FORMS } from "../past-point.ts";
+import { enumName } from "../plain.ts";
 import { inSession, inWatchedSession, withWatch } from "../session.ts";
 import { evalCommand, printVariables } from "./actor-eval.ts";
 import { exportCommand } from "./actor-export.ts";
@@ -29,7 +30,7 @@ const STATUSES: Readonly<Record<string, ActorStatus>> = {
 
 const COLUMNS: readonly Column<Actor>[] = [
   { title: "ADDRESS", value: (actor) => actor.address, isName: true },
-  { title: "STATUS", value: (actor) => actor.status, isStatus: true },
+  { title: "STATUS", value: (actor) => enumName(actor.status), isStatus: true },
   { title: "PARTITION", value: (actor) => actor.partition },
   { title: "TURNS", value: (actor) => actor.turns },
   { title: "MAILBOX", value: (actor) => actor.mailboxMessages },

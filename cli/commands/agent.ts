@@ -16,7 +16,7 @@ import { rollbackCommand, versionsCommand } from "./agent-versions.ts";
 const COLUMNS: readonly Column<Agent>[] = [
   { title: "NAMESPACE", value: (agent) => agent.namespace, isName: true },
   { title: "NAME", value: (agent) => agent.name, isName: true },
-  { title: "STATUS", value: (agent) => agent.status, isStatus: true },
+  { title: "STATUS", value: (agent) => enumName(agent.status), isStatus: true },
   { title: "VERSION", value: (agent) => agent.version.slice(0, 12) },
   { title: "ACTORS", value: (agent) => agent.actors },
   { title: "HANDLED", value: (agent) => agent.messagesHandled },

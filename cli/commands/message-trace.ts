@@ -10,7 +10,7 @@ import { shorten } from "../../src/base/errors.ts";
 import { printableCell } from "../../src/base/printable.ts";
 import { delayMs } from "../arguments.ts";
 import { type Column, exactTimeText, note } from "../output.ts";
-import { textOf } from "../plain.ts";
+import { enumName, textOf } from "../plain.ts";
 import { inSession } from "../session.ts";
 import { httpLines } from "../step-text.ts";
 import { UsageError } from "../usage-error.ts";
@@ -35,7 +35,7 @@ interface Line {
 
 const COLUMNS: readonly Column<Line>[] = [
   { title: "TIME", value: ({ event }) => exactTimeText(event.atMs) },
-  { title: "EVENT", value: ({ event }) => event.kind },
+  { title: "EVENT", value: ({ event }) => enumName(event.kind) },
   {
     title: "RECEIVER",
     value: ({ event, depth }) => `${"  ".repeat(Math.min(depth, DEPTH_MAX))}${event.receiver}`,

@@ -1,3 +1,5 @@
+import { createFileRegistry, fromBinary, ScalarType } from "@bufbuild/protobuf";
+import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
 import {
   agentName,
@@ -7,9 +9,10 @@ import {
   positiveInteger,
 } from "../../cli/arguments.ts";
 import { outputFormat, valueAt } from "../../cli/output-format.ts";
-import { Printer } from "../../cli/output.ts";
+import { Printer, tableLines } from "../../cli/output.ts";
 import { pastPoint } from "../../cli/past-point.ts";
 import { plain } from "../../cli/plain.ts";
+import { readDescriptors } from "../../src/api/descriptors.ts";
 
 test.each([
   ["500ms", 500],
@@ -65,6 +68,27 @@ describe("plain values for JSON and YAML", () => {
       status: "idle",
       reason: "ACTOR STATUS",
     });
+  });
+
+  test("shorten each field whose type is an enum, and no text of a user", () => {
+    const TEXT = "LOG_LEVEL_INFO";
+    const set = fromBinary(FileDescriptorSetSchema, readDescriptors());
+    const fields = [...createFileRegistry(set)].flatMap((type) =>
+      type.kind === "message" && type.typeName.startsWith("caxton.") ? type.fields : [],
+    );
+    for (const { enum: type, fieldKind, scalar, localName: name } of fields) {
+      if (type !== undefined) {
+        expect(plain({ outdatedActors: [{ [name]: TEXT }] })).toEqual({
+          outdatedActors: [{ [name]: "info" }],
+        });
+      }
+      if (fieldKind === "map" && scalar === ScalarType.STRING) {
+        expect(plain({ [name]: { status: TEXT } })).toEqual({ [name]: { status: TEXT } });
+      }
+    }
+    const texts = { key: TEXT, reason: TEXT, text: TEXT, examples: [TEXT] };
+    expect(plain(texts)).toEqual(texts);
+    expect(tableLines([TEXT], [{ title: "KEY", value: String }])[1]).toBe(TEXT);
   });
 
   test("have content by its type", () => {
