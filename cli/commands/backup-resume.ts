@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { checkStoppedAt } from "../../src/base/stopped-at.ts";
 import type { PauseReport, WaitingAgent } from "../../src/gen/caxton/v1/backup.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
+import { erase, laterErasures } from "../later-erasures.ts";
 import { type Column, exactTimeText, type Printer, tableLines } from "../output.ts";
 import { timeMs } from "../past-point.ts";
 import { inSession } from "../session.ts";
@@ -11,6 +12,7 @@ interface ResumeOptions extends YesOptions {
   readonly dryRun: boolean;
   readonly stoppedAt?: number;
   readonly repeatCalls: boolean;
+  readonly erase: boolean;
 }
 
 const COLUMNS: readonly Column<WaitingAgent>[] = [
@@ -30,23 +32,47 @@ export function backupResumeCommand(): Command {
     .option("--dry-run", "only show them", false)
     .option("--stopped-at <time>", "when the old server stopped; work due later is new", timeMs)
     .option("--repeat-calls", "also make the calls that the old server may have made", false)
+    .option(
+      "--erase",
+      "first erase the actors and agents that were erased after the restored time",
+      false,
+    )
     .action((options: ResumeOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         const waiting = (await client.backups.getPause({})).report!;
         const { stoppedAt: stoppedAtMs = 0, repeatCalls } = options;
         if (stoppedAtMs !== 0) checkStoppedAt(stoppedAtMs, waiting.restoredToMs, Date.now());
         if (printer.isTable && waiting.paused) printWaiting(printer, waiting);
+        const erased = await laterErasures(client);
+        if (printer.isTable && erased.length > 0) {
+          const title =
+            "These were erased after the restored time, and are back. --erase erases them again:";
+          printer.lines([title, ...erased.map((name) => `  ${name}`)]);
+        }
         if (options.dryRun) {
           const text = waiting.paused ? "Nothing was changed." : stateText(waiting);
-          printer.sentence(text, waiting);
+          printer.sentence(text, { ...waiting, laterErasures: erased, moreErasures: false });
           return;
         }
         const question = repeatCalls ? "Resume, and repeat calls?" : "Resume?";
-        if (waiting.paused || repeatCalls) await confirm(question, options);
+        const erases = options.erase && erased.length > 0;
+        if (waiting.paused || repeatCalls || erases) {
+          await confirm(
+            erases ? `These ${erased.length} will be erased. ${question}` : question,
+            options,
+          );
+        }
+        if (erases) await erase(client, erased);
         const report = (await client.backups.resumeServer({ stoppedAtMs, repeatCalls })).report!;
         const { agents, callsInDoubt, rollouts } = waiting;
         const text = stateText(report, waiting.paused ? "Resumed." : undefined);
-        printer.sentence(text, { ...report, agents, callsInDoubt, rollouts });
+        printer.sentence(text, {
+          ...report,
+          agents,
+          callsInDoubt,
+          rollouts,
+          laterErasures: erased,
+        });
       }),
     );
 }

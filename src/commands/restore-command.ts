@@ -1,6 +1,6 @@
 /** `caxton backup restore`: creates the data of a node or a cluster from a backup or an archive. */
 import { type Command, Option } from "commander";
-import { ArchiveRestore, isoTime, openArchive } from "../actors/index.ts";
+import { ArchiveRestore, isoTime, type LaterChanges, openArchive } from "../actors/index.ts";
 import { type BackupEntry, readBackupFile, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -16,6 +16,7 @@ import {
   restoreBackup,
 } from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
+import { applyLaterChanges } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";
 
 const PAUSE_RECORD = "node/pause";
@@ -26,6 +27,7 @@ interface RestoreOptions extends ConfigOptions {
   readonly timeline?: string;
   readonly dryRun?: true;
   readonly paused?: boolean;
+  readonly undoRevocations?: true;
   readonly to: (typeof ENGINES)[number];
   readonly toDirectory?: string;
 }
@@ -38,6 +40,8 @@ interface Origin {
   entries(): AsyncIterable<BackupEntry>;
   /** Size of all frames, or 0 while it is unknown. */
   logBytes(): number;
+  /** Called after the last entry. Undefined if the origin has only one moment. */
+  later(): Promise<LaterChanges | undefined>;
   /** Called after the last entry. `records` are added to the restored ones. */
   result(): { name: string; atMs: number; records: readonly (readonly [string, Uint8Array])[] };
 }
@@ -56,6 +60,10 @@ export function restoreCommand(): Command {
     .option("--dry-run", "read and check everything, and write nothing")
     .option("--paused", "run no timers, schedules or HTTP calls until resumed; default with --from")
     .option("--no-paused", "run them at once")
+    .option(
+      "--undo-revocations",
+      "make tokens and grants that were revoked after the time valid again",
+    )
     .addOption(
       new Option("--to <engine>", "storage engine to restore to; jetstream for a cluster")
         .choices(ENGINES)
@@ -92,6 +100,9 @@ async function restore(
   const origin =
     file === undefined ? await archiveOrigin(config, options, note) : await fileOrigin(file);
   const read = { blob: 0, frame: 0, record: 0, bytes: 0, logBytes: 0 };
+  const unwritten = new Map<string, Uint8Array>();
+  let later: LaterChanges | undefined;
+  let laterLines: readonly string[] = [];
   async function* counted(): AsyncGenerator<BackupEntry> {
     for await (const entry of origin.entries()) {
       const { head, body } = entry;
@@ -103,28 +114,30 @@ async function restore(
           ? `, ${Math.floor((100 * read.logBytes) / origin.logBytes())} % of the log`
           : "";
       note(`Read ${read.blob} blobs and ${read.frame} frames (${read.bytes} bytes)${share}`);
+      if (head.kind === "record" && options.dryRun === true) unwritten.set(head.key, body);
       yield entry;
     }
+    later = await origin.later();
   }
+  const applyLater = (records: Map<string, Uint8Array>): void => {
+    laterLines = applyLaterChanges(records, later, options.undoRevocations === true);
+  };
   // The backup of a paused server stays paused, unless the operator says otherwise.
   const isPaused = options.paused ?? (file === undefined ? true : undefined);
-  if (options.dryRun === true) for await (const _ of counted());
-  else
-    await write(
-      origin,
-      counted(),
-      { ...config, storage: { ...config.storage, engine, directory: directory! } },
-      isPaused,
-    );
+  if (options.dryRun === true) {
+    for await (const _ of counted());
+    applyLater(unwritten);
+  } else {
+    const target = { ...config, storage: { ...config.storage, engine, directory: directory! } };
+    await write(origin, counted(), target, isPaused, applyLater);
+  }
   const { name, atMs } = origin.result();
   const parts = `${origin.partitions} partitions, ${read.frame} frames, ${read.blob} blobs and ${read.record} records (${read.bytes} bytes)`;
   const lines =
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
-  lines.push(
-    "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again",
-  );
+  lines.push(laterLines.join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));
@@ -143,6 +156,7 @@ async function fileOrigin(file: string): Promise<Origin> {
     notBeforeMs: atMs,
     entries: () => readBackupFile(file),
     logBytes: () => 0,
+    later: () => Promise.resolve(undefined),
     result: () => ({ name: `node ${nodeId}`, atMs, records: [] }),
   };
 }
@@ -161,6 +175,7 @@ async function archiveOrigin(
     notBeforeMs: moment.notBeforeMs,
     entries: () => moment.entries(),
     logBytes: () => moment.cut.partitions.reduce((sum, { end }) => sum + end.logBytes, 0),
+    later: () => moment.laterChanges(),
     result: () => ({
       name: `timeline ${moment.timeline.id}`,
       atMs: moment.cut.reachedMs,
@@ -174,6 +189,7 @@ async function write(
   entries: AsyncGenerator<BackupEntry>,
   config: Config,
   isPaused: boolean | undefined,
+  applyLater: (records: Map<string, Uint8Array>) => void,
 ): Promise<void> {
   // The first entry follows the search for the cut. So most faults of an archive show before the target is touched.
   const first = await entries.next();
@@ -188,6 +204,7 @@ async function write(
   const edit = (records: Map<string, Uint8Array>): void => {
     const { name, atMs, records: added } = origin.result();
     for (const [key, value] of added) records.set(key, value);
+    applyLater(records);
     const reason = `restored from ${name} as of ${isoTime(atMs)}`;
     if (isPaused === true) records.set(PAUSE_RECORD, encodeJson({ atMs: nowMs, reason }));
     if (isPaused === false) records.delete(PAUSE_RECORD);

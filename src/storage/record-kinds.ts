@@ -25,6 +25,7 @@ const KINDS = {
   "node/pause": DATA,
   "node/resumed": OF_NODES,
   "node/restoring": DATA,
+  "restore/erasures/": DATA,
   "agents/": AGENTS,
   "environments/": AGENTS,
   "newest-revision": DATA,

@@ -107,7 +107,7 @@ test("a dry run names the time, the timeline and the data, and writes nothing", 
   expect(code).toBe(EXIT.ok);
   expect(output).toContain(`timeline ${timeline} as of ${new Date(firstMs).toISOString()}`);
   expect(output).toMatch(/4 partitions, [1-9]\d* frames, [1-9]\d* blobs/);
-  expect(output).toContain("deleted actors and revoked tokens");
+  expect(output).toContain("Later changes are undone");
   expect(existsSync(join(folder, "dry"))).toBe(false);
 });
 
@@ -177,7 +177,7 @@ test.each([
   const latest = /can be restored is (\S+Z)/.exec(output)![1]!;
   expect(Date.parse(latest)).toBeGreaterThanOrEqual(firstMs);
   const again = await restore(["--from", copy, "--dry-run", "--to-time", latest], KEY);
-  expect(again).toMatchObject({ code: EXIT.ok });
+  expect(again.code, again.output).toBe(EXIT.ok);
 });
 
 test.each([

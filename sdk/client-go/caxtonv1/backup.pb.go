@@ -383,7 +383,9 @@ func (x *BackupFailure) GetResolved() bool {
 }
 
 type GetPauseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Page of `later_erasures`, from 0.
+	ErasuresPage  *uint32 `protobuf:"varint,1,opt,name=erasures_page,json=erasuresPage,proto3,oneof" json:"erasures_page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +418,13 @@ func (x *GetPauseRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetPauseRequest.ProtoReflect.Descriptor instead.
 func (*GetPauseRequest) Descriptor() ([]byte, []int) {
 	return file_caxton_v1_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetPauseRequest) GetErasuresPage() uint32 {
+	if x != nil && x.ErasuresPage != nil {
+		return *x.ErasuresPage
+	}
+	return 0
 }
 
 type GetPauseResponse struct {
@@ -574,7 +583,12 @@ type PauseReport struct {
 	// At most 100.
 	CallsInDoubt []*CallInDoubt `protobuf:"bytes,7,rep,name=calls_in_doubt,json=callsInDoubt,proto3" json:"calls_in_doubt,omitempty"`
 	// Agents whose rollouts wait for the end of the pause, as namespace/name.
-	Rollouts      []string `protobuf:"bytes,8,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	Rollouts []string `protobuf:"bytes,8,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// One page of the actors, and of the agents as namespace/name, that were erased after the restored time and are back. Listed
+	// until ResumeServer is called.
+	LaterErasures []string `protobuf:"bytes,9,rep,name=later_erasures,json=laterErasures,proto3" json:"later_erasures,omitempty"`
+	// True if `later_erasures` has another page.
+	MoreErasures  bool `protobuf:"varint,10,opt,name=more_erasures,json=moreErasures,proto3" json:"more_erasures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,6 +677,20 @@ func (x *PauseReport) GetRollouts() []string {
 		return x.Rollouts
 	}
 	return nil
+}
+
+func (x *PauseReport) GetLaterErasures() []string {
+	if x != nil {
+		return x.LaterErasures
+	}
+	return nil
+}
+
+func (x *PauseReport) GetMoreErasures() bool {
+	if x != nil {
+		return x.MoreErasures
+	}
+	return false
 }
 
 type WaitingAgent struct {
@@ -842,15 +870,17 @@ const file_caxton_v1_backup_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
 	"\x05at_ms\x18\x03 \x01(\x03R\x04atMs\x12\x1a\n" +
-	"\bresolved\x18\x04 \x01(\bR\bresolved\"\x11\n" +
-	"\x0fGetPauseRequest\"B\n" +
+	"\bresolved\x18\x04 \x01(\bR\bresolved\"M\n" +
+	"\x0fGetPauseRequest\x12(\n" +
+	"\rerasures_page\x18\x01 \x01(\rH\x00R\ferasuresPage\x88\x01\x01B\x10\n" +
+	"\x0e_erasures_page\"B\n" +
 	"\x10GetPauseResponse\x12.\n" +
 	"\x06report\x18\x01 \x01(\v2\x16.caxton.v1.PauseReportR\x06report\"\\\n" +
 	"\x13ResumeServerRequest\x12\"\n" +
 	"\rstopped_at_ms\x18\x01 \x01(\x03R\vstoppedAtMs\x12!\n" +
 	"\frepeat_calls\x18\x02 \x01(\bR\vrepeatCalls\"F\n" +
 	"\x14ResumeServerResponse\x12.\n" +
-	"\x06report\x18\x01 \x01(\v2\x16.caxton.v1.PauseReportR\x06report\"\xb6\x02\n" +
+	"\x06report\x18\x01 \x01(\v2\x16.caxton.v1.PauseReportR\x06report\"\x82\x03\n" +
 	"\vPauseReport\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\x12 \n" +
 	"\fpaused_at_ms\x18\x02 \x01(\x03R\n" +
@@ -860,7 +890,10 @@ const file_caxton_v1_backup_proto_rawDesc = "" +
 	"\x0edoubt_until_ms\x18\x05 \x01(\x03R\fdoubtUntilMs\x12/\n" +
 	"\x06agents\x18\x06 \x03(\v2\x17.caxton.v1.WaitingAgentR\x06agents\x12<\n" +
 	"\x0ecalls_in_doubt\x18\a \x03(\v2\x16.caxton.v1.CallInDoubtR\fcallsInDoubt\x12\x1a\n" +
-	"\brollouts\x18\b \x03(\tR\brollouts\"\xc0\x01\n" +
+	"\brollouts\x18\b \x03(\tR\brollouts\x12%\n" +
+	"\x0elater_erasures\x18\t \x03(\tR\rlaterErasures\x12#\n" +
+	"\rmore_erasures\x18\n" +
+	" \x01(\bR\fmoreErasures\"\xc0\x01\n" +
 	"\fWaitingAgent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\x1d\n" +
@@ -933,6 +966,7 @@ func file_caxton_v1_backup_proto_init() {
 	if File_caxton_v1_backup_proto != nil {
 		return
 	}
+	file_caxton_v1_backup_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

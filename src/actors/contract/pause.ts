@@ -47,7 +47,15 @@ export interface PauseState extends WaitingWork {
   readonly doubtUntilMs: number | undefined;
 }
 
+/** One page of the actors and agents that were erased after the restored time. Addresses are escaped. */
+export interface LaterErasures {
+  readonly names: readonly string[];
+  readonly hasMore: boolean;
+}
+
 export interface PauseOperations {
+  /** Lists none after a resumption. */
+  laterErasures(page: number): Promise<LaterErasures>;
   /** Lists no work unless the server is paused. */
   report(): Promise<PauseState>;
   /** Ends the pause on all nodes. A later call changes only the treatment of old work. */

@@ -82,7 +82,8 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   return found;
 }
 
-function deletedBy(json: string): string | undefined {
+/** Returns the actor or the agent that a control entry deletes. */
+export function deletedBy(json: string): string | undefined {
   const control = decodeControl(json);
   if (control.kind === "delete") return control.actor;
   if (control.kind === "dead-letters-drop") return control.deletedAgent;

@@ -46,6 +46,14 @@ export function isKeptId(id: string): boolean {
   return id.endsWith(KEPT_SUFFIX);
 }
 
+/** Returns the marks among the values of records. */
+export function marksIn(
+  records: Iterable<readonly [string, Uint8Array]>,
+): Map<string, DeletionMark> {
+  const buckets = [...records].filter(([key]) => key.startsWith(PREFIX));
+  return new Map(buckets.flatMap(([, value]) => Object.entries(decodeJson<Bucket>(value))));
+}
+
 /** The marks of one moment. All addresses are escaped. */
 export class Deletions {
   readonly marks: ReadonlyMap<string, DeletionMark>;
@@ -121,8 +129,8 @@ export class DeletionMarks {
     const records = await this.#storage.records.list(PREFIX);
     const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
     if (revisions !== this.#last.revisions) {
-      const marks = records.flatMap(({ value }) => Object.entries(decodeJson<Bucket>(value)));
-      this.#last = { revisions, deletions: new Deletions(new Map(marks)) };
+      const marks = marksIn(records.map(({ key, value }) => [key, value]));
+      this.#last = { revisions, deletions: new Deletions(marks) };
     }
   });
 

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { Calendar } from "../agent/calendar.ts";
 import {
   CALLS_LISTED_MAX,
+  type LaterErasures,
   type PauseOperations,
   type PauseState,
   type ResumeRequest,
@@ -47,6 +48,10 @@ export class PauseAdmin implements PauseOperations {
       cutMs: restore?.cutMs,
       doubtUntilMs: untilMs > this.#clock.wallMs() ? untilMs : undefined,
     };
+  }
+
+  laterErasures(page: number): Promise<LaterErasures> {
+    return this.#pause.laterErasures(page);
   }
 
   async resume(request: ResumeRequest): Promise<PauseState> {

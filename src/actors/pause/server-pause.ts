@@ -11,9 +11,10 @@ import type { Tasks } from "../../base/tasks.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
 import { checkStoppedAt } from "../../base/stopped-at.ts";
 import { JsonRecord, type NodeIdentity, type Storage } from "../../storage/index.ts";
-import type { Pause, ResumeRequest } from "../contract/pause.ts";
+import type { LaterErasures, Pause, ResumeRequest } from "../contract/pause.ts";
 import { sendNoMinOf } from "../log/node-identity.ts";
 import { type AfterRestore, doubtUntilMs, type Resumption } from "../message/old-work.ts";
+import { dropLaterErasures, readLaterErasures } from "./later-erasures.ts";
 
 const CHECK_MS = 1000;
 const PAUSE_KEY = "node/pause";
@@ -82,7 +83,12 @@ export class ServerPause {
     };
     await RESUMED.write(storage, resumed, null);
     await storage.records.delete(PAUSE_KEY, null);
+    await dropLaterErasures(storage);
     await this.refresh();
+  }
+
+  laterErasures(page: number): Promise<LaterErasures> {
+    return readLaterErasures(this.#ports.storage, page);
   }
 
   /** A server that was restored without a pause resumes at its first start. */

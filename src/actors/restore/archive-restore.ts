@@ -12,8 +12,14 @@ import { PastCode } from "../past/past-code.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
-import type { RecordValues } from "./fit-records.ts";
-import { isDamage } from "./partition-ends.ts";
+import {
+  type LaterChanges,
+  newestIntactRecords,
+  readLaterChanges,
+  recordsAt,
+  recordsIfIntact,
+} from "./later-changes.ts";
+import { isDamage, undefinedIfDamaged } from "./partition-ends.ts";
 
 /** Times before the cut at which records are read too, in case an agent was changed just after it. */
 const EARLIER_LISTINGS_MS = [1000, 10_000];
@@ -38,11 +44,15 @@ export class ArchiveRestore {
   readonly #toMs: number;
   readonly #wish: RestoreWish;
   readonly #endDamage: CaxtonError | undefined;
+  readonly #archive: Archive;
+  readonly #timelines: readonly SpannedTimeline[];
   #cut: Cut;
 
   private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
     const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
     this.#endDamage = endDamage;
+    this.#archive = archive;
+    this.#timelines = timelines;
     [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
@@ -96,6 +106,13 @@ export class ArchiveRestore {
     return [TIMELINE_PARENT_KEY, encodeJson(parent)];
   }
 
+  /** Called after the last entry. */
+  laterChanges(): Promise<LaterChanges> {
+    const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
+    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends };
+    return readLaterChanges(this.#archive, this.#timelines, moment);
+  }
+
   #request(toMs: number): CutRequest {
     const { partitions, incarnation } = this.timeline;
     const { progress } = this.#wish;
@@ -123,18 +140,13 @@ export class ArchiveRestore {
         // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
         const laterMs = (await this.#reader.recordBases()).find((timeMs) => timeMs > toMs);
         if (laterMs !== undefined) others.push(laterMs);
-        const listings = await Promise.all(others.map((ms) => this.#recordsIfIntact(ms)));
-        return [await this.#records(toMs), ...listings.filter((each) => each !== undefined)];
+        const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
+        return [
+          await recordsAt(this.#reader, toMs),
+          ...listings.filter((each) => each !== undefined),
+        ];
       },
     });
-  }
-
-  async #records(atMs: number): Promise<RecordValues> {
-    return new Map((await this.#reader.records(atMs)).map(({ key, value }) => [key, value]));
-  }
-
-  #recordsIfIntact(atMs: number): Promise<RecordValues | undefined> {
-    return this.#records(atMs).catch(undefinedIfDamaged);
   }
 
   /** Returns a time only after it has read everything that a restore to this time needs. */
@@ -163,14 +175,10 @@ export class ArchiveRestore {
   /** Returns the latest time before `failedMs` that the frames and the records reach, or else one before the newest revision. */
   async #beforeDamage(failedMs: number): Promise<number> {
     const cut = await findCut(this.#request(failedMs)).catch(undefinedIfDamaged);
-    let [low, high] = [this.#span.fromMs - 1, cut?.reachedMs ?? 0];
-    if (await this.#recordsIfIntact(high)) low = high;
-    while (low + 1 < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (await this.#recordsIfIntact(middle)) low = middle;
-      else high = middle;
-    }
-    return low < failedMs ? low : beforeNewestDeployment(cut!);
+    const { fromMs } = this.#span;
+    const intact = await newestIntactRecords(this.#reader, fromMs, cut?.reachedMs ?? 0);
+    const atMs = intact?.atMs ?? fromMs - 1;
+    return atMs < failedMs ? atMs : beforeNewestDeployment(cut!);
   }
 }
 
@@ -187,9 +195,4 @@ function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
       ),
     ) - 1
   );
-}
-
-function undefinedIfDamaged(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
-  return undefined;
 }

@@ -4,7 +4,12 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
-import { FRAME_FLAG_EPOCH, type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
+import {
+  FRAME_FLAG_EPOCH,
+  type FrameHeader,
+  isSuperseded,
+  readFrameHeader,
+} from "../../storage/frame-codec.ts";
 import {
   checkpointOf,
   IGNORED_ENTRIES,
@@ -71,6 +76,11 @@ export function isDamage(error: unknown): error is CaxtonError {
   return ERRORS[error.code].grpc === "DATA_LOSS" || error.code === "HISTORY_UNAVAILABLE";
 }
 
+export function undefinedIfDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
+
 export function missing(what: string): CaxtonError {
   return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
 }
@@ -127,7 +137,7 @@ class EndsReader {
         continue;
       }
       // A superseded epoch frame changes nothing, and may be older than the frames before it.
-      const isValid = header.frameNo === record.sequence;
+      const isValid = !isSuperseded(header, record.sequence);
       if (isValid) this.#wallMs = sealedMs(header, this.#recovery.state.time.lastNowMs);
       if (this.#wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
       await this.#apply(record.sequence, frame);

@@ -15,7 +15,13 @@ export function backupService({ kernel }: ApiContext): Methods<BackupServiceServ
       }));
       return { ...status, timelines };
     },
-    getPause: async () => ({ report: encodePause(await kernel.pause.report()) }),
+    getPause: async ({ erasuresPage = 0 }) => {
+      const { names, hasMore } = await kernel.pause.laterErasures(erasuresPage);
+      const report = encodePause(await kernel.pause.report());
+      return {
+        report: { ...report, laterErasures: names.map(plainAddress), moreErasures: hasMore },
+      };
+    },
     resumeServer: async ({ stoppedAtMs, repeatCalls: repeatsCalls }) => {
       const request = { stoppedAtMs: stoppedAtMs === 0 ? undefined : stoppedAtMs, repeatsCalls };
       return { report: encodePause(await kernel.pause.resume(request)) };
@@ -37,6 +43,8 @@ function encodePause({
     reason: pause?.reason ?? "",
     restoredToMs: cutMs ?? 0,
     doubtUntilMs: doubtUntilMs ?? 0,
+    laterErasures: [],
+    moreErasures: false,
     agents: [...agents],
     rollouts: [...rollouts],
     callsInDoubt: callsInDoubt.map((call) => ({ ...call, actor: plainAddress(call.actor) })),

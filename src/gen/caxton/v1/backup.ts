@@ -68,6 +68,8 @@ export interface BackupFailure {
 }
 
 export interface GetPauseRequest {
+  /** Page of `later_erasures`, from 0. */
+  erasuresPage?: number | undefined;
 }
 
 export interface GetPauseResponse {
@@ -99,6 +101,13 @@ export interface PauseReport {
   callsInDoubt: CallInDoubt[];
   /** Agents whose rollouts wait for the end of the pause, as namespace/name. */
   rollouts: string[];
+  /**
+   * One page of the actors, and of the agents as namespace/name, that were erased after the restored time and are back. Listed
+   * until ResumeServer is called.
+   */
+  laterErasures: string[];
+  /** True if `later_erasures` has another page. */
+  moreErasures: boolean;
 }
 
 export interface WaitingAgent {
@@ -618,11 +627,14 @@ export const BackupFailure: MessageFns<BackupFailure> = {
 };
 
 function createBaseGetPauseRequest(): GetPauseRequest {
-  return {};
+  return { erasuresPage: undefined };
 }
 
 export const GetPauseRequest: MessageFns<GetPauseRequest> = {
-  encode(_: GetPauseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetPauseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.erasuresPage !== undefined) {
+      writer.uint32(8).uint32(message.erasuresPage);
+    }
     return writer;
   },
 
@@ -639,6 +651,14 @@ export const GetPauseRequest: MessageFns<GetPauseRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.erasuresPage = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -654,8 +674,9 @@ export const GetPauseRequest: MessageFns<GetPauseRequest> = {
   create(base?: DeepPartial<GetPauseRequest>): GetPauseRequest {
     return GetPauseRequest.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<GetPauseRequest>): GetPauseRequest {
+  fromPartial(object: DeepPartial<GetPauseRequest>): GetPauseRequest {
     const message = createBaseGetPauseRequest();
+    message.erasuresPage = object.erasuresPage ?? undefined;
     return message;
   },
 };
@@ -851,6 +872,8 @@ function createBasePauseReport(): PauseReport {
     agents: [],
     callsInDoubt: [],
     rollouts: [],
+    laterErasures: [],
+    moreErasures: false,
   };
 }
 
@@ -879,6 +902,12 @@ export const PauseReport: MessageFns<PauseReport> = {
     }
     for (const v of message.rollouts) {
       writer.uint32(66).string(v!);
+    }
+    for (const v of message.laterErasures) {
+      writer.uint32(74).string(v!);
+    }
+    if (message.moreErasures !== false) {
+      writer.uint32(80).bool(message.moreErasures);
     }
     return writer;
   },
@@ -960,6 +989,22 @@ export const PauseReport: MessageFns<PauseReport> = {
             message.rollouts.push(reader.string());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.laterErasures.push(reader.string());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.moreErasures = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -985,6 +1030,8 @@ export const PauseReport: MessageFns<PauseReport> = {
     message.agents = object.agents?.map((e) => WaitingAgent.fromPartial(e)) || [];
     message.callsInDoubt = object.callsInDoubt?.map((e) => CallInDoubt.fromPartial(e)) || [];
     message.rollouts = object.rollouts?.map((e) => e) || [];
+    message.laterErasures = object.laterErasures?.map((e) => e) || [];
+    message.moreErasures = object.moreErasures ?? false;
     return message;
   },
 };

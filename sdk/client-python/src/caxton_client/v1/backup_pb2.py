@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x63\x61xton_client/v1/backup.proto\x12\tcaxton.v1\"\x18\n\x16GetBackupStatusRequest\"\x94\x01\n\x17GetBackupStatusResponse\x12\x0b\n\x03url\x18\x01 \x01(\t\x12\x10\n\x08timeline\x18\x02 \x01(\t\x12,\n\ttimelines\x18\x03 \x03(\x0b\x32\x19.caxton.v1.BackupTimeline\x12,\n\nlast_error\x18\x04 \x01(\x0b\x32\x18.caxton.v1.BackupFailure\"\xf0\x01\n\x0e\x42\x61\x63kupTimeline\x12\n\n\x02id\x18\x01 \x01(\t\x12\x15\n\rcreated_at_ms\x18\x02 \x01(\x03\x12\x0e\n\x06parent\x18\x03 \x01(\t\x12\x14\n\x0cparent_at_ms\x18\x04 \x01(\x03\x12\x0f\n\x07\x66rom_ms\x18\x05 \x01(\x03\x12\r\n\x05to_ms\x18\x06 \x01(\x03\x12\"\n\x04gaps\x18\x07 \x03(\x0b\x32\x14.caxton.v1.BackupGap\x12\r\n\x05\x62ytes\x18\x08 \x01(\x03\x12\x17\n\x0f\x62ytes_estimated\x18\t \x01(\x08\x12)\n\x07problem\x18\n \x01(\x0b\x32\x18.caxton.v1.BackupFailure\"?\n\tBackupGap\x12\x0f\n\x07\x66rom_ms\x18\x01 \x01(\x03\x12\r\n\x05to_ms\x18\x02 \x01(\x03\x12\x12\n\npartitions\x18\x03 \x03(\x05\"O\n\rBackupFailure\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\r\n\x05\x61t_ms\x18\x03 \x01(\x03\x12\x10\n\x08resolved\x18\x04 \x01(\x08\"\x11\n\x0fGetPauseRequest\":\n\x10GetPauseResponse\x12&\n\x06report\x18\x01 \x01(\x0b\x32\x16.caxton.v1.PauseReport\"B\n\x13ResumeServerRequest\x12\x15\n\rstopped_at_ms\x18\x01 \x01(\x03\x12\x14\n\x0crepeat_calls\x18\x02 \x01(\x08\">\n\x14ResumeServerResponse\x12&\n\x06report\x18\x01 \x01(\x0b\x32\x16.caxton.v1.PauseReport\"\xde\x01\n\x0bPauseReport\x12\x0e\n\x06paused\x18\x01 \x01(\x08\x12\x14\n\x0cpaused_at_ms\x18\x02 \x01(\x03\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x16\n\x0erestored_to_ms\x18\x04 \x01(\x03\x12\x16\n\x0e\x64oubt_until_ms\x18\x05 \x01(\x03\x12\'\n\x06\x61gents\x18\x06 \x03(\x0b\x32\x17.caxton.v1.WaitingAgent\x12.\n\x0e\x63\x61lls_in_doubt\x18\x07 \x03(\x0b\x32\x16.caxton.v1.CallInDoubt\x12\x10\n\x08rollouts\x18\x08 \x03(\t\"\x81\x01\n\x0cWaitingAgent\x12\r\n\x05\x61gent\x18\x01 \x01(\t\x12\x10\n\x08messages\x18\x02 \x01(\x03\x12\x12\n\ntimers_due\x18\x03 \x01(\x03\x12\x15\n\rschedules_due\x18\x04 \x01(\x03\x12\r\n\x05\x63\x61lls\x18\x05 \x01(\x03\x12\x16\n\x0e\x63\x61lls_in_doubt\x18\x06 \x01(\x03\"-\n\x0b\x43\x61llInDoubt\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0f\n\x07request\x18\x02 \x01(\t2\x85\x02\n\rBackupService\x12Z\n\x0fGetBackupStatus\x12!.caxton.v1.GetBackupStatusRequest\x1a\".caxton.v1.GetBackupStatusResponse\"\x00\x12\x45\n\x08GetPause\x12\x1a.caxton.v1.GetPauseRequest\x1a\x1b.caxton.v1.GetPauseResponse\"\x00\x12Q\n\x0cResumeServer\x12\x1e.caxton.v1.ResumeServerRequest\x1a\x1f.caxton.v1.ResumeServerResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x63\x61xton_client/v1/backup.proto\x12\tcaxton.v1\"\x18\n\x16GetBackupStatusRequest\"\x94\x01\n\x17GetBackupStatusResponse\x12\x0b\n\x03url\x18\x01 \x01(\t\x12\x10\n\x08timeline\x18\x02 \x01(\t\x12,\n\ttimelines\x18\x03 \x03(\x0b\x32\x19.caxton.v1.BackupTimeline\x12,\n\nlast_error\x18\x04 \x01(\x0b\x32\x18.caxton.v1.BackupFailure\"\xf0\x01\n\x0e\x42\x61\x63kupTimeline\x12\n\n\x02id\x18\x01 \x01(\t\x12\x15\n\rcreated_at_ms\x18\x02 \x01(\x03\x12\x0e\n\x06parent\x18\x03 \x01(\t\x12\x14\n\x0cparent_at_ms\x18\x04 \x01(\x03\x12\x0f\n\x07\x66rom_ms\x18\x05 \x01(\x03\x12\r\n\x05to_ms\x18\x06 \x01(\x03\x12\"\n\x04gaps\x18\x07 \x03(\x0b\x32\x14.caxton.v1.BackupGap\x12\r\n\x05\x62ytes\x18\x08 \x01(\x03\x12\x17\n\x0f\x62ytes_estimated\x18\t \x01(\x08\x12)\n\x07problem\x18\n \x01(\x0b\x32\x18.caxton.v1.BackupFailure\"?\n\tBackupGap\x12\x0f\n\x07\x66rom_ms\x18\x01 \x01(\x03\x12\r\n\x05to_ms\x18\x02 \x01(\x03\x12\x12\n\npartitions\x18\x03 \x03(\x05\"O\n\rBackupFailure\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\r\n\x05\x61t_ms\x18\x03 \x01(\x03\x12\x10\n\x08resolved\x18\x04 \x01(\x08\"?\n\x0fGetPauseRequest\x12\x1a\n\rerasures_page\x18\x01 \x01(\rH\x00\x88\x01\x01\x42\x10\n\x0e_erasures_page\":\n\x10GetPauseResponse\x12&\n\x06report\x18\x01 \x01(\x0b\x32\x16.caxton.v1.PauseReport\"B\n\x13ResumeServerRequest\x12\x15\n\rstopped_at_ms\x18\x01 \x01(\x03\x12\x14\n\x0crepeat_calls\x18\x02 \x01(\x08\">\n\x14ResumeServerResponse\x12&\n\x06report\x18\x01 \x01(\x0b\x32\x16.caxton.v1.PauseReport\"\x8d\x02\n\x0bPauseReport\x12\x0e\n\x06paused\x18\x01 \x01(\x08\x12\x14\n\x0cpaused_at_ms\x18\x02 \x01(\x03\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x16\n\x0erestored_to_ms\x18\x04 \x01(\x03\x12\x16\n\x0e\x64oubt_until_ms\x18\x05 \x01(\x03\x12\'\n\x06\x61gents\x18\x06 \x03(\x0b\x32\x17.caxton.v1.WaitingAgent\x12.\n\x0e\x63\x61lls_in_doubt\x18\x07 \x03(\x0b\x32\x16.caxton.v1.CallInDoubt\x12\x10\n\x08rollouts\x18\x08 \x03(\t\x12\x16\n\x0elater_erasures\x18\t \x03(\t\x12\x15\n\rmore_erasures\x18\n \x01(\x08\"\x81\x01\n\x0cWaitingAgent\x12\r\n\x05\x61gent\x18\x01 \x01(\t\x12\x10\n\x08messages\x18\x02 \x01(\x03\x12\x12\n\ntimers_due\x18\x03 \x01(\x03\x12\x15\n\rschedules_due\x18\x04 \x01(\x03\x12\r\n\x05\x63\x61lls\x18\x05 \x01(\x03\x12\x16\n\x0e\x63\x61lls_in_doubt\x18\x06 \x01(\x03\"-\n\x0b\x43\x61llInDoubt\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0f\n\x07request\x18\x02 \x01(\t2\x85\x02\n\rBackupService\x12Z\n\x0fGetBackupStatus\x12!.caxton.v1.GetBackupStatusRequest\x1a\".caxton.v1.GetBackupStatusResponse\"\x00\x12\x45\n\x08GetPause\x12\x1a.caxton.v1.GetPauseRequest\x1a\x1b.caxton.v1.GetPauseResponse\"\x00\x12Q\n\x0cResumeServer\x12\x1e.caxton.v1.ResumeServerRequest\x1a\x1f.caxton.v1.ResumeServerResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,19 +32,19 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_BACKUPFAILURE']._serialized_start=529
   _globals['_BACKUPFAILURE']._serialized_end=608
   _globals['_GETPAUSEREQUEST']._serialized_start=610
-  _globals['_GETPAUSEREQUEST']._serialized_end=627
-  _globals['_GETPAUSERESPONSE']._serialized_start=629
-  _globals['_GETPAUSERESPONSE']._serialized_end=687
-  _globals['_RESUMESERVERREQUEST']._serialized_start=689
-  _globals['_RESUMESERVERREQUEST']._serialized_end=755
-  _globals['_RESUMESERVERRESPONSE']._serialized_start=757
-  _globals['_RESUMESERVERRESPONSE']._serialized_end=819
-  _globals['_PAUSEREPORT']._serialized_start=822
-  _globals['_PAUSEREPORT']._serialized_end=1044
-  _globals['_WAITINGAGENT']._serialized_start=1047
-  _globals['_WAITINGAGENT']._serialized_end=1176
-  _globals['_CALLINDOUBT']._serialized_start=1178
-  _globals['_CALLINDOUBT']._serialized_end=1223
-  _globals['_BACKUPSERVICE']._serialized_start=1226
-  _globals['_BACKUPSERVICE']._serialized_end=1487
+  _globals['_GETPAUSEREQUEST']._serialized_end=673
+  _globals['_GETPAUSERESPONSE']._serialized_start=675
+  _globals['_GETPAUSERESPONSE']._serialized_end=733
+  _globals['_RESUMESERVERREQUEST']._serialized_start=735
+  _globals['_RESUMESERVERREQUEST']._serialized_end=801
+  _globals['_RESUMESERVERRESPONSE']._serialized_start=803
+  _globals['_RESUMESERVERRESPONSE']._serialized_end=865
+  _globals['_PAUSEREPORT']._serialized_start=868
+  _globals['_PAUSEREPORT']._serialized_end=1137
+  _globals['_WAITINGAGENT']._serialized_start=1140
+  _globals['_WAITINGAGENT']._serialized_end=1269
+  _globals['_CALLINDOUBT']._serialized_start=1271
+  _globals['_CALLINDOUBT']._serialized_end=1316
+  _globals['_BACKUPSERVICE']._serialized_start=1319
+  _globals['_BACKUPSERVICE']._serialized_end=1580
 # @@protoc_insertion_point(module_scope)

@@ -68,8 +68,10 @@ class BackupFailure(_message.Message):
     def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., at_ms: _Optional[int] = ..., resolved: bool = ...) -> None: ...
 
 class GetPauseRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("erasures_page",)
+    ERASURES_PAGE_FIELD_NUMBER: _ClassVar[int]
+    erasures_page: int
+    def __init__(self, erasures_page: _Optional[int] = ...) -> None: ...
 
 class GetPauseResponse(_message.Message):
     __slots__ = ("report",)
@@ -92,7 +94,7 @@ class ResumeServerResponse(_message.Message):
     def __init__(self, report: _Optional[_Union[PauseReport, _Mapping]] = ...) -> None: ...
 
 class PauseReport(_message.Message):
-    __slots__ = ("paused", "paused_at_ms", "reason", "restored_to_ms", "doubt_until_ms", "agents", "calls_in_doubt", "rollouts")
+    __slots__ = ("paused", "paused_at_ms", "reason", "restored_to_ms", "doubt_until_ms", "agents", "calls_in_doubt", "rollouts", "later_erasures", "more_erasures")
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     PAUSED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -101,6 +103,8 @@ class PauseReport(_message.Message):
     AGENTS_FIELD_NUMBER: _ClassVar[int]
     CALLS_IN_DOUBT_FIELD_NUMBER: _ClassVar[int]
     ROLLOUTS_FIELD_NUMBER: _ClassVar[int]
+    LATER_ERASURES_FIELD_NUMBER: _ClassVar[int]
+    MORE_ERASURES_FIELD_NUMBER: _ClassVar[int]
     paused: bool
     paused_at_ms: int
     reason: str
@@ -109,7 +113,9 @@ class PauseReport(_message.Message):
     agents: _containers.RepeatedCompositeFieldContainer[WaitingAgent]
     calls_in_doubt: _containers.RepeatedCompositeFieldContainer[CallInDoubt]
     rollouts: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, paused: bool = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ..., rollouts: _Optional[_Iterable[str]] = ...) -> None: ...
+    later_erasures: _containers.RepeatedScalarFieldContainer[str]
+    more_erasures: bool
+    def __init__(self, paused: bool = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ..., rollouts: _Optional[_Iterable[str]] = ..., later_erasures: _Optional[_Iterable[str]] = ..., more_erasures: bool = ...) -> None: ...
 
 class WaitingAgent(_message.Message):
     __slots__ = ("agent", "messages", "timers_due", "schedules_due", "calls", "calls_in_doubt")

@@ -1,0 +1,137 @@
+/** Reads from an archive what followed a restored moment and must not be undone unnoticed: the newest records, and erasures. */
+import { asBuffer } from "../../base/bytes.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ArchiveReader } from "../archive/archive-reader.ts";
+import { TimelineIndex } from "../archive/timeline-index.ts";
+import { deletedBy } from "../erasure/marked-deletion.ts";
+import { isKeptId, markIdOf, marksIn } from "../history/deletion-marks.ts";
+import { sequenceOf } from "../partition/state/turn-index.ts";
+import type { SpannedTimeline } from "./choose-timeline.ts";
+import type { RecordValues } from "./fit-records.ts";
+import { undefinedIfDamaged } from "./partition-ends.ts";
+
+const YEAR_MS = 365 * 86_400_000;
+
+export interface LaterChanges {
+  /** The newest records of the restored timeline, and of each one that has continued from a later moment of it. */
+  readonly records: readonly RecordValues[];
+  /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
+  readonly erased: readonly string[];
+  /** False if damage hides some of the changes. */
+  readonly isWhole: boolean;
+}
+
+export interface RestoredMoment {
+  readonly timeline: string;
+  readonly atMs: number;
+  /** Number of the last restored frame of each partition. */
+  readonly ends: readonly number[];
+}
+
+/** `timelines` has the oldest first. */
+export async function readLaterChanges(
+  archive: Archive,
+  timelines: readonly SpannedTimeline[],
+  moment: RestoredMoment,
+): Promise<LaterChanges> {
+  const records: RecordValues[] = [];
+  /** By the id of the tombstone. Undefined while no frame has shown the name. */
+  const names = new Map<string, string | undefined>();
+  let isWhole = true;
+  for (const timeline of continuations(timelines, moment)) {
+    const reader = new ArchiveReader(new TimelineIndex(archive.objects, timeline));
+    const endMs = Math.max(moment.atMs, timeline.span?.toMs ?? 0);
+    // The records may reach further than the slowest partition.
+    const newest = await recordsIfIntact(reader, endMs + YEAR_MS);
+    isWhole &&= newest !== undefined;
+    const listing = newest ?? (await newestIntactRecords(reader, moment.atMs, endMs))?.records;
+    if (listing === undefined) continue;
+    records.push(listing);
+    for (const [id, partition, frameNo] of laterTombstones(listing, moment.ends)) {
+      names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
+    }
+  }
+  const erased = [...names.values()].filter((name) => name !== undefined).sort();
+  return { records, erased, isWhole: isWhole && erased.length === names.size };
+}
+
+/** A timeline that began from an earlier moment lacks tokens and actors without anybody having removed them. */
+function continuations(
+  timelines: readonly SpannedTimeline[],
+  { timeline, atMs }: RestoredMoment,
+): SpannedTimeline[] {
+  const ids = new Set([timeline]);
+  for (const { id, parent, span } of timelines) {
+    if (span && parent && ids.has(parent.timeline) && parent.atMs >= atMs) ids.add(id);
+  }
+  return timelines.filter(({ id }) => ids.has(id));
+}
+
+/** Yields one frame for each erasure after the ends. */
+function* laterTombstones(
+  records: RecordValues,
+  ends: readonly number[],
+): Generator<[id: string, partition: number, frameNo: number]> {
+  for (const [id, { positions }] of marksIn(records)) {
+    const later = Object.entries(positions).find(
+      ([partition, position]) => sequenceOf(position) > ends[Number(partition)]!,
+    );
+    if (later !== undefined && !isKeptId(id)) yield [id, Number(later[0]), sequenceOf(later[1])];
+  }
+}
+
+/** A tombstone has only the hash of its name. The log entry that it points to has the name. */
+async function erasedIn(
+  { log }: ArchiveReader,
+  partition: number,
+  frameNo: number,
+  id: string,
+): Promise<string | undefined> {
+  let found: string | undefined;
+  const control = (json: string): void => {
+    const name = deletedBy(json);
+    if (name !== undefined && markIdOf(name) === id) found = name;
+  };
+  try {
+    for await (const record of log.scan(partition, frameNo)) {
+      const frame = asBuffer(record.frame);
+      visitEntries(frame, readFrameHeader(frame), { ...IGNORED_ENTRIES, control });
+      break;
+    }
+  } catch (error) {
+    undefinedIfDamaged(error);
+  }
+  return found;
+}
+
+export async function recordsAt(reader: ArchiveReader, atMs: number): Promise<RecordValues> {
+  return new Map((await reader.records(atMs)).map(({ key, value }) => [key, value]));
+}
+
+export function recordsIfIntact(
+  reader: ArchiveReader,
+  atMs: number,
+): Promise<RecordValues | undefined> {
+  return recordsAt(reader, atMs).catch(undefinedIfDamaged);
+}
+
+/** Finds the latest time of a range at which the records can be read. */
+export async function newestIntactRecords(
+  reader: ArchiveReader,
+  fromMs: number,
+  toMs: number,
+): Promise<{ atMs: number; records: RecordValues } | undefined> {
+  let found;
+  for (
+    let [low, high, atMs] = [fromMs, toMs, toMs];
+    low <= high;
+    atMs = Math.floor((low + high) / 2)
+  ) {
+    const records = await recordsIfIntact(reader, atMs);
+    if (records === undefined) high = atMs - 1;
+    else [found, low] = [{ atMs, records }, atMs + 1];
+  }
+  return found;
+}

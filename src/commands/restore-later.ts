@@ -1,0 +1,43 @@
+/** Decides what a restore does with the revocations and erasures that followed its moment, and says so. */
+import { addLaterErasures, type LaterChanges, plainAddress } from "../actors/index.ts";
+import { carryRevocations } from "../api/auth/later-revocations.ts";
+
+const NAMES_SHOWN_MAX = 20;
+
+function listed(names: readonly string[]): string[] {
+  const more = names.length - NAMES_SHOWN_MAX;
+  const shown = names.slice(0, NAMES_SHOWN_MAX).concat(more > 0 ? [`and ${more} more`] : []);
+  return shown.map((name) => `  ${name}`);
+}
+
+/** Changes the restored records, and returns lines for the operator. `later` is undefined for a backup file. */
+export function applyLaterChanges(
+  records: Map<string, Uint8Array>,
+  later: LaterChanges | undefined,
+  undoesRevocations: boolean,
+): string[] {
+  if (later === undefined) {
+    return [
+      "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again",
+    ];
+  }
+  const changed = undoesRevocations ? new Map(records) : records;
+  const revoked = later.records.flatMap((each) => carryRevocations(changed, each));
+  addLaterErasures(records, later.erased);
+  const lines = ["Later changes are undone"];
+  if (revoked.length > 0) {
+    const title = undoesRevocations
+      ? "These were revoked later, and are valid again:"
+      : "These were revoked later, and stay revoked. If no admin is left, start with CAXTON_OPERATOR_TOKEN:";
+    lines.push([title, ...listed(revoked)].join("\n"));
+  }
+  if (later.erased.length > 0) {
+    const title =
+      "These were erased later, and are back. 'caxton backup resume --erase' erases them again:";
+    lines.push([title, ...listed(later.erased.map(plainAddress))].join("\n"));
+  }
+  if (!later.isWhole) {
+    lines.push("The archive is damaged after this time, so more may have been revoked or erased");
+  }
+  return lines;
+}

@@ -1,0 +1,139 @@
+/** What a restore does with the revocations and erasures that followed its time. The tests build on each other. */
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { openArchive } from "../../src/actors/archive/archive.ts";
+import { backupSchema } from "../../src/base/config/config-backup.ts";
+import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
+import { runCommand } from "../support/command-line.ts";
+import { startServerProcess } from "../support/server.ts";
+import { agentManifest, Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
+import { until } from "../support/until.ts";
+import { fixtureModule } from "../support/wire.ts";
+import { restore, toTime } from "./restore-support.ts";
+
+const folder = temporaryFolder();
+const url = join(folder, "archive");
+const ARCHIVING = [`backup.url=${url}`, "backup.intervalMs=50"];
+const ERASED = "default/adder/Zoë 1";
+const secrets: Record<string, string> = {};
+let beforeMs: number;
+
+async function start(
+  name: string,
+  sets: string[] = [],
+  env: Record<string, string> = WITH_OPERATOR,
+) {
+  const server = await startServerProcess({ directory: join(folder, name), sets, env });
+  const callers = new Callers(server);
+  const caxton = async (...args: string[]) => {
+    const login = { CAXTON_ENDPOINT: server.endpoint, CAXTON_TOKEN: OPERATOR_TOKEN };
+    const { code, stdout, stderr } = await runCommand(args, login);
+    expect(code, stderr).toBe(0);
+    return stdout;
+  };
+  const works = (name: string) =>
+    callers
+      .with(secrets[name])
+      .agents.listAgents({})
+      .then(
+        () => true,
+        () => false,
+      );
+  const stop = () => (callers.close(), server.dispose());
+  return { callers, admin: callers.admin, caxton, works, stop };
+}
+
+async function archivedNow(index: number): Promise<number> {
+  const nowMs = Date.now();
+  const archive = await openArchive({ ...backupSchema.parse({}), url });
+  await until(async () => {
+    const timeline = (await archive.timelines().catch(() => []))[index];
+    // Records may include the changes of the next half second.
+    return ((timeline && (await archive.reader(timeline).span()))?.toMs ?? 0) > nowMs + 1000;
+  });
+  return nowMs;
+}
+
+async function restoreTo(name: string, ...more: string[]): Promise<string> {
+  const target = ["--to-directory", join(folder, name)];
+  const { code, output } = await restore(["--from", url, ...toTime(beforeMs), ...target, ...more]);
+  expect(code, output).toBe(0);
+  return output;
+}
+
+beforeAll(async () => {
+  const { callers, admin, caxton, stop } = await start("original", ARCHIVING);
+  for (const agent of ["default/adder", "default/gone", "default/unerased"]) {
+    const source = { $case: "module", value: fixtureModule("adder") } as const;
+    await admin.deploy({ manifest: agentManifest(agent), source });
+  }
+  await Promise.all(
+    [ERASED, "default/adder/kept", "default/gone/a"].map((to) => admin.ask(to, "5")),
+  );
+  await caxton("auth", "role", "set", "support", "agents.view", "contents.read");
+  for (const name of ["leaver", "stayer"])
+    secrets[name] = await callers.token(name, "support", "*");
+  await caxton("auth", "grant", "token:stayer", "operator", "default");
+  beforeMs = await archivedNow(0);
+
+  await caxton("auth", "token", "revoke", "leaver");
+  await caxton("auth", "revoke-grant", "token:stayer", "operator", "default");
+  await caxton("auth", "role", "set", "support", "agents.view");
+  secrets["newcomer"] = await callers.token("newcomer", "viewer", "*");
+  await admin.ask("default/adder/short-lived", "1");
+  for (const address of [ERASED, "default/adder/short-lived"])
+    await admin.actors.deleteActor({ address });
+  await admin.agents.deleteAgent({ namespace: "default", name: "gone", erase: true });
+  await admin.agents.deleteAgent({ namespace: "default", name: "unerased" });
+  await archivedNow(0);
+  await stop();
+});
+
+afterAll(removeFolders);
+
+test("brings revoked access back only on request, and says so", async () => {
+  const output = await restoreTo("undone", "--undo-revocations");
+  expect(output).toContain("are valid again:\n  token leaver\n");
+  const { works, stop } = await start("undone");
+  onTestFinished(stop);
+  expect(await works("leaver")).toBe(true);
+});
+
+test("keeps later revocations, names later erasures, and repeats them on request", async () => {
+  const said = [
+    "  token leaver\n  role operator of token:stayer in default\n  permission contents.read of role support\n",
+    `  ${ERASED}\n  default/adder/short-lived\n  default/gone\n`,
+  ];
+  for (const output of [await restoreTo("restored", "--dry-run"), await restoreTo("restored")]) {
+    for (const part of said) expect(output).toContain(part);
+    expect(output).not.toMatch(/unerased|damaged/);
+  }
+  const { callers, admin, caxton, works, stop } = await start("restored", ARCHIVING);
+  onTestFinished(stop);
+  expect(await Promise.all(["leaver", "stayer", "newcomer"].map(works))).toEqual([
+    false,
+    true,
+    false,
+  ]);
+  await expect(
+    callers.with(secrets["stayer"]).state.listState({ address: ERASED }),
+  ).rejects.toMatchObject({
+    code: "PERMISSION_DENIED",
+  });
+  expect(await caxton("backup", "resume", "--dry-run")).toContain(said[1]);
+  await caxton("backup", "resume", "--erase", "--yes");
+  const { actors } = await admin.actors.listActors({});
+  expect(actors.map(({ address }) => address)).toEqual(["default/adder/kept"]);
+  expect(await caxton("agent", "list")).not.toContain("gone");
+  expect(await caxton("backup", "resume", "--dry-run")).not.toContain("erased");
+
+  await caxton("auth", "token", "revoke", "stayer", "--even-last");
+  await archivedNow(1);
+});
+
+test("keeps the revocations of a later timeline, and opens no server by them", async () => {
+  expect(await restoreTo("second")).toContain("  token stayer\n");
+  const { works, stop } = await start("second", [], {});
+  onTestFinished(stop);
+  expect([await works("stayer"), await works("anonymous")]).toEqual([false, false]);
+});
