@@ -1,6 +1,7 @@
 /** Logs the command line in at an OpenID provider. Fails with LOGIN_FAILED or ISSUER_UNAVAILABLE. */
 import * as oidc from "openid-client";
 import { CaxtonError, ensureError } from "../../src/base/errors.ts";
+import { FROM_ENVIRONMENT } from "../../src/base/network/network-settings.ts";
 import {
   failureOf,
   type Login,
@@ -59,7 +60,8 @@ export async function at<T>(
 ): Promise<T> {
   const { url, caFile } = provider;
   try {
-    return await withProvider(provider, caFile === undefined ? undefined : textOf(caFile), work);
+    const ca = caFile === undefined ? undefined : textOf(caFile);
+    return await withProvider(provider, FROM_ENVIRONMENT, ca, work);
   } catch (error) {
     throw error instanceof UsageError ? error : failureOf(url, ensureError(error));
   }

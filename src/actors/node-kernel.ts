@@ -224,6 +224,7 @@ export class LocalKernel implements RunningKernel {
       hasStreams: expectedConsumer !== undefined,
       isClustered: config.cluster.enabled,
       backup: config.backup,
+      egress: config.egress,
       dataId: `${storage.engine} ${positionIdentityOf(this.#data.identity)}`,
       keepMs: () => longestKeepMs(registry, (retention?.() ?? config.retention).logMs),
       clusterVersion: () => pool.clusterVersion,

@@ -259,7 +259,13 @@ export class NodeRuntime {
     const { url } = config.backup;
     if (url === undefined) return undefined;
     return new Archiver({
-      ...{ config: { ...config.backup, url }, storage, identity, log, faultPoint },
+      ...{
+        config: { ...config.backup, egress: config.egress, url },
+        storage,
+        identity,
+        log,
+        faultPoint,
+      },
       nowMs: () => Math.floor(systemClock.wallMs()),
       open: () => this.pool.open,
       newestFrame: (partition) => this.appender.newestFrame(partition),

@@ -1,9 +1,10 @@
 /** Gets, refreshes and revokes tokens at an OpenID provider, for the command line and the console. */
-import { getCACertificates } from "node:tls";
 import * as oidc from "openid-client";
-import { Agent, EnvHttpProxyAgent, fetch } from "undici";
+import { fetch } from "undici";
 import { CaxtonError } from "./errors.ts";
 import { decodedPart, isMeantFor } from "./jwt-claims.ts";
+import { openDispatcher } from "./network/dispatcher.ts";
+import { issuerNetwork, type NetworkSettings } from "./network/network-settings.ts";
 import { isLoopbackUrl, isSafeUrl } from "./safe-url.ts";
 
 const TIMEOUT_SECONDS = 15;
@@ -87,16 +88,14 @@ export class OidcClient {
 /** `ca` is the text of the provider's `caFile`. `failureOf` explains the errors. */
 export async function withProvider<T>(
   provider: Provider,
+  network: NetworkSettings,
   ca: string | undefined,
   work: (client: OidcClient) => Promise<T>,
 ): Promise<T> {
   const { url, clientId } = provider;
   if (!isSafeUrl(url)) throw new CaxtonError("LOGIN_FAILED", `The issuer ${url} has no HTTPS.`);
-  const connect = ca === undefined ? {} : { ca: [...getCACertificates("default"), ca] };
   const isLocal = isLoopbackUrl(url);
-  const dispatcher = isLocal
-    ? new Agent({ connect })
-    : new EnvHttpProxyAgent({ connect, requestTls: connect });
+  const dispatcher = openDispatcher(issuerNetwork(network, url, ca), TIMEOUT_SECONDS * 1000);
   const send = (target: string, options: object): unknown =>
     fetch(target, { ...options, dispatcher });
   try {

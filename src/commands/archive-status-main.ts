@@ -9,8 +9,8 @@ const { from, config, set } = JSON.parse(process.argv[2]!) as {
   set: string[];
 };
 try {
-  const { backup } = loadConfig({ file: config, env: process.env, sets: set });
-  const archive = await openArchive({ ...backup, url: from });
+  const { backup, egress } = loadConfig({ file: config, env: process.env, sets: set });
+  const archive = await openArchive({ ...backup, egress, url: from });
   const timelines = await describeArchive(archive).finally(() => archive.close());
   process.stdout.write(JSON.stringify({ timelines }));
 } catch (error) {

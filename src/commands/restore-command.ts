@@ -162,13 +162,13 @@ async function fileOrigin(file: string): Promise<Origin> {
 }
 
 async function archiveOrigin(
-  { backup }: Config,
+  { backup, egress }: Config,
   { from, timeline, toTime }: RestoreOptions,
   note: (text: string) => void,
 ): Promise<Origin> {
   const progress = (done: number, of: number): void =>
     note(`Searched ${done} of ${of} partitions for the cut`);
-  const archive = await openArchive({ ...backup, url: from! });
+  const archive = await openArchive({ ...backup, egress, url: from!, retriesReads: true });
   const moment = await ArchiveRestore.open(archive, { timeline, toMs: toTime, progress });
   return {
     partitions: moment.timeline.partitions,

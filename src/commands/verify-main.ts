@@ -34,7 +34,8 @@ clearInterval(alive);
 
 async function checkArchive(config: Config): Promise<void> {
   using stack = new DisposableStack();
-  const opened = await openArchive({ ...config.backup, url: args.from! });
+  const { backup, egress } = config;
+  const opened = await openArchive({ ...backup, egress, url: args.from!, retriesReads: true });
   const archive = stack.adopt(opened, () => opened.close());
   const timelines = (await archive.timelines()).filter(({ id }) => (args.timeline ?? id) === id);
   if (timelines.length === 0) {

@@ -26,7 +26,8 @@ export function testFolder(): string {
 }
 
 export function archiveAt(url: string, sets: readonly string[] = []): Promise<Archive> {
-  return openArchive({ ...loadConfig({ sets }).backup, url });
+  const { backup, egress } = loadConfig({ sets });
+  return openArchive({ ...backup, egress, url });
 }
 
 export async function newestReader(archive: Archive): Promise<ArchiveReader> {

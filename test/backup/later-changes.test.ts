@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { openArchive } from "../../src/actors/archive/archive.ts";
 import { backupSchema } from "../../src/base/config/config-backup.ts";
+import { egressSchema } from "../../src/base/config/config-egress.ts";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runCommand } from "../support/command-line.ts";
 import { startServerProcess } from "../support/server.ts";
@@ -45,7 +46,11 @@ async function start(
 
 async function archivedNow(index: number): Promise<number> {
   const nowMs = Date.now();
-  const archive = await openArchive({ ...backupSchema.parse({}), url });
+  const archive = await openArchive({
+    ...backupSchema.parse({}),
+    egress: egressSchema.parse({}),
+    url,
+  });
   await until(async () => {
     const timeline = (await archive.timelines().catch(() => []))[index];
     // Records may include the changes of the next half second.

@@ -14,6 +14,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { openArchive } from "../../src/actors/archive/archive.ts";
 import { type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
 import { backupSchema } from "../../src/base/config/config-backup.ts";
+import { egressSchema } from "../../src/base/config/config-egress.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
@@ -52,7 +53,11 @@ async function add(wire: Wire, amount: number, receiver = ADDER): Promise<number
 }
 
 function open(at = url) {
-  return openArchive({ ...backupSchema.parse({ keyFile }), url: at });
+  return openArchive({
+    ...backupSchema.parse({ keyFile }),
+    egress: egressSchema.parse({}),
+    url: at,
+  });
 }
 
 /** Resolves with the present time, and the id of the timeline, when the timeline has that time. */

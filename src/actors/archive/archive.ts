@@ -19,7 +19,7 @@ export interface ListedTimeline extends Timeline {
   readonly damage?: CaxtonError | undefined;
 }
 
-/** Makes no request yet. Pass `{ ...config.backup, url }`. */
+/** Makes no request yet. Pass `{ ...config.backup, egress, url }`. */
 export async function openArchive(location: ArchiveLocation): Promise<Archive> {
   const keys = await readArchiveKeys(location.keyFile);
   return new Archive(location.url, new ArchiveObjects(await openBucket(location), keys));

@@ -1,9 +1,15 @@
 /** The place of an archive: a folder, or a prefix in a bucket of S3. */
 import { type BackupConfig, S3_URL } from "../../base/config/config-backup.ts";
+import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { invalidConfig } from "../../base/errors.ts";
 import { FolderBucket } from "./folder-bucket.ts";
 
-export type ArchiveLocation = Pick<BackupConfig, "keyFile" | "s3"> & { readonly url: string };
+export interface ArchiveLocation extends Pick<BackupConfig, "keyFile" | "s3"> {
+  readonly url: string;
+  readonly egress: EgressConfig;
+  /** Set by long jobs that one failed read would end. Other callers report the failure at once, and retry later. */
+  readonly retriesReads?: boolean;
+}
 
 /**
  * Names have `/` between their parts. All methods reject with ARCHIVE_UNAVAILABLE. Listings have only the names that
@@ -25,7 +31,8 @@ export interface Bucket {
   close(): void;
 }
 
-export async function openBucket({ url, s3 }: ArchiveLocation): Promise<Bucket> {
+export async function openBucket(location: ArchiveLocation): Promise<Bucket> {
+  const { url } = location;
   if (!/^\w+:\//.test(url)) return new FolderBucket(url);
   const [, bucket, path] = S3_URL.exec(url) ?? [];
   if (bucket === undefined) {
@@ -33,5 +40,5 @@ export async function openBucket({ url, s3 }: ArchiveLocation): Promise<Bucket> 
     throw invalidConfig({ at: "the archive's URL", message });
   }
   const { S3Bucket } = await import("./s3-bucket.ts");
-  return new S3Bucket(bucket, `${path}/`.slice(1), s3);
+  return new S3Bucket(bucket, `${path}/`.slice(1), location);
 }

@@ -1,37 +1,52 @@
 /** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
+import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { setTimeout as delay } from "node:timers/promises";
 import {
   DeleteObjectCommand,
   GetObjectCommand,
-  paginateListObjectsV2,
+  ListObjectsV2Command,
+  type ListObjectsV2Output,
   PutObjectCommand,
   S3Client,
   S3ServiceException,
 } from "@aws-sdk/client-s3";
 import { systemClock } from "../../base/clock.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
-import type { BackupConfig } from "../../base/config/config-backup.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
-import { PART_BYTES } from "../../base/large-bytes.ts";
-import type { Bucket } from "./bucket.ts";
+import { PART_BYTES, updateHash } from "../../base/large-bytes.ts";
+import { openHttpAgents } from "../../base/network/http-agents.ts";
+import { readNetworkSettings } from "../../base/network/network-settings.ts";
+import type { ArchiveLocation, Bucket } from "./bucket.ts";
 import { isArchiveName } from "./layout.ts";
 
 /** The client asks for credentials again five minutes before they expire. */
 const CREDENTIALS_VALID_MS = 6 * 60_000;
+const CONNECTIONS_MAX = 50;
+const RETRY_MS_MIN = 100;
+const RETRY_MS_MAX = 2000;
 
 export class S3Bucket implements Bucket {
   readonly #client: S3Client;
   readonly #bucket: string;
   readonly #prefix: string;
   readonly #timeoutMs: number;
+  readonly #retriesReads: boolean;
+  #hasRead = false;
 
   /** `prefix` is empty, or ends with `/`. */
-  constructor(bucket: string, prefix: string, config: BackupConfig["s3"]) {
+  constructor(bucket: string, prefix: string, location: ArchiveLocation) {
+    const { s3: config, egress, retriesReads = false } = location;
     const { endpoint, accessKeyId, secretAccessKeyFile, timeoutMs } = config;
     [this.#bucket, this.#prefix, this.#timeoutMs] = [bucket, prefix, timeoutMs];
+    this.#retriesReads = retriesReads;
+    // The proxy is opt-in: one for agents refuses private addresses, and a bucket's policy may refuse the proxy's.
+    const network = readNetworkSettings(
+      config.useProxy ? egress : { ...egress, proxy: "", proxyLoginFile: undefined },
+    );
     this.#client = new S3Client({
       region: config.region ?? process.env["AWS_REGION"] ?? "us-east-1",
       followRegionRedirects: endpoint === undefined,
@@ -47,7 +62,11 @@ export class S3Bucket implements Bucket {
       // Objects have checksums of their own, and many services don't know the newer ones of S3.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      requestHandler: { connectionTimeout: timeoutMs, socketTimeout: timeoutMs },
+      requestHandler: {
+        ...openHttpAgents(network, CONNECTIONS_MAX),
+        connectionTimeout: timeoutMs,
+        socketTimeout: timeoutMs,
+      },
     });
   }
 
@@ -55,12 +74,17 @@ export class S3Bucket implements Bucket {
     const ContentLength = content.reduce((sum, { length }) => sum + length, 0);
     // The client would hash a buffer in one call, which has a limit.
     const Body = ContentLength > PART_BYTES ? Readable.from(content) : Buffer.concat(content);
-    const input = { ...this.#place(name), Body, ContentLength };
+    const input = { ...this.#place(name), Body, ContentLength, ContentMD5: md5Of(content) };
     await this.#client.send(new PutObjectCommand(input)).catch(this.#failed);
   }
 
   async putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void> {
-    const input = { ...this.#place(name), Body: Buffer.concat(content), IfNoneMatch: "*" };
+    const input = {
+      ...this.#place(name),
+      Body: Buffer.concat(content),
+      ContentMD5: md5Of(content),
+      IfNoneMatch: "*",
+    };
     try {
       await this.#client.send(new PutObjectCommand(input));
     } catch (error) {
@@ -71,11 +95,13 @@ export class S3Bucket implements Bucket {
   async get(name: string, offset: number, length: number): Promise<Buffer | undefined> {
     const input = { ...this.#place(name), Range: `bytes=${offset}-${offset + length - 1}` };
     try {
-      const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
-      // The client's timeout may end with the head of the response.
-      if (!body.complete)
-        body.setTimeout(this.#timeoutMs, () => body.destroy(new Error("timed out")));
-      return await buffer(body);
+      return await this.#read(async () => {
+        const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
+        // The client's timeout may end with the head of the response.
+        if (!body.complete)
+          body.setTimeout(this.#timeoutMs, () => body.destroy(new Error("timed out")));
+        return buffer(body);
+      });
     } catch (error) {
       if (ensureError(error).name === "NoSuchKey") return undefined;
       return statusOf(error) === 416 ? Buffer.alloc(0) : this.#failed(error);
@@ -108,19 +134,44 @@ export class S3Bucket implements Bucket {
   }
 
   async delete(name: string): Promise<void> {
-    await this.#client.send(new DeleteObjectCommand(this.#place(name))).catch(this.#failed);
+    try {
+      await this.#client.send(new DeleteObjectCommand(this.#place(name)));
+    } catch (error) {
+      // Google Cloud Storage answers so, where Amazon S3 reports success.
+      if (ensureError(error).name !== "NoSuchKey") this.#failed(error);
+    }
   }
 
   close(): void {
     this.#client.destroy();
   }
 
-  async *#pages(Prefix: string, Delimiter?: string) {
-    const input = { Bucket: this.#bucket, Prefix, Delimiter };
-    try {
-      yield* paginateListObjectsV2({ client: this.#client }, input);
-    } catch (error) {
-      this.#failed(error);
+  async *#pages(Prefix: string, Delimiter?: string): AsyncGenerator<ListObjectsV2Output> {
+    let ContinuationToken: string | undefined;
+    do {
+      const input = { Bucket: this.#bucket, Prefix, Delimiter, ContinuationToken };
+      const page = await this.#read(() => this.#client.send(new ListObjectsV2Command(input))).catch(
+        this.#failed,
+      );
+      yield page;
+      ContinuationToken = page.NextContinuationToken;
+    } while (ContinuationToken !== undefined && ContinuationToken !== "");
+  }
+
+  /** The client's own retries end within a second, and leave out the body. A bucket that has never answered fails at once. */
+  async #read<T>(attempt: () => Promise<T>): Promise<T> {
+    let deadlineMs: number | undefined;
+    for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+      try {
+        const result = await attempt();
+        this.#hasRead = true;
+        return result;
+      } catch (error) {
+        deadlineMs ??= systemClock.monotonicMs() + this.#timeoutMs;
+        const mayRetry = this.#retriesReads && this.#hasRead && isTransient(error);
+        if (!mayRetry || systemClock.monotonicMs() > deadlineMs) throw error;
+      }
+      await delay(waitMs);
     }
   }
 
@@ -135,6 +186,16 @@ export class S3Bucket implements Bucket {
     const text = `A request to s3://${this.#bucket}/${this.#prefix} failed: ${why}`;
     throw new CaxtonError("ARCHIVE_UNAVAILABLE", text);
   };
+}
+
+/** A bucket with Object Lock refuses a PUT without a checksum. This is the one that all services know. */
+function md5Of(content: readonly Uint8Array[]): string {
+  return content.reduce(updateHash, createHash("md5")).digest("base64");
+}
+
+function isTransient(error: unknown): boolean {
+  const status = statusOf(error);
+  return status === undefined || status >= 500 || status === 408 || status === 429;
 }
 
 function statusOf(error: unknown): number | undefined {

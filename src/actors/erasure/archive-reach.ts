@@ -1,5 +1,6 @@
 /** Says how long the archive keeps what the storage has deleted. */
 import { type BackupConfig, baseIntervalMs } from "../../base/config/config-backup.ts";
+import type { Config } from "../../base/config/config-schema.ts";
 import { openArchive } from "../archive/archive.ts";
 
 /** Time for the uploads that follow a checkpoint. */
@@ -13,13 +14,13 @@ export function archiveDelayMs(backup: BackupConfig): number {
 
 /** Returns the `stateFrameNo` of each partition's oldest checkpoint in any timeline, or Infinity. */
 export async function oldestArchived(
-  backup: BackupConfig,
+  { backup, egress }: Pick<Config, "backup" | "egress">,
   partitions: readonly number[],
 ): Promise<number[]> {
   const { url } = backup;
   const oldest = partitions.map(() => Infinity);
   if (url === undefined) return oldest;
-  const archive = await openArchive({ ...backup, url });
+  const archive = await openArchive({ ...backup, egress, url });
   try {
     for (const timeline of await archive.timelines()) {
       const reader = archive.reader(timeline);

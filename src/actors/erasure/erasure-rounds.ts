@@ -9,6 +9,7 @@
  * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
  */
 import type { BackupConfig } from "../../base/config/config-backup.ts";
+import type { EgressConfig } from "../../base/config/config-egress.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
 import { historyRecord } from "../log/kept-starts.ts";
@@ -70,6 +71,7 @@ export interface ErasureRoundsPorts {
   readonly nowMs: () => number;
   readonly faultPoint: (name: string) => void;
   readonly backup: BackupConfig;
+  readonly egress: EgressConfig;
   /** Removes deleted data from streams outside the storage. */
   readonly eraseStreams: (deletions: Deletions) => Promise<void>;
 }
@@ -193,9 +195,9 @@ export class ErasureRounds {
     const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
     const erased = [...marks].filter(([, { round = Infinity }]) => round <= doneRound);
     if (erased.length === 0) return;
-    const { partitions, backup } = this.#ports;
+    const { partitions } = this.#ports;
     // An archive that is down keeps the marks, and does not delay the next round.
-    const oldest = await oldestArchived(backup, partitions.ids).catch(() => [0]);
+    const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
     // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
     const spent = erased.filter(
       ([, { positions, pending }]) =>

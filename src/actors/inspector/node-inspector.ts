@@ -40,7 +40,7 @@ export function openInspector(options: KernelOptions, data: KernelData): Inspect
 
 function withArchive(
   stored: PastSource,
-  { config: { backup }, storage }: KernelOptions,
+  { config: { backup, egress }, storage }: KernelOptions,
   { restoredAtS = 0 }: NodeIdentity,
 ): ArchivedSource | undefined {
   const { url } = backup;
@@ -49,7 +49,7 @@ function withArchive(
   return new ArchivedSource({
     stored,
     clock: systemClock,
-    archive: async () => (opened ??= await openArchive({ ...backup, url })),
+    archive: async () => (opened ??= await openArchive({ ...backup, egress, url })),
     timeline: async () => {
       const { value: own } = await OWN_TIMELINE.read(storage);
       // A backup file has the record of the server that it was made from.

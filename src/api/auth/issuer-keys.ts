@@ -15,7 +15,7 @@ import type { IssuerConfig } from "../../base/config/config-issuers.ts";
 import { CaxtonError, ensureError, invalidConfig, shorten } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { openDispatcher } from "../../base/network/dispatcher.ts";
-import type { NetworkSettings } from "../../base/network/network-settings.ts";
+import { issuerNetwork, type NetworkSettings } from "../../base/network/network-settings.ts";
 import { isLoopbackUrl, isSafeUrl } from "../../base/safe-url.ts";
 import { certificatesIn } from "../../base/tls/server-certificate.ts";
 
@@ -54,10 +54,8 @@ export class IssuerKeys {
   constructor(config: IssuerConfig, network: NetworkSettings, log: Logger) {
     this.config = config;
     this.#log = log.child({ issuer: config.name });
-    const ca = [network.ca, authoritiesOf(config)].join("\n").trim() || undefined;
-    // A proxy would reach its own loopback.
-    const proxy = isLoopbackUrl(config.url) ? "" : network.proxy;
-    this.#dispatcher = openDispatcher({ ...network, ca, proxy }, TIMEOUT_MS);
+    const own = issuerNetwork(network, config.url, authoritiesOf(config));
+    this.#dispatcher = openDispatcher(own, TIMEOUT_MS);
   }
 
   /** Returns the known keys that may have signed a token with this key id. */

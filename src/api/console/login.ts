@@ -8,6 +8,7 @@ import * as z from "zod";
 import { apiIssuers } from "../../base/config/config-issuers.ts";
 import { checkWith } from "../../base/config/schema.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { FROM_ENVIRONMENT, readNetworkSettings } from "../../base/network/network-settings.ts";
 import { JSON_TYPE } from "../rest/api-methods.ts";
 import { answerHeaders } from "../rest/refusal.ts";
 import { readJsonBody } from "../rest/request-body.ts";
@@ -72,7 +73,10 @@ async function run({ config }: ApiContext, step: z.output<typeof stepSchema>): P
   // Loaded late, because a start should be short.
   const { failureOf, newChecks, withProvider } = await import("../../base/oidc-client.ts");
   const ca = caFile === undefined ? undefined : await readFile(caFile, "utf8");
-  return withProvider({ url: found.url, clientId, audience }, ca, async (client) => {
+  const own = readNetworkSettings(config.current.egress);
+  // Without egress.proxy, the variables of the environment name the proxy.
+  const network = own.proxy === "" ? { ...FROM_ENVIRONMENT, ca: own.ca } : own;
+  return withProvider({ url: found.url, clientId, audience }, network, ca, async (client) => {
     switch (step.step) {
       case "begin": {
         const made = newChecks();

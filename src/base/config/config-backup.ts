@@ -37,7 +37,15 @@ const s3Schema = z
     secretAccessKeyFile: filePath(
       "File with the secret of `backup.s3.accessKeyId`. The node reads it again every few minutes.",
     ),
-    timeoutMs: count(100, 600_000, 30_000, "Time without progress after which a request fails."),
+    useProxy: z.boolean().default(false).meta({
+      description: "Whether the bucket is reached through `egress.proxy`.",
+    }),
+    timeoutMs: count(
+      100,
+      600_000,
+      30_000,
+      "Time without progress after which a request fails. A restore retries a failed read for this long.",
+    ),
   })
   .refine((s3) => (s3.accessKeyId === undefined) === (s3.secretAccessKeyFile === undefined), {
     path: ["accessKeyId"],

@@ -1,24 +1,23 @@
 import type { LookupFunction } from "node:net";
-import { getCACertificates } from "node:tls";
 import { type Dispatcher, EnvHttpProxyAgent } from "undici";
-import type { NetworkSettings } from "./network-settings.ts";
+import { type NetworkSettings, trustedAuthorities } from "./network-settings.ts";
 
 /**
  * Returns a pool of connections, through the proxy except for the hosts in `noProxy`. `lookup` resolves the names of direct
  * connections. The caller limits the time of its requests.
  */
 export function openDispatcher(
-  { ca, proxy, noProxy, proxyLogin }: NetworkSettings,
+  network: NetworkSettings,
   connectTimeoutMs: number,
   lookup?: LookupFunction,
 ): Dispatcher {
-  const trusted = ca === undefined ? {} : { ca: [...getCACertificates("default"), ca] };
-  const connect = { ...trusted, timeout: connectTimeoutMs, allowH2: false };
-  // All three proxy options are set, so the variables of the environment are not read.
+  const { proxy, noProxy, proxyLogin } = network;
+  const ca = trustedAuthorities(network);
+  const connect = { ...(ca && { ca }), timeout: connectTimeoutMs, allowH2: false };
+  // undici reads the variables of the environment only for the options that are missing.
   return new EnvHttpProxyAgent({
-    httpProxy: proxy,
-    httpsProxy: proxy,
-    noProxy,
+    ...(proxy !== undefined && { httpProxy: proxy, httpsProxy: proxy }),
+    ...(noProxy !== undefined && { noProxy }),
     ...(proxyLogin !== undefined && {
       token: `Basic ${Buffer.from(proxyLogin).toString("base64")}`,
     }),

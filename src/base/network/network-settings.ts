@@ -1,13 +1,42 @@
 import { readFileSync } from "node:fs";
+import { getCACertificates } from "node:tls";
 import type { EgressConfig } from "../config/config-egress.ts";
 import { invalidConfig, unreadableFile } from "../errors.ts";
+import { isLoopbackUrl } from "../safe-url.ts";
 
 /** How the node connects to servers outside, with the contents of the files that the configuration names. */
-export interface NetworkSettings extends Pick<EgressConfig, "proxy" | "noProxy"> {
+export interface NetworkSettings {
+  /** Empty connects directly. If `proxy` and `noProxy` are undefined, variables such as `https_proxy` decide. */
+  readonly proxy: string | undefined;
+  readonly noProxy: string | undefined;
   /** Certificate authorities that are trusted besides the usual ones. */
   readonly ca: string | undefined;
   /** `user:password`. */
   readonly proxyLogin: string | undefined;
+}
+
+/** The settings of a program without a configuration, such as the command line. */
+export const FROM_ENVIRONMENT: NetworkSettings = {
+  proxy: undefined,
+  noProxy: undefined,
+  ca: undefined,
+  proxyLogin: undefined,
+};
+
+/** Returns the certificates of all trusted authorities. Undefined leaves them to Node.js. */
+export function trustedAuthorities({ ca }: NetworkSettings): string[] | undefined {
+  return ca === undefined ? undefined : [...getCACertificates("default"), ca];
+}
+
+/** Returns the settings for an OpenID provider. `ownCa` is the text of its `caFile`. */
+export function issuerNetwork(
+  network: NetworkSettings,
+  url: string,
+  ownCa: string | undefined,
+): NetworkSettings {
+  const ca = [network.ca, ownCa].join("\n").trim() || undefined;
+  // A proxy would reach its own loopback.
+  return { ...network, ca, proxy: isLoopbackUrl(url) ? "" : network.proxy };
 }
 
 /** Throws INVALID_CONFIG if a file can't be read. */

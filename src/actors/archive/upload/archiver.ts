@@ -10,6 +10,7 @@ import { type BackupConfig, baseIntervalMs } from "../../../base/config/config-b
 import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { systemScheduler } from "../../../base/scheduler.ts";
+import type { ArchiveLocation } from "../bucket.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
 import type { Blobs, NodeIdentity, Storage } from "../../../storage/index.ts";
 import type {
@@ -40,7 +41,7 @@ const STATUS_MS_MAX = 20_000;
 type Step = "log" | "base" | "expiry" | "records";
 
 export interface ArchiverPorts extends Pick<SessionPorts, "newestFrame" | "nowMs"> {
-  readonly config: BackupConfig & { readonly url: string };
+  readonly config: BackupConfig & ArchiveLocation;
   readonly storage: Storage;
   readonly identity: NodeIdentity;
   readonly log: Logger;
