@@ -77,7 +77,7 @@ export function actorCommand(): Command {
     .description("list actors")
     .option("--namespace <namespace>", "only this namespace", "")
     .option("--agent <name>", "only this agent", "")
-    .option("--key-prefix <text>", "only keys that begin with this", "")
+    .option("--key-prefix <text>", "only keys that begin with this; needs --agent", "")
     .addOption(
       new Option(
         "--status <status>",
@@ -87,7 +87,9 @@ export function actorCommand(): Command {
     .option("--limit <n>", "maximum number of rows", positiveInteger, ROWS_DEFAULT)
     .action((options: ActorListOptions, own: Command) =>
       inWatchedSession(own, async ({ client, printer }) => {
-        const { namespace, agent, keyPrefix } = options;
+        const { agent, keyPrefix } = options;
+        // Keys belong to one agent.
+        const namespace = options.namespace || (keyPrefix === "" ? "" : "default");
         const status = STATUSES[options.status ?? ""] ?? "ACTOR_STATUS_UNSPECIFIED";
         const rows = await collectPages(options.limit, async (pageSize, pageToken) => {
           const request = { namespace, agent, keyPrefix, status, pageSize, pageToken };

@@ -138,6 +138,8 @@ describe("with an agent", () => {
     expect(await caxton("state", "get", to, "shape")).toMatchObject({ code: EXIT.notFound });
     expect(await json("actor", "inspect", to)).toMatchObject({ address: to, stateKeys: 1 });
     expect((await caxton("actor", "list", "--agent", "probe")).stdout).toContain(to);
+    const byKey = ["--agent", "probe", "--key-prefix", to.split("/")[2]!];
+    expect((await caxton("actor", "list", ...byKey)).stdout).toContain(to);
     expect((await caxton("actor", "reset", to, "--yes")).code).toBe(EXIT.ok);
     expect((await caxton("actor", "release", to)).stdout).toBe(`${to} is released\n`);
     expect((await caxton("state", "get", to, "colour")).stdout).toBe("blue");

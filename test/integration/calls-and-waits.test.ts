@@ -14,7 +14,7 @@ import {
 
 const code = `
 const DAY_MS = 86_400_000;
-let lock = Promise.resolve(), deadline, limit, version = VERSION;
+let lock = Promise.resolve(), deadline, limit, kept, version = VERSION;
 
 /** Goes through each kind of await before it calls. */
 async function speak(ctx, url) {
@@ -65,6 +65,16 @@ const verbs = {
       await Promise.any([(await response).text(), ctx.sleep(DAY_MS)]);
       ending.abort();
       await Promise.allSettled(waits);
+    }
+    return "done";
+  },
+  async race(ctx, how, url) {
+    if (how === "await") return (await kept).text;
+    for (let i = 0; i < 8; i++) {
+      const { path, message } = ctx.event("objection", { timeoutMs: DAY_MS });
+      if (how === "keep") kept = message;
+      await Promise.race([message, fetch(url).then((response) => response.text())]);
+      if (how !== "loop") return path;
     }
     return "done";
   },

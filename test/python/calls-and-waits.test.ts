@@ -6,7 +6,7 @@ const code = `
 import asyncio
 from caxton import AskError
 
-tasks = []
+tasks, kept = [], []
 
 async def note(ctx, wait):
     ctx.state.put("note", (await wait).text)
@@ -19,6 +19,18 @@ async def handle(message, ctx):
             event = ctx.event("approval", timeout=86400)
             tasks.append(asyncio.create_task(note(ctx, event.message)))
             return event.path
+        case ["race", "await", _]:
+            return (await kept[0]).text
+        case ["race", how, url]:
+            for _ in range(8):
+                event = ctx.event("objection", timeout=86400)
+                if how == "keep":
+                    kept.append(event.message)
+                call = asyncio.create_task(ctx.fetch(url))
+                await asyncio.wait([event.message, call], return_when=asyncio.FIRST_COMPLETED)
+                if how != "loop":
+                    return event.path
+            return "done"
         case ["sleep"]:
             tasks.append(asyncio.create_task(asyncio.sleep(86400)))
         case ["many", url]:

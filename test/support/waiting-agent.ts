@@ -90,6 +90,18 @@ export function testWaits(language: string): void {
     expect(await actorOf(`${language}/many`)).toMatchObject({ timers: 0 });
   });
 
+  test("an event that has lost a race ends, unless the program can still await it", async () => {
+    const race = (how: string): Promise<string> =>
+      ask(`${language}/races`, `race ${how} ${base}/short`);
+    const kept = await race("keep");
+    const lost = [];
+    for (let i = 0; i < 7; i++) lost.push(await race("drop"));
+    expect(await ask(`${language}/loops`, `race loop ${base}/short`)).toBe("done");
+    expect(await rest(lost[0]!, {})).toMatchObject({ status: 404 });
+    expect(await rest(kept, { ok: 2 })).toMatchObject({ status: 204 });
+    expect(await race("await")).toBe('{"ok":2}');
+  });
+
   test("a request is sent again if its response breaks before the first byte, unless it must not be repeated", async () => {
     const turns = async (): Promise<number> => (await actorOf(`${language}/again`)).turns;
     const breakAfter = async (text: string): Promise<IncomingMessage> => {

@@ -26,6 +26,7 @@ import {
   write,
 } from "./handlers.ts";
 import type { Handler } from "./handlers.ts";
+import { EventPromise } from "./events.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import { nodeHeader, web } from "./requests.ts";
@@ -161,7 +162,7 @@ export class HandlerContext implements Context {
     const draft = draftOf("", REQUEST);
     const to = `caxton/event/${name}`;
     const { number, reply } = ask(this.handler, to, draft, timeoutMs, options.signal);
-    return { path: host.eventPath(number), message: reply };
+    return { path: host.eventPath(number), message: EventPromise.of(this.handler, number, reply) };
   }
 
   sleep(ms: number, options?: WaitOptions): Promise<void> {

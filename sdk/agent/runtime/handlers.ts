@@ -274,14 +274,16 @@ export function ask(
   });
   if (signal === undefined || signal === null) return { number, reply };
   const abort = (): void => {
-    const open = asks.get(number);
-    if (open === undefined) return;
-    asks.delete(number);
-    open.reject(signal.reason as AskError);
-    tellNode(handler, `DELETE ${CALL_URL}/${number}`);
+    asks.get(number)?.reject(signal.reason as AskError);
+    endAsk(handler, number);
   };
   signal.addEventListener("abort", abort);
   return { number, reply: reply.finally(() => signal.removeEventListener("abort", abort)) };
+}
+
+/** Has the node end an ask that is still open. */
+export function endAsk(handler: Handler, number: number): void {
+  if (asks.delete(number)) tellNode(handler, `DELETE ${CALL_URL}/${number}`);
 }
 
 /** Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer. */

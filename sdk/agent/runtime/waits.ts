@@ -74,6 +74,18 @@ export class Wait {
 
 const NativePromise = Promise;
 
+/** Method of the promises that want to know when they have lost a race. */
+export const JOIN = Symbol("join");
+
+/** A promise for a race, which listens until `leave` is called. */
+export interface Joined {
+  readonly promise: Promise<unknown>;
+  readonly leave: () => void;
+}
+
+const isJoinable = (value: unknown): value is { [JOIN](): Joined } =>
+  value instanceof NativePromise && JOIN in value;
+
 /** A promise that knows whether code waits for it. `await` calls `then` of a subclass, but not that of Promise itself. */
 class Sleep extends NativePromise<undefined> {
   static override readonly [Symbol.species] = NativePromise;
@@ -106,8 +118,7 @@ class Sleep extends NativePromise<undefined> {
     return super.then(done, failed);
   }
 
-  /** Returns a promise for a race, which listens to the sleep until `leave` is called. */
-  join(): { readonly promise: Promise<void>; readonly leave: () => void } {
+  [JOIN](): Joined {
     this.#wait.listen();
     return { promise: super.then(), leave: () => this.#wait.unlisten() };
   }
@@ -125,8 +136,8 @@ for (const name of ["race", "any"] as const) {
   const value = function (this: unknown, values: unknown): Promise<unknown> {
     const given: readonly unknown[] =
       Array.isArray(values) || values instanceof Set ? [...values] : [];
-    if (!given.some((one) => one instanceof Sleep)) return first.call(this, values);
-    const joined = given.map((one) => (one instanceof Sleep ? one.join() : undefined));
+    if (!given.some(isJoinable)) return first.call(this, values);
+    const joined = given.map((one) => (isJoinable(one) ? one[JOIN]() : undefined));
     const promises = given.map((one, i) => joined[i]?.promise ?? NativePromise.resolve(one));
     const leave = (): void => joined.forEach((one) => one?.leave());
     // A second race, because a callback on the first one would hide that nothing handles its rejection.

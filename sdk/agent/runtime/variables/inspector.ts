@@ -83,7 +83,8 @@ export class Inspector {
     }
   }
 
-  private lookAtPromise(promise: Promise<unknown>) {
+  private lookAtPromise(given: Promise<unknown>) {
+    const promise = (Reflect.get(given, Symbol.for("caxton.settles")) ?? given) as Promise<unknown>;
     const state = host.promiseState(promise);
     if (state <= 0) return new Uncarried("a promise that is not settled");
     const result = host.promiseResult(promise);

@@ -9,6 +9,7 @@ The host decides which handlers are open.
 import asyncio
 import logging
 import math
+import weakref
 from contextvars import ContextVar, copy_context
 
 import _caxton
@@ -44,6 +45,7 @@ class Handler:
 _running = ContextVar("handler")
 _open: dict[int, Handler] = {}
 _asks: dict[int, tuple[Handler, asyncio.Future]] = {}
+_lost_events: set[int] = set()
 _own = Handler()
 # The handler to which the host assigns the next effects.
 _acting = _own
@@ -88,6 +90,31 @@ def _own_timer(context):
 loop = Loop(_own_timer)
 
 
+class _EventFuture(asyncio.Future):
+    """Notices when it loses a race: `asyncio.wait` then removes its callback."""
+
+    def __init__(self, number: int) -> None:
+        super().__init__(loop=loop)
+        self._number = number
+
+    def remove_done_callback(self, callback) -> int:
+        _lost_events.add(self._number)
+        return super().remove_done_callback(callback)
+
+
+def _end_lost_events() -> None:
+    """Ends the events that have lost a race, unless the program still has their futures."""
+    _lost_events.intersection_update(_asks)
+    for number in sorted(_lost_events):
+        handler, future = _asks.pop(number)
+        reference = weakref.ref(future)
+        del future
+        if (kept := reference()) is not None:
+            _asks[number] = (handler, kept)
+        else:
+            tell_node(handler, f"DELETE caxton:call/{number}")
+
+
 def ask(handler: Handler, receiver: bytes, content, timeout: float | None, options=None) -> tuple[int, asyncio.Future]:
     """Sends an ask. Returns its number and the future reply. Without a timeout, it waits as long as it takes.
 
@@ -97,11 +124,11 @@ def ask(handler: Handler, receiver: bytes, content, timeout: float | None, optio
     if timeout is None:
         timeout = math.inf
     number = _caxton.ask(draft(receiver, content, codes.REQUEST, options), milliseconds(timeout) or -1)
-    future = loop.create_future()
+    future = _EventFuture(number) if receiver.startswith(b"caxton/event/") else loop.create_future()
     _asks[number] = (_acting, future)
 
-    def end_if_cancelled(_):
-        if future.cancelled() and _asks.pop(number, None) is not None:
+    def end_if_cancelled(done):
+        if done.cancelled() and _asks.pop(number, None) is not None:
             tell_node(handler, f"DELETE caxton:call/{number}")
 
     future.add_done_callback(end_if_cancelled)
@@ -210,6 +237,8 @@ def run() -> int:
     """Runs the turn's code until all of it waits or has ended. Returns OPEN if the turn's handler waits."""
     while True:
         loop.run_ready()
+        if _lost_events:
+            _end_lost_events()
         result = _finish()
         # The end of one handler may let others continue.
         if not loop.run_ready():
