@@ -12,6 +12,7 @@ import { type AccessManifest, accessManifestsIn } from "./access-manifests.ts";
 const MANIFEST_EXTENSIONS = [".yaml", ".yml", ".json"];
 /** Names that a manifest gets by mistake, or as a copy: `pay.yaml.txt`, `pay.jsonc`, `pay.txt`. */
 const LOOKALIKE = /\.(?:ya?ml|json(?!l$)).|\.txt$/i;
+const LOOKALIKE_BYTES_MAX = 1024 * 1024;
 const API_VERSION = /apiVersion["']?\s*:\s*["']?caxton\//;
 /** Files that mark the folder of a build tool's output, or a virtual environment of Python. */
 const TOOL_MARKS = ["CACHEDIR.TAG", "pyvenv.cfg"];
@@ -46,19 +47,31 @@ function manifestsBelow(folder: string, above: ReadonlySet<string>): string[] {
 /** Tells manifests from the files of other tools. A damaged manifest counts, so that it is reported. */
 function isManifest(file: string): boolean {
   if (MANIFEST_FILES.includes(basename(file))) return true;
-  const isApplied = hasManifestExtension(file);
-  if (!isApplied && !LOOKALIKE.test(basename(file))) return false;
-  // Without its zero bytes, a text in UTF-16 matches too.
-  const text = readFileSync(file, "utf8").replaceAll("\0", "");
-  if (!API_VERSION.test(text)) return false;
-  if (!isApplied) {
-    note(
-      `warning: skipped ${file}. It looks like a manifest, but its name does not end with .yaml, .yml or .json`,
-    );
+  if (!hasManifestExtension(file)) {
+    if (LOOKALIKE.test(basename(file))) warnIfManifest(file);
     return false;
   }
+  const text = textOf(file);
+  if (!API_VERSION.test(text)) return false;
   const parsed = parseMapping(text);
   return !parsed.ok || String(parsed.value["apiVersion"]).startsWith("caxton/");
+}
+
+/** Without its zero bytes, a text in UTF-16 matches too. */
+function textOf(file: string): string {
+  return readFileSync(file, "utf8").replaceAll("\0", "");
+}
+
+function warnIfManifest(file: string): void {
+  try {
+    if (statSync(file).size > LOOKALIKE_BYTES_MAX || !API_VERSION.test(textOf(file))) return;
+  } catch {
+    // The file would not be applied anyway.
+    return;
+  }
+  note(
+    `warning: skipped ${file}. It looks like a manifest, but its name does not end with .yaml, .yml or .json`,
+  );
 }
 
 function hasManifestExtension(file: string): boolean {

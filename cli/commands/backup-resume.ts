@@ -46,7 +46,7 @@ export function backupResumeCommand(): Command {
         const erased = await laterErasures(client);
         if (printer.isTable && erased.length > 0) {
           const title =
-            "These were erased after the restored time, and are back. --erase erases them again:";
+            "These were erased after the restored time. Those that existed then are back. --erase erases them again:";
           printer.lines([title, ...erased.map((name) => `  ${name}`)]);
         }
         if (options.dryRun) {

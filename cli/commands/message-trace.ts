@@ -9,7 +9,7 @@ import {
 import { shorten } from "../../src/base/errors.ts";
 import { printableCell } from "../../src/base/printable.ts";
 import { delayMs } from "../arguments.ts";
-import { type Column, exactTimeText, note } from "../output.ts";
+import { type Column, exactTimeText, many, note } from "../output.ts";
 import { enumName, textOf } from "../plain.ts";
 import { inSession } from "../session.ts";
 import { httpLines } from "../step-text.ts";
@@ -79,7 +79,7 @@ export function addTraceCommand(message: Command): void {
           (each) => each.contentBytes > (each.message?.content.length ?? 0),
         );
         if (printer.isForPrograms && cut.length > 0) {
-          note(`${cut.length} contents are cut; 'caxton actor history' shows them whole`);
+          note(`cut ${many(cut.length, "content")}; 'caxton actor history' shows them whole`);
         }
         if (answer.replayFailure !== "") {
           note(`versions and HTTP requests are missing: ${answer.replayFailure}`);

@@ -63,7 +63,10 @@ export function rolloutCommand(): Command {
           const { rollout, staying = [] }: Partial<AbortRolloutResponse> = await client.releases[
             `${name}Rollout`
           ](agentName(text));
-          printer.sentence([rolloutText(rollout!), ...staying.map(stayingLine)], rollout);
+          printer.sentence(
+            [rolloutText(rollout!), ...staying.map(stayingLine)],
+            staying.length > 0 ? { ...rollout, staying } : rollout,
+          );
         }),
       );
   }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -42,31 +41,14 @@ func (s settings) currentToken(ctx context.Context) (string, error) {
 	return token, nil
 }
 
-// tokenUntil is currentToken for an attempt that ends at deadline, also if the function ignores its context.
+// tokenUntil is currentToken for an attempt that ends at deadline.
 func (c *call) tokenUntil(ctx context.Context, deadline time.Time) (string, error) {
 	if c.tokenSource == nil {
 		return c.token, nil
 	}
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	var token string
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		token, err = c.currentToken(limited)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return token, err
-	case <-c.closed:
-	case <-limited.Done():
-		if !errors.Is(ctx.Err(), context.Canceled) {
-			late := "The token function has not returned in time."
-			return "", c.complete(unanswered(codes.DeadlineExceeded, late, context.DeadlineExceeded))
-		}
-	}
-	return "", c.cancelled(ctx)
+	return c.currentToken(limited)
 }
 
 // withToken adds the token to the headers of a call.

@@ -52,7 +52,7 @@ export class CaxtonError extends Error {
     this.retryAfterMs = detail.retryAfterMs;
     this.status = status[error.code];
     this.isAnswer = answer !== undefined;
-    this.isSent = !isConnectionFailure(error.details);
+    this.isSent = this.isAnswer || !isConnectionFailure(error.details);
     this.noEffect = detail.noEffect || !this.isSent;
   }
 }

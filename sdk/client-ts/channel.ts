@@ -146,10 +146,10 @@ export class Channel {
   }
 
   /** Chooses the node and the token of an attempt. Adds the endpoints that it tries to `tried`. */
-  async route(endMs: number, tried: Set<string>): Promise<Route> {
+  async route(endMs: number, tried: Set<string>, tokenEndMs = endMs): Promise<Route> {
     const headers =
       typeof this.#headers === "function"
-        ? await this.#inTime(this.#headers(), endMs)
+        ? await this.#inTime(this.#headers(), tokenEndMs)
         : this.#headers;
     const { signal } = this.#closing;
     const node =
@@ -197,7 +197,8 @@ export class Channel {
         (error, answer) => {
           this.#inFlight.delete(call);
           if (error === null) resolve(answer!);
-          else if (canEncode(method, request)) reject(this.failure(error, route));
+          else if (error.code !== status.INTERNAL || canEncode(method, request))
+            reject(this.failure(error, route));
           else reject(new CaxtonError(error, route.node.endpoint, []));
         },
       );

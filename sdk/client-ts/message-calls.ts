@@ -143,7 +143,8 @@ export class MessageCalls {
       if (isLone || Date.now() < this.#unsupportedUntilMs) {
         for (let call; (call = this.#next()) !== undefined;) void this.#single(call, isLone);
       } else if (this.#queue.size > 0) {
-        const route = await this.#channel.route(this.#queue.peek()!.endMs, this.#tried);
+        // The token is for all queued calls, and each has a timer of its own.
+        const route = await this.#channel.route(this.#queue.peek()!.endMs, this.#tried, Infinity);
         this.#writeTo(this.#exchangeFor(route));
       }
     } catch (error) {

@@ -58,6 +58,8 @@ export const SINCE = {
   stateDigests: 8,
   /** A restore point serves only the rollback of the deployment that has made it. */
   restorePointsByDeployment: 8,
+  /** Actors wait only for a limited time on their way back to an earlier version. */
+  boundedWayBack: 8,
   /** The code TURN_LIMIT_EXCEEDED. */
   turnLimitCode: 8,
 } as const;

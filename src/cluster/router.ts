@@ -25,7 +25,7 @@ import {
 } from "../actors/index.ts";
 import { supports } from "../base/cluster-version.ts";
 import type { Clock } from "../base/clock.ts";
-import { CaxtonError } from "../base/errors.ts";
+import { afterEffect, CaxtonError } from "../base/errors.ts";
 import type { SeededRandom } from "../base/random.ts";
 import type { Scheduler } from "../base/scheduler.ts";
 import { CallOrder } from "./call-order.ts";
@@ -163,7 +163,7 @@ export class Router implements PartitionCalls {
     const isMessage = kind === "send" || kind === "ask";
     if (this.order.mustWait(partition, this.ownerOf(partition)))
       await this.order.wait(partition, number);
-    for (;;) {
+    for (let mayHaveEffect = false; ;) {
       const owner = this.ownerOf(partition);
       const flight = isMessage ? this.order.sent(partition, owner) : undefined;
       const leftMs = Math.max(1, Math.ceil(endMs - clock.monotonicMs()));
@@ -173,7 +173,10 @@ export class Router implements PartitionCalls {
         return answer;
       } catch (error) {
         const isMoved = error instanceof CaxtonError && MOVED.has(error.code);
-        if (!isMoved || clock.monotonicMs() >= endMs) throw error;
+        if (!isMoved)
+          throw mayHaveEffect && error instanceof CaxtonError ? afterEffect(error) : error;
+        if (clock.monotonicMs() >= endMs) throw error;
+        mayHaveEffect ||= owner !== undefined;
       } finally {
         if (flight !== undefined) flight.messages--;
       }

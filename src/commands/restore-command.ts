@@ -175,7 +175,7 @@ async function archiveOrigin(
     notBeforeMs: moment.notBeforeMs,
     entries: () => moment.entries(),
     logBytes: () => moment.cut.partitions.reduce((sum, { end }) => sum + end.logBytes, 0),
-    later: () => moment.laterChanges(),
+    later: () => moment.laterChanges((count) => note(`Read ${count} later erasures`)),
     result: () => ({
       name: `timeline ${moment.timeline.id}`,
       atMs: moment.cut.reachedMs,

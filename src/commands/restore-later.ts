@@ -16,14 +16,16 @@ export function applyLaterChanges(
   later: LaterChanges | undefined,
   undoesRevocations: boolean,
 ): string[] {
+  addLaterErasures(records, later?.erased ?? []);
   if (later === undefined) {
     return [
       "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again",
     ];
   }
   const changed = undoesRevocations ? new Map(records) : records;
-  const revoked = later.records.flatMap((each) => carryRevocations(changed, each));
-  addLaterErasures(records, later.erased);
+  const revoked = later.records.flatMap(({ first, newest }) =>
+    carryRevocations(changed, newest, first),
+  );
   const lines = ["Later changes are undone"];
   if (revoked.length > 0) {
     const title = undoesRevocations
@@ -33,7 +35,7 @@ export function applyLaterChanges(
   }
   if (later.erased.length > 0) {
     const title =
-      "These were erased later, and are back. 'caxton backup resume --erase' erases them again:";
+      "These were erased later. Those that existed at the time are back. 'caxton backup resume --erase' erases them again:";
     lines.push([title, ...listed(later.erased.map(plainAddress))].join("\n"));
   }
   if (!later.isWhole) {

@@ -18,6 +18,7 @@ const ARCHIVING = [`backup.url=${url}`, "backup.intervalMs=50"];
 const ERASED = "default/adder/Zoë 1";
 const secrets: Record<string, string> = {};
 let beforeMs: number;
+let laterMs: number;
 
 async function start(
   name: string,
@@ -90,7 +91,7 @@ beforeAll(async () => {
     await admin.actors.deleteActor({ address });
   await admin.agents.deleteAgent({ namespace: "default", name: "gone", erase: true });
   await admin.agents.deleteAgent({ namespace: "default", name: "unerased" });
-  await archivedNow(0);
+  laterMs = await archivedNow(0);
   await stop();
 });
 
@@ -141,4 +142,10 @@ test("keeps the revocations of a later timeline, and opens no server by them", a
   const { works, stop } = await start("second", [], {});
   onTestFinished(stop);
   expect([await works("stayer"), await works("anonymous")]).toEqual([false, false]);
+});
+
+test("keeps the revocations of a timeline that began from an earlier time, and nothing else of it", async () => {
+  const output = await restoreTo("third", "--dry-run", ...toTime(laterMs));
+  expect(output).toContain("  token stayer\n");
+  expect(output).not.toMatch(/newcomer|role support/);
 });

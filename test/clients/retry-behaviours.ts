@@ -86,8 +86,8 @@ export const RETRIES: Behaviours = {
   },
 
   async "ends a call at its timeout while the token function hangs"({ connect, folder, name, to }) {
-    // With asyncio, a function that blocks stops the event loop.
-    if (name.startsWith("python-asyncio")) return;
+    // The other libraries call the function on the caller's thread.
+    if (!name.startsWith("typescript")) return;
     const tokenFile = join(folder, `${name}.fifo`);
     execFileSync("mkfifo", [tokenFile]);
     const client = await connect({ token: undefined, tokenFile });

@@ -1,4 +1,5 @@
 /** Versions that fail their callers without a failed turn, and versions that resist being taken back. */
+import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -90,7 +91,7 @@ test.for(["client", "agent"])(
     }
     const call = (key: number) =>
       caller === "agent"
-        ? ask(`asker/${key}`, `default/${name}/${key}`)
+        ? ask(`asker/${randomUUID()}`, `default/${name}/${key}`)
         : client.ask(`default/${name}/${key}`, "", { timeoutMs });
     await expect
       .poll(async () => {

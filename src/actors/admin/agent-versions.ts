@@ -125,13 +125,17 @@ export class AgentVersions {
   /** Returns the actors that don't run the stable version with their next message. */
   staying(shares: readonly AgentShareInfo[]): StayingActors[] {
     const target = this.#revisions.get(this.#record.revision)!;
+    const isBounded = shares.every(({ boundsWayBack }) => boundsWayBack === true);
     return outdatedActors(shares).flatMap(({ reason, ...group }): StayingActors[] => {
       const from = this.revisionOf(group.version);
       const detail = reason === "pinned" ? undefined : from && whyNoWay(from, target);
       if (detail !== undefined) return [{ ...group, reason: "no-way", detail }];
       if (reason === "idle") return [];
       const waitMsMax =
-        (reason === "open-handler" || reason === "timers") && from && from.id > target.id
+        isBounded &&
+        (reason === "open-handler" || reason === "timers") &&
+        from &&
+        from.id > target.id
           ? drainBackMs(from.manifest.upgrade, target.manifest.upgrade)
           : undefined;
       return [{ ...group, reason, detail: "", waitMsMax }];

@@ -31,8 +31,9 @@ export function judge(limits: Limits | undefined, evidence: Evidence, isHeld: bo
   const findings = limits ? JUDGES.map((each) => each(limits, evidence)) : [];
   const bad = findings.find(({ kind }) => kind === "roll-back");
   if (bad !== undefined) return bad;
-  if (limits !== undefined && finishedOf(evidence.canary) < limits.messagesMin) {
-    return tooFew("new", evidence.canary, limits);
+  if (limits !== undefined && finishedOf(evidence) < limits.messagesMin) {
+    const { canary } = evidence;
+    return tooFew("new", { ...canary, messages: finishedOf(evidence) }, limits, canary.unfinished);
   }
   const doubt = findings.find(({ kind }) => kind === "wait");
   return doubt ?? (isHeld ? PASS : { kind: "wait", reason: "the step's holdMs is not over" });
@@ -42,25 +43,31 @@ const PASS: Verdict = { kind: "pass" };
 
 const JUDGES = [judgeFailures, judgeFuel, judgeUnfinished];
 
-function finishedOf({ messages, unfinished = 0 }: UsageCounts): number {
-  return messages - unfinished;
+/** Counts the new version's messages, without the unfinished ones beyond the old version's share. Some agents always wait for days. */
+function finishedOf({ stable, canary }: Evidence): number {
+  const usual = (canary.messages * (stable.unfinished ?? 0)) / Math.max(1, stable.messages);
+  return canary.messages - Math.max(0, Math.ceil((canary.unfinished ?? 0) - usual));
 }
 
-function tooFew(which: string, counts: UsageCounts, { messagesMin }: Limits): Verdict {
-  const { unfinished = 0 } = counts;
+function tooFew(
+  which: string,
+  { messages }: UsageCounts,
+  { messagesMin }: Limits,
+  unfinished = 0,
+): Verdict {
   const more = unfinished > 0 ? `, and has not finished ${unfinished} more` : "";
-  const reason = `too few messages: the ${which} version has handled ${finishedOf(counts)} of ${messagesMin} (messagesMin)${more}`;
+  const reason = `too few messages: the ${which} version has handled ${messages} of ${messagesMin} (messagesMin)${more}`;
   return { kind: "wait", reason };
 }
 
-/** A send has no timeout, so a handler that hangs is no failure. It may still finish, and so takes no version back. */
+/** A handler that hangs may still finish, and a timeout in another partition may be that of another version. Both only stop a step. */
 function judgeUnfinished(limits: Limits, evidence: Evidence): Verdict {
   const [stable, canary] = [evidence.stable, evidence.canary].map((counts): UsageCounts => ({
     ...counts,
-    failures: counts.unfinished ?? 0,
+    failures: (counts.unfinished ?? 0) + (counts.remoteTimeouts ?? 0),
   })) as [UsageCounts, UsageCounts];
   if (!isSurelyWorse(limits, { stable, canary })) return PASS;
-  const reason = `${failuresText(canary)} are not finished in the new version, and ${failuresText(stable)} in the old`;
+  const reason = `${failuresText(canary)} are not finished in time in the new version, and ${failuresText(stable)} in the old`;
   return { kind: "wait", reason };
 }
 
@@ -136,6 +143,7 @@ export function sumEvidence(parts: readonly Evidence[]): Evidence {
     return {
       messages: of("messages"),
       unfinished: of("unfinished"),
+      remoteTimeouts: of("remoteTimeouts"),
       failures: of("failures"),
       fuel: of("fuel"),
       fuelSquares: of("fuelSquares"),

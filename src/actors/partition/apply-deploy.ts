@@ -48,6 +48,7 @@ export function deploy(
   share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };
   share.restoreAtMs = control.restore === true ? atMs : undefined;
   share.restoreOutcome = control.restore === true ? new RestoreOutcome() : undefined;
+  share.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   share.resetUsage();
   updateFlags(share);
   state.revisions.add(revision.id);
@@ -134,6 +135,8 @@ export function changeVersion(
     state.revisions.add(revision.id);
     actor.pin = { revision, isByManifest: false };
   } else actor.pin = undefined;
+  if (control.kind !== "restore")
+    actor.agent.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   actor.failedUpgrade = undefined;
   moveToTarget(state, actor, follow);
   follow.wake.push(actor);

@@ -53,6 +53,8 @@ export function resetActor(
   }
   state.resetMemory(actor);
   follow.dropped.push(actor);
+  // Its deadline for an upgrade ends with its work.
+  follow.outdated.push(actor);
   follow.wake.push(actor);
 }
 

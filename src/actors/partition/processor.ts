@@ -251,7 +251,7 @@ export class PartitionProcessor {
         state.askDeadlines.push(servedMs + graceMs, ask.number);
         continue;
       }
-      if (ask.usage !== undefined) ask.usage.failures++;
+      ask.countTimeout?.();
       this.mail.failures.failAsk(
         ask.actor,
         ask.number,

@@ -143,6 +143,7 @@ export interface AgentShareInfo {
   readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
   /** Missing unless the newest deployment was a restore, and after a checkpoint was loaded. */
   readonly restore?: RestoredActors | undefined;
+  readonly boundsWayBack?: boolean;
   readonly openHandlers: number;
   readonly outdated: readonly OutdatedActors[];
   readonly messagesHandled: number;
@@ -323,6 +324,7 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     generation: share.generation,
     canaryPercent: share.canary?.percent,
     usage: { stable: share.usage.stable.counts(), canary: share.usage.canary.counts() },
+    boundsWayBack: share.boundsWayBack,
     restore: share.restoreOutcome?.report(),
     turnMetrics: share.metrics?.values,
     peaks: share.peaks?.revision === share.revision.id ? structuredClone(share.peaks) : undefined,

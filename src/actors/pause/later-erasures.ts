@@ -8,9 +8,12 @@ const PAGE_NAMES_MAX = 250;
 
 type WithRecords = Pick<Storage, "records">;
 
-/** Called by a restore. The records may have pages already, if they are those of a server that was never resumed. */
+/** Called by every restore. Pages that the records have already stay only if their server was still paused. */
 export function addLaterErasures(records: Map<string, Uint8Array>, names: readonly string[]): void {
-  let page = [...records.keys()].filter((key) => key.startsWith(PREFIX)).length;
+  const pages = (): string[] => [...records.keys()].filter((key) => key.startsWith(PREFIX));
+  if (!records.has("node/pause" satisfies RecordKey))
+    for (const key of pages()) records.delete(key);
+  let page = pages().length;
   for (let at = 0; at < names.length; at += PAGE_NAMES_MAX) {
     records.set(`${PREFIX}${page++}`, encodeJson(names.slice(at, at + PAGE_NAMES_MAX)));
   }

@@ -107,10 +107,10 @@ export class ArchiveRestore {
   }
 
   /** Called after the last entry. */
-  laterChanges(): Promise<LaterChanges> {
+  laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
     const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
     const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends };
-    return readLaterChanges(this.#archive, this.#timelines, moment);
+    return readLaterChanges(this.#archive, this.#timelines, moment, progress);
   }
 
   #request(toMs: number): CutRequest {

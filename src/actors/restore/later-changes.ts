@@ -14,9 +14,14 @@ import { undefinedIfDamaged } from "./partition-ends.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 
+interface TimelineRecords {
+  readonly first: RecordValues | undefined;
+  readonly newest: RecordValues;
+}
+
 export interface LaterChanges {
-  /** The newest records of the restored timeline, and of each one that has continued from a later moment of it. */
-  readonly records: readonly RecordValues[];
+  /** The newest records of each timeline. One that does not continue from the restored moment has its oldest records too. */
+  readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];
   /** False if damage hides some of the changes. */
@@ -35,12 +40,15 @@ export async function readLaterChanges(
   archive: Archive,
   timelines: readonly SpannedTimeline[],
   moment: RestoredMoment,
+  progress: (erasures: number) => void,
 ): Promise<LaterChanges> {
-  const records: RecordValues[] = [];
+  const records: TimelineRecords[] = [];
   /** By the id of the tombstone. Undefined while no frame has shown the name. */
   const names = new Map<string, string | undefined>();
   let isWhole = true;
-  for (const timeline of continuations(timelines, moment)) {
+  const continuing = continuations(timelines, moment);
+  for (const timeline of timelines.filter(({ span }) => span !== undefined)) {
+    const continues = continuing.has(timeline.id);
     const reader = new ArchiveReader(new TimelineIndex(archive.objects, timeline));
     const endMs = Math.max(moment.atMs, timeline.span?.toMs ?? 0);
     // The records may reach further than the slowest partition.
@@ -48,8 +56,10 @@ export async function readLaterChanges(
     isWhole &&= newest !== undefined;
     const listing = newest ?? (await newestIntactRecords(reader, moment.atMs, endMs))?.records;
     if (listing === undefined) continue;
-    records.push(listing);
-    for (const [id, partition, frameNo] of laterTombstones(listing, moment.ends)) {
+    const first = continues ? undefined : ((await recordsIfIntact(reader, 0)) ?? listing);
+    records.push({ first, newest: listing });
+    for (const [id, partition, frameNo] of laterTombstones(listing, moment, continues)) {
+      progress(names.size);
       names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
     }
   }
@@ -57,26 +67,27 @@ export async function readLaterChanges(
   return { records, erased, isWhole: isWhole && erased.length === names.size };
 }
 
-/** A timeline that began from an earlier moment lacks tokens and actors without anybody having removed them. */
+/** Returns the ids of the timelines that have had all that the moment has. */
 function continuations(
   timelines: readonly SpannedTimeline[],
   { timeline, atMs }: RestoredMoment,
-): SpannedTimeline[] {
+): Set<string> {
   const ids = new Set([timeline]);
   for (const { id, parent, span } of timelines) {
     if (span && parent && ids.has(parent.timeline) && parent.atMs >= atMs) ids.add(id);
   }
-  return timelines.filter(({ id }) => ids.has(id));
+  return ids;
 }
 
-/** Yields one frame for each erasure after the ends. */
+/** Yields one frame for each erasure after the moment. Positions can only be compared with those of a continuation. */
 function* laterTombstones(
   records: RecordValues,
-  ends: readonly number[],
+  { ends, atMs }: RestoredMoment,
+  continues: boolean,
 ): Generator<[id: string, partition: number, frameNo: number]> {
-  for (const [id, { positions }] of marksIn(records)) {
-    const later = Object.entries(positions).find(
-      ([partition, position]) => sequenceOf(position) > ends[Number(partition)]!,
+  for (const [id, mark] of marksIn(records)) {
+    const later = Object.entries(mark.positions).find(([partition, position]) =>
+      continues ? sequenceOf(position) > ends[Number(partition)]! : mark.atMs > atMs,
     );
     if (later !== undefined && !isKeptId(id)) yield [id, Number(later[0]), sequenceOf(later[1])];
   }

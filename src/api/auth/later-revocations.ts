@@ -25,9 +25,33 @@ function keepsClosed({ tokens, grants }: Lists): boolean {
   return tokens.length > 0 || grants.some(({ isForLogins }) => isForLogins === true);
 }
 
-/** Changes `records`, and returns a line for each revocation. */
-export function carryRevocations(records: Map<string, Uint8Array>, later: Values): string[] {
-  const [before, after] = [listsIn(records), listsIn(later)];
+/** Adds to the later lists of another timeline the items that it has never had, and so can't have revoked. */
+function withUnknown(after: Lists, first: Lists, before: Lists): Lists {
+  const unknown = <T>(items: readonly T[], known: readonly T[], idOf: (item: T) => string): T[] => {
+    const ids = new Set(known.map(idOf));
+    return items.filter((item) => !ids.has(idOf(item)));
+  };
+  const roles = before.roles.map(({ name, permissions }) => {
+    const of = ({ roles: all }: Lists) => all.find((role) => role.name === name)?.permissions;
+    const isDeleted = of(first) !== undefined && of(after) === undefined;
+    const left = [...(of(after) ?? []), ...unknown(permissions, of(first) ?? [], String)];
+    return isDeleted ? [] : { name, permissions: left };
+  });
+  return {
+    tokens: [...after.tokens, ...unknown(before.tokens, first.tokens, ({ sha256 }) => sha256)],
+    grants: [...after.grants, ...unknown(before.grants, first.grants, grantId)],
+    roles: roles.flat(),
+  };
+}
+
+/** Changes `records`, and returns a line for each revocation. `first` is given if `later` does not descend from `records`. */
+export function carryRevocations(
+  records: Map<string, Uint8Array>,
+  later: Values,
+  first?: Values,
+): string[] {
+  const before = listsIn(records);
+  const after = first ? withUnknown(listsIn(later), listsIn(first), before) : listsIn(later);
   const revoked: string[] = [];
   const unless = (stays: boolean, text: string): boolean => {
     if (!stays) revoked.push(text);

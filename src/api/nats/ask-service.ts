@@ -160,7 +160,7 @@ export class AskService {
     const max = this.ports.connection.info?.max_payload ?? Infinity;
     if (bytes + HEADER_BYTES_MAX <= max) return;
     const text = `The reply has ${bytes} bytes; the NATS server accepts ${max}, including headers.`;
-    throw new CaxtonError("MESSAGE_TOO_LARGE", text);
+    throw new CaxtonError("MESSAGE_TOO_LARGE", text, { isAfterEffect: true });
   }
 
   private refuse(request: Msg, subject: string, error: CaxtonError): void {

@@ -102,10 +102,14 @@ function viewOf<Q, A>(
   call: IncomingCall,
 ): (answer: A) => A | undefined {
   const sight = api.pipeline.sightOf(access, call);
+  const isDeployed = (namespace: string, name: string): boolean =>
+    api.kernel.agents
+      .manifests()
+      .some((each) => each.namespace === namespace && each.name === name);
   return (answer) => {
     const visible = filter ? filter(answer, sight, request, access.resource) : answer;
     const hasContents = sight.hasDisclosed || access.permission === "contents.read";
-    return hasContents ? withoutEventPaths(visible, sight.rights) : visible;
+    return hasContents ? withoutEventPaths(visible, sight.rights, isDeployed) : visible;
   };
 }
 

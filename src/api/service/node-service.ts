@@ -83,8 +83,9 @@ async function recentLines({ kernel, recentLog }: ApiContext): Promise<string[]>
   const { newestMs = Infinity, covers = () => true } =
     (await withTimeout(DELETIONS_WAIT_MS, reading)) ?? {};
   const hide = keyHider(kernel.agents.manifests());
-  const hiding = (_: string, value: unknown): unknown =>
-    typeof value === "string" ? hide(value) : value;
+  // The address decides who may see a line, and whose audit log gets the record.
+  const hiding = (key: string, value: unknown): unknown =>
+    typeof value === "string" && !["actor", "address", "time"].includes(key) ? hide(value) : value;
   return recentLog.lines.flatMap((line) => {
     const fields = JSON.parse(line) as Record<string, unknown>;
     const { reason, ...rest } = fields;

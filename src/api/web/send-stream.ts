@@ -1,7 +1,7 @@
 /** Writes a streamed response to its client, until it is complete, fails, or may no longer be read. */
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { afterEffect, asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { HEARTBEAT_MS } from "../http/server-sent-events.ts";
 import { publicError } from "../sight.ts";
@@ -69,7 +69,7 @@ export async function sendStream(
     response.end();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
-    const problem = problemOf(publicError(error), call.origin.traceId);
+    const problem = problemOf(afterEffect(publicError(error)), call.origin.traceId);
     const last = ids?.isBetweenEvents === true ? errorEvent(problem, answer) : "";
     await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
     throw error;

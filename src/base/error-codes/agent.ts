@@ -70,7 +70,8 @@ export const AGENT_ERRORS = define({
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,
     retryable: true,
-    effect: "never",
+    // An earlier attempt may still wait for space.
+    effect: "none",
     text: "The actor's mailbox is full.",
     hint: "Retry after the delay in the details, or raise limits.mailboxMessagesMax in its manifest.",
   },
@@ -186,8 +187,8 @@ export const AGENT_ERRORS = define({
     grpc: "ABORTED",
     http: 422,
     retryable: false,
-    text: "In its last attempt, a turn exceeded limits.timersMax, asksPendingMax, mailboxMessagesMax or mailboxBytesMax.",
-    hint: "Let the actor start fewer timers, asks or messages, or raise the limit in its manifest. Then retry the dead letter.",
+    text: "In its last attempt, a turn exceeded limits.timersMax or limits.asksPendingMax.",
+    hint: "Let the actor start fewer timers or asks, or raise the limit in its manifest. Then retry the dead letter.",
   },
   STATE_TOO_LARGE: {
     grpc: "ABORTED",

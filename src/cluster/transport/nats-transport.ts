@@ -229,7 +229,8 @@ export class NatsTransport implements Transport {
       case "answer":
         return this.pending.take(call.id)?.resolve(call.answer);
       case "error": {
-        const { code, message, findings, retryAfterMs, isAfterEffect = false } = call.error;
+        // Nodes of earlier releases don't say whether the work was done.
+        const { code, message, findings, retryAfterMs, isAfterEffect = true } = call.error;
         const options = {
           findings,
           isAfterEffect,

@@ -170,7 +170,7 @@ describe("floods", () => {
       );
       return [...new Set((await deadLettersOf("flooding")).map(({ code }) => code))];
     };
-    await expect.poll(codes, { timeout: 30_000 }).toEqual(["TURN_LIMIT_EXCEEDED"]);
+    await expect.poll(codes, { timeout: 30_000 }).toEqual(["MAILBOX_FULL"]);
     expect((await agentCalled("flooding")).status).toBe(AgentStatus.RUNNING);
   });
 

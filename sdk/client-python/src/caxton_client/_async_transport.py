@@ -42,10 +42,6 @@ class AsyncTransport:
     async def sleep(self, seconds: float, scope: Scope) -> None:
         await _wait(asyncio.sleep(seconds), scope)
 
-    async def token(self, function: Callable[[], str], seconds: float, scope: Scope) -> str | None:
-        # The function must not block, and a suspension here would change the order of calls.
-        return function() or ""
-
     def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         task = _start(work)
         self._tasks.add(task)

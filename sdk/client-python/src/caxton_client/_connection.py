@@ -18,10 +18,9 @@ import grpc
 from google.protobuf.message import Message
 
 from ._endpoints import Node
-from ._errors import CaxtonError, DeadlineExceededError
+from ._errors import CaxtonError
 from ._failures import failure, unreachable
 from ._transport import Metadata, Scope, Transport
-from .v1.error_pb2 import ErrorDetail
 from .v1.message_pb2 import OutgoingMessage
 
 T = TypeVar("T")
@@ -84,14 +83,9 @@ class Connection:
         self._current = 0 if in_order else random.randrange(len(self._nodes))
         self._is_reachable = False
 
-    async def metadata(self, attempts: Attempts, scope: Scope) -> Metadata:
-        if not callable(self._token):
-            return self._metadata
-        token = await self.transport.token(self._token, attempts.time_left, scope)
-        if token is None:
-            detail = ErrorDetail(code="DEADLINE_EXCEEDED", message="The token function has not returned in time.")
-            raise DeadlineExceededError(detail.code, detail, is_answer=False, is_sent=False)
-        return _metadata_of(token)
+    @property
+    def metadata(self) -> Metadata:
+        return _metadata_of(self._token()) if callable(self._token) else self._metadata
 
     @property
     def current(self) -> Node:
@@ -106,12 +100,12 @@ class Connection:
             timeout = max(self.timeout, DEPLOY_TIMEOUT)
         is_repeatable = REPEATABLE.search(path) is not None
         attempts = self.attempts(timeout)
-
-        async def attempt() -> bytes:
-            metadata = await self.metadata(attempts, self.scope)
-            return await self.attempt(path, lambda _: request, attempts, metadata, self.scope)
-
-        return await self.repeating(attempt, attempts, self.scope, is_repeatable)
+        return await self.repeating(
+            lambda: self.attempt(path, lambda _: request, attempts, self.metadata, self.scope),
+            attempts,
+            self.scope,
+            is_repeatable,
+        )
 
     async def repeating(
         self, attempt: Callable[[], Awaitable[T]], attempts: Attempts, scope: Scope, is_repeatable: bool = True

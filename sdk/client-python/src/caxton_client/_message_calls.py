@@ -58,7 +58,7 @@ class MessageCalls:
 
     async def _attempt(self, call: Call) -> MessageAnswer:
         connection = self._connection
-        call.metadata = await connection.metadata(call.attempts, connection.scope)
+        call.metadata = connection.metadata
         if self._enqueue(call):
             if not await call.signal.wait(call.attempts.time_left):
                 await self._overdue(call)

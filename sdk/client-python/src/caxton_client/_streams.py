@@ -13,7 +13,7 @@ from ._errors import CaxtonError, ClosedError
 from ._message_calls import SERVICE, single
 from ._messages import Content, Event, Reply, reply_of
 from ._transport import Scope
-from .v1.message_pb2 import MessageAnswer, OutgoingMessage, SubscribeMessagesRequest, SubscribeMessagesResponse
+from .v1.message_pb2 import OutgoingMessage, SubscribeMessagesRequest, SubscribeMessagesResponse
 
 A = TypeVar("A", bound=Message)
 
@@ -38,8 +38,7 @@ class Answers(Generic[A]):
         connection = self._connection
         self._node = await connection.node(self._attempts, self._scope)
         payload = request.SerializeToString()
-        metadata = await connection.metadata(self._attempts, self._scope)
-        self._stream = connection.transport.stream(self._node, path, payload, metadata, self._scope)
+        self._stream = connection.transport.stream(self._node, path, payload, connection.metadata, self._scope)
         try:
             return str((await self._stream.headers()).get(RESUME_TOKEN, ""))
         except BaseException:
@@ -195,14 +194,10 @@ class Parts:
 
     async def _ask(self, attempts: Attempts) -> Reply:
         connection, events, scope = self._connection, self._events, self._scope
-
-        async def attempt() -> MessageAnswer:
-            return await single(
-                connection, self._message, True, attempts, await connection.metadata(attempts, scope), scope
-            )
-
         try:
-            answer = await connection.repeating(attempt, attempts, scope)
+            answer = await connection.repeating(
+                lambda: single(connection, self._message, True, attempts, connection.metadata, scope), attempts, scope
+            )
             # The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral or the
             # ask is a repeat. Only time in which the reader waits counts, so that a slow reader loses no part.
             with suppress(ClosedError):

@@ -4,7 +4,6 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import suppress
-from contextvars import copy_context
 from queue import SimpleQueue
 from typing import Any, TypeVar
 from weakref import WeakSet
@@ -68,24 +67,6 @@ class SyncTransport:
         with scope.waiting(interrupted.set):
             interrupted.wait(seconds)
         scope.check()
-
-    async def token(self, function: Callable[[], str], seconds: float, scope: Scope) -> str | None:
-        outcome: Future[str] = Future()
-        woken = threading.Event()
-
-        def settle() -> None:
-            try:
-                outcome.set_result(function() or "")
-            except BaseException as error:
-                outcome.set_exception(error)
-            woken.set()
-
-        # Only a wait for another thread can be ended. `close` does not wait for this one, because it may hang.
-        threading.Thread(target=copy_context().run, args=(settle,), name="caxton-token", daemon=True).start()
-        with scope.waiting(woken.set):
-            woken.wait(seconds)
-        scope.check()
-        return outcome.result() if outcome.done() else None
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         outcome: Future[T] = Future()

@@ -107,8 +107,5 @@ class Transport(Protocol):
 
     async def sleep(self, seconds: float, scope: Scope) -> None: ...
 
-    async def token(self, function: Callable[[], str], seconds: float, scope: Scope) -> str | None:
-        """Calls the program's token function. Returns None if the time has passed."""
-
     def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         """Runs the work beside the caller. Returns a function that waits for its result."""

@@ -25,8 +25,11 @@ type Pattern = readonly (readonly string[])[];
 export class SecretMask {
   readonly #patterns: readonly { readonly pattern: Pattern; readonly start: RegExp }[];
 
-  constructor(secrets: SecretValues) {
-    const texts = [...secrets.values()].flatMap((secret) => [secret, ...base64Forms(secret)]);
+  /** Only errors are searched for base64. A success may have an id that is stored as a secret in a JWT or a cursor, which must stay valid. */
+  constructor(secrets: SecretValues, isError: boolean) {
+    const texts = [...secrets.values()].flatMap((secret) =>
+      isError ? [secret, ...base64Forms(secret)] : secret,
+    );
     this.#patterns = [...new Set(texts)]
       .filter(({ length }) => length >= MASKED_LENGTH_MIN)
       .map((text) => {
@@ -52,6 +55,7 @@ export class SecretMask {
     for (const { pattern } of this.#patterns) {
       const text = part.subarray(-pattern.length * FORM_LENGTH_MAX).toString("latin1");
       for (let at = 0; text.length - at > open; at++) {
+        if (!pattern[0]!.some((form) => form[0] === text[at])) continue;
         if (endOf(pattern, text, at) === "open") open = text.length - at;
       }
     }

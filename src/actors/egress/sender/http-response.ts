@@ -101,9 +101,9 @@ export class ResponseBody {
     this.#readAtMs = performance.now();
     const bytes = Buffer.concat(chunks);
     this.#mask.apply(bytes);
-    const openBytes = Math.max(this.#mask.openBytes(bytes), openCharacterBytes(bytes));
+    const openBytes = isLast ? 0 : Math.max(this.#mask.openBytes(bytes), openCharacterBytes(bytes));
     // A part that is full must not be empty afterwards.
-    const end = isLast || (size === bytesMax && openBytes === size) ? size : size - openBytes;
+    const end = size === bytesMax && openBytes === size ? size : size - openBytes;
     // A copy, because the whole part would stay in memory.
     this.#open = Buffer.from(bytes.subarray(end));
     if (end === 0 && size > 0) return this.read(bytesMax, kind);
@@ -154,7 +154,7 @@ export async function readStart(
   response: HttpResponse,
   { bytesMax, parts, url, repeat, secrets }: ResponseOptions,
 ): Promise<ResponseStart> {
-  const mask = new SecretMask(secrets);
+  const mask = new SecretMask(secrets, response.statusCode >= 400);
   const body = new ResponseBody(response, mask);
   const kept = new Map(Object.entries(response.headers));
   for (const name of kept.keys()) {

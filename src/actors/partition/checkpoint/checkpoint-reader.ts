@@ -152,6 +152,7 @@ class CheckpointReader {
       }));
       share.restoreAtMs = this.optional(() => reader.f64());
     }
+    if (this.version >= 11) share.boundsWayBack = reader.u8() === 1;
     state.agents.set(name, share);
     return share;
   }

@@ -105,6 +105,7 @@ class CheckpointWriter {
         writer.u8(isPaused ? 1 : 0);
       });
       if (this.has("rollouts")) this.rollout(share);
+      if (this.has("loggedLimits")) writer.u8(share.boundsWayBack ? 1 : 0);
     });
     const agentIndex = new Map(agents.map((share, i) => [share, i]));
     const packIndex = new Map(packs.map((pack, i) => [pack, i]));

@@ -11,7 +11,6 @@ import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 import type { ActorFlags } from "./flags/actor-flags.ts";
-import type { Usage } from "./usage.ts";
 
 /**
  * Phases of an actor:
@@ -123,8 +122,8 @@ export interface PendingAsk {
   readonly deadlineMs: number;
   /** Set if the ask is a request to an HTTP server (see ../../message/served-by-node.ts). */
   readonly request?: HttpRequest | undefined;
-  /** Counts of the receiver's version, if a rollout compared it when the ask was sent. */
-  usage: Usage | undefined;
+  /** Set if the receiver's agent had a rollout when the ask was sent. */
+  countTimeout?: (() => void) | undefined;
 }
 
 export interface HttpRequest {

@@ -43,6 +43,8 @@ export class AgentShare {
    * clock.
    */
   drainUntilMs = 0;
+  /** False until the first deployment or pin with that feature. So upgrading Caxton ends no work that an earlier release let wait. */
+  boundsWayBack = false;
   suspended: string | undefined = undefined;
   /** Undefined unless the agent has, or had, flags with variants. */
   flags: AgentFlags | undefined = undefined;

@@ -428,7 +428,14 @@ export class PartitionState {
     deadlineMs: number,
     request?: HttpRequest,
   ): PendingAsk {
-    const ask: PendingAsk = { number, actor, rootSeq, deadlineMs, request, usage: undefined };
+    const ask: PendingAsk = {
+      number,
+      actor,
+      rootSeq,
+      deadlineMs,
+      request,
+      countTimeout: undefined,
+    };
     this.asks.set(number, ask);
     if (deadlineMs !== Infinity) this.askDeadlines.push(deadlineMs, number);
     actor.asks.set(number, ask);

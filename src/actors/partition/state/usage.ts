@@ -11,6 +11,8 @@ export interface UsageCounts {
    * is no failure.
    */
   readonly failures: number;
+  /** Timeouts of agents' asks to actors of other partitions whose keys have this version. Such an actor may still run another one. */
+  readonly remoteTimeouts?: number;
   readonly fuel: number;
   /** Sum of the squares of each turn's fuel. It shows how much of `fuel` may be chance. */
   readonly fuelSquares: number;
@@ -19,6 +21,7 @@ export interface UsageCounts {
 export class Usage {
   messages = 0;
   failures = 0;
+  remoteTimeouts = 0;
   fuel = 0;
   fuelSquares = 0;
   /** Handlers that have stayed open after their first turn. `counts` removes those that have finished. */
@@ -31,10 +34,10 @@ export class Usage {
   }
 
   counts(): UsageCounts {
-    const { messages, failures, fuel, fuelSquares, open } = this;
+    const { messages, failures, remoteTimeouts, fuel, fuelSquares, open } = this;
     for (const [handler, actor] of open) {
       if (handler.replied || actor.handlers.get(handler.rootSeq) !== handler) open.delete(handler);
     }
-    return { messages, unfinished: open.size, failures, fuel, fuelSquares };
+    return { messages, unfinished: open.size, failures, remoteTimeouts, fuel, fuelSquares };
   }
 }

@@ -31,11 +31,12 @@ import {
   HANDLER_REFUSED,
 } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags } from "../../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
+import { timeoutCounter } from "./turn-usage.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { countFlagFailure, countFuel, countOutcome } from "../state/flags/flag-counting.ts";
 
@@ -144,8 +145,8 @@ function applyAsk(
   if (service !== undefined) return;
   const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents));
   if (receiver?.canary !== undefined) {
-    const hash = uint32At(bytes, at + EFFECT_AT_NUMBER);
-    ask.usage = receiver.usageOf(receiver.assignedTo({ hash }).id);
+    const { receiver: from, extensions: to } = envelopeParts(bytes, envelope);
+    ask.countTimeout = timeoutCounter(state, receiver, bytes.toString("latin1", from, to));
   }
   routeSend(bytes, at, EFFECT_ASK_HEADER_BYTES, router);
 }

@@ -1,9 +1,12 @@
 /** Counts finished turns for the comparison of two versions (see ../state/usage.ts), and for advice. */
+import { hashAddressText } from "../../message/address.ts";
 import { sentMessages } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, findHeader } from "../../message/envelope.ts";
 import { isServerError, STATUS_HEADER } from "../../message/web-headers.ts";
 import type { Actor, Handler } from "../state/actor.ts";
+import type { AgentShare } from "../state/agent-share.ts";
+import type { PartitionState } from "../state/partition-state.ts";
 import { TurnPeaks } from "../state/turn-peaks.ts";
 import type { TurnBatch } from "./turn-batch.ts";
 
@@ -46,6 +49,25 @@ export function countOpen(actor: Actor, handler: Handler): void {
 /** Called when a client stops waiting for the actor's reply. */
 export function countTimeout(actor: Actor | undefined): void {
   if (actor !== undefined) countFailure(actor, "ASK_TIMEOUT");
+}
+
+/** Returns the function that counts the timeout of an agent's ask. Only the receiver's partition knows which version it runs. */
+export function timeoutCounter(
+  state: PartitionState,
+  agent: AgentShare,
+  address: string,
+): () => void {
+  const hash = hashAddressText(address);
+  const { usage } = agent;
+  return () => {
+    // The step in which the ask was sent is over.
+    if (agent.usage !== usage) return;
+    if (state.destinationOf(hash) === state.id) countTimeout(state.actorByAddress(address));
+    else if (agent.newest.manifest.upgrade.existingActors !== "pin") {
+      const counts = agent.usageOf(agent.assignedTo({ hash }).id);
+      if (counts !== undefined) counts.remoteTimeouts++;
+    }
+  };
 }
 
 export function countFailure(actor: Actor, code: string): void {

@@ -10,7 +10,7 @@
  */
 import { copyOf } from "../../../base/bytes.ts";
 import { supports } from "../../../base/cluster-version.ts";
-import { type ErrorCode, ERRORS } from "../../../base/errors.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
 import { MOVED_OVERHEAD_BYTES, TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
@@ -274,6 +274,8 @@ export class Turns {
       actor.settledInBatch = batch.number;
       actor.phase = IDLE;
       if (batch.hasResult(i)) this.host.ports.memory.ran(actor);
+      // A rollback during the turn has not seen the work that the turn has begun.
+      if (batch.long[i] !== undefined) this.host.upgrades.review(actor);
       this.wake(actor);
     }
   }
@@ -534,10 +536,10 @@ export class Turns {
 }
 
 /**
- * Returns the code for the dead letter and the caller, whose retry would get the same stored failure. The failed attempts keep
- * their own code in the log, because replays compare it.
+ * Returns the code for the dead letter and the caller. OVERLOADED would blame the node for the actor's own timers and asks.
+ * The failed attempts keep their code in the log, because replays compare it.
  */
 function finalCode(code: ErrorCode, clusterVersion: number): ErrorCode {
-  const isLimit = ERRORS[code].retryable && supports(clusterVersion, "turnLimitCode");
+  const isLimit = code === "OVERLOADED" && supports(clusterVersion, "turnLimitCode");
   return isLimit ? "TURN_LIMIT_EXCEEDED" : code;
 }

@@ -62,7 +62,7 @@ export class Upgrades {
       return;
     }
     const { revision, target } = actor;
-    const isBack = isRestore || target.id < revision.id;
+    const isBack = actor.agent.boundsWayBack && (isRestore || target.id < revision.id);
     if (isBack && this.backDeadlines.get(actor)?.revision !== revision.id) {
       const drainMs = drainBackMs(revision.manifest.upgrade, target.manifest.upgrade);
       const untilMs = this.host.clock.servedMs() + drainMs;

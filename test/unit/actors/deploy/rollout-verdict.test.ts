@@ -23,6 +23,22 @@ test.each([
   ["needs the old version to compare", counts(0), counts(500, 100), true, "wait", "old version"],
   ["needs no old version without failures", counts(0), counts(100), true, "pass", undefined],
   ["bears failures of older handlers", counts(900), counts(10, 30), true, "roll-back", "100.0 %"],
+  [
+    "passes long handlers like the old",
+    { ...counts(900), unfinished: 900 },
+    { ...counts(100), unfinished: 100 },
+    true,
+    "pass",
+    undefined,
+  ],
+  [
+    "only waits for timeouts elsewhere",
+    counts(900),
+    { ...counts(100), remoteTimeouts: 100 },
+    true,
+    "wait",
+    "in time",
+  ],
   ["counts timeouts in mailboxes", counts(900), counts(0, 30), true, "roll-back", "30 of 30"],
   ["waits for handlers", counts(900), { ...counts(100), unfinished: 1 }, true, "wait", "99 of 100"],
   [

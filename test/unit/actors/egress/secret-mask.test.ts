@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SecretMask } from "../../../../src/actors/egress/secrets/secret-mask.ts";
 
 const SECRET = '/firstHalf+a%25\\b"c&d/secondHalf=';
-const mask = new SecretMask(new Map([["key", SECRET]]));
+const mask = new SecretMask(new Map([["key", SECRET]]), true);
 const escaping = (escape: (code: number) => string) =>
   SECRET.replaceAll(/[^a-z\d]/gi, (character) => escape(character.charCodeAt(0)));
 const json = (text: string) => JSON.stringify(text).slice(1, -1).replaceAll("/", "\\/");
@@ -40,6 +40,14 @@ test.for(["", "a", "ab"])("masks a secret in base64 after %j", (before) => {
     const text = masked(json(Buffer.from(`${before}${SECRET}.`).toString(encoding)));
     expect(text.replaceAll("*", "").length).toBeLessThan(10);
   }
+});
+
+test("leaves base64 in a success, where it may be part of a token", () => {
+  const token =
+    Buffer.from(json(SECRET)).toString("base64url") + Buffer.from(SECRET).toString("base64");
+  const bytes = Buffer.from(token);
+  new SecretMask(new Map([["key", SECRET]]), false).apply(bytes);
+  expect(bytes.toString()).toBe(token);
 });
 
 test("leaves other texts, and holds nothing of them back", () => {

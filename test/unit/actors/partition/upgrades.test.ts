@@ -38,6 +38,33 @@ test("a deployment that arrives twice resets the memory only once", () => {
   expect(sums).toEqual(["v2: 10", "v2: 20"]);
 });
 
+test.for([
+  [7, "v1: waited"],
+  [8, "AGENT_FAILED"],
+] as const)(
+  "the way back from cluster version %i ends a long handler with %s",
+  ([version, end]) => {
+    const driver = new ShardDriver([next]);
+    driver.control({ kind: "cluster-version", version });
+    deploy(driver, old);
+    driver.submit(ONE, "wait long", { id: "long", wantsReply: true });
+    driver.settle();
+    driver.control({ kind: "deploy", agent: "default/counter", revision: 1, resetMemory: false });
+    driver.control({ kind: "cluster-version", version: 8 });
+    driver.settle();
+    driver.checkpoint();
+    driver.restart();
+    const waiting = driver.submit(ONE, "wait long", { id: "long", wantsReply: true });
+    driver.settle();
+    for (const ms of [300_000, 3_300_000]) {
+      driver.nowMs += ms;
+      driver.tick();
+    }
+    const told = driver.told.find(({ requestId }) => requestId === waiting)!;
+    expect(told.code ?? told.text).toBe(end);
+  },
+);
+
 describe("an actor goes over to another version", () => {
   test("with what the old one exported, before its next message", () => {
     const driver = new ShardDriver([old]);

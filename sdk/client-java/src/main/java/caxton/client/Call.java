@@ -247,7 +247,7 @@ final class Call {
     connection
         .nodes
         .pick(end, node -> tried.add(node.endpoint()))
-        .thenCompose(node -> node.isEmpty() ? CompletableFuture.completedFuture(node) : login(node))
+        .thenApply(node -> node.isEmpty() ? node : withToken(node))
         .thenAccept(
             node -> {
               if (result.isDone()) {
@@ -275,30 +275,10 @@ final class Call {
             });
   }
 
-  /** Gets the token, and passes the node on. A token function may hang, so it gets a thread. */
-  private CompletableFuture<Optional<Node>> login(Optional<Node> node) {
-    if (!connection.renewsToken) {
-      token = connection.token();
-      return CompletableFuture.completedFuture(node);
-    }
-    return CompletableFuture.supplyAsync(() -> Optional.of(connection.token()), Futures.THREADS)
-        .completeOnTimeout(Optional.empty(), remainingMs(), TimeUnit.MILLISECONDS)
-        // Leaves the timer's thread, which all futures of the JVM share.
-        .thenApplyAsync(
-            given -> {
-              token = given.orElseThrow(this::lateToken);
-              return node;
-            },
-            Futures.THREADS);
-  }
-
-  private CaxtonException lateToken() {
-    ErrorDetail detail =
-        ErrorDetail.newBuilder()
-            .setCode(Status.Code.DEADLINE_EXCEEDED.name())
-            .setMessage("The token function has not returned in time.")
-            .build();
-    return exception(detail, Status.DEADLINE_EXCEEDED, false);
+  /** Gets the token, and passes the node on. The program's function may read thread-locals. */
+  private Optional<Node> withToken(Optional<Node> node) {
+    token = connection.token();
+    return node;
   }
 
   private <T> CompletableFuture<T> unreached() {

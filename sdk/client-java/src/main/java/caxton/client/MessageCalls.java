@@ -104,14 +104,21 @@ final class MessageCalls {
 
   private void overdue(Entry entry, CompletableFuture<MessageAnswer> outcome, Node found) {
     Runnable timeOut =
-        () ->
-            outcome.completeExceptionally(
-                entry.call.failure(found, Status.DEADLINE_EXCEEDED, new Metadata()));
+        () -> {
+          withdraw(entry);
+          outcome.completeExceptionally(
+              entry.call.failure(found, Status.DEADLINE_EXCEEDED, new Metadata()));
+        };
     if (entry.isAsk && entry.call.isAttemptSent()) {
       after(ANSWER_GRACE.toMillis(), outcome, timeOut);
     } else {
       timeOut.run();
     }
+  }
+
+  /** Keeps the entry from being written after its failure has said that it had no effect. */
+  private synchronized void withdraw(Entry entry) {
+    entry.isSettled = true;
   }
 
   private synchronized void settle(Entry entry, boolean hasSucceeded) {
