@@ -9,6 +9,7 @@ import { note } from "./output.ts";
 import { pythonEntryIn, pythonFiles } from "./python-files.ts";
 import { UsageError } from "./usage-error.ts";
 import { bundleFolder, typeScriptEntry } from "./typescript-bundle.ts";
+import { isFinderFile } from "../src/base/finder-files.ts";
 
 export interface SourceOptions {
   readonly name?: string;
@@ -153,7 +154,7 @@ function filesIn(folder: string, recursive = false): string[] {
     ? readdirSync(root, { withFileTypes: true, recursive })
     : [];
   return entries
-    .filter((entry) => entry.isFile())
+    .filter((entry) => entry.isFile() && !isFinderFile(entry.name))
     .map((entry) => relative(root, join(entry.parentPath, entry.name)).replaceAll("\\", "/"))
     .sort();
 }

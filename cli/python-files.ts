@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { isFinderFile } from "../src/base/finder-files.ts";
 import { BUILT_IN_PACKAGES, PYDANTIC_DEPENDENCIES } from "../src/base/bundling/python-built-in.ts";
 import { pythonEntry } from "../src/base/bundling/python-entry.ts";
 import { readText } from "../src/base/read-text.ts";
@@ -21,7 +22,7 @@ import { compiledCode } from "./python/unusable.ts";
 /** Returns the name of the file in the folder that answers messages; undefined if there is none. */
 export function pythonEntryIn(folder: string, needsHandle = false): string | undefined {
   const names = existsSync(folder)
-    ? readdirSync(folder).filter((name) => name.endsWith(".py"))
+    ? readdirSync(folder).filter((name) => name.endsWith(".py") && !isFinderFile(name))
     : [];
   return pythonEntry(
     new Map(names.map((name) => [name, readFileSync(join(folder, name), "utf8")])),

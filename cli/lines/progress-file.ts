@@ -48,7 +48,7 @@ export class ProgressFile {
     this.#options = JSON.stringify([receiver, client, performative, contentType]);
     this.#database = this.#using(() => new DatabaseSync(path));
     const row = this.#using(() => {
-      this.#database.exec(`PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE;
+      this.#database.exec(`PRAGMA fullfsync = ON; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE;
         CREATE TABLE IF NOT EXISTS sent_lines (id INTEGER PRIMARY KEY, json TEXT); COMMIT`);
       return this.#database.prepare("SELECT json FROM sent_lines").get();
     });

@@ -56,6 +56,10 @@ export function hashOf(content: Uint8Array): string {
 }
 
 export function checkHash(sha256: string): void {
-  if (/^[0-9a-f]{64}$/.test(sha256)) return;
+  if (isHash(sha256)) return;
   throw new CaxtonError("INVALID_ARGUMENT", `"${sha256}" is not a SHA-256 in lowercase hex.`);
+}
+
+export function isHash(text: string): boolean {
+  return /^[0-9a-f]{64}$/.test(text);
 }

@@ -5,7 +5,7 @@
  * unfinished files and is emptied at each start.
  */
 import { CaxtonError } from "../../base/errors.ts";
-import { BlobPuts, checkHash, hashOf } from "../blob-puts.ts";
+import { BlobPuts, checkHash, hashOf, isHash } from "../blob-puts.ts";
 import type { Blobs } from "../port.ts";
 import {
   errorCodeOf,
@@ -70,9 +70,9 @@ export class EmbeddedBlobs implements Blobs {
   async list(): Promise<string[]> {
     const directories = await this.#files.list(this.#directory);
     const names = directories
-      .filter((name) => name !== TEMPORARY)
+      .filter((name) => /^[0-9a-f]{2}$/.test(name))
       .map((name) => this.#files.list(`${this.#directory}/${name}`));
-    return (await Promise.all(names)).flat();
+    return (await Promise.all(names)).flat().filter(isHash);
   }
 
   /** Only one node uses the engine at a time, so positions are not needed. */

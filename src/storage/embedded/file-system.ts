@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import { PART_BYTES } from "../../base/large-bytes.ts";
+import { isFinderFile } from "../../base/finder-files.ts";
 
 export type OpenFlags = "r" | "r+" | "wx" | "w" | "durable" | "direct";
 
@@ -90,7 +91,7 @@ export const nodeFileSystem: FileSystem = {
   mkdir: makeDirectory,
   async list(path) {
     try {
-      return (await calls.readdir(path)).sort();
+      return (await calls.readdir(path)).filter((name) => !isFinderFile(name)).sort();
     } catch (error) {
       if (errorCodeOf(error) === "ENOENT") return [];
       throw error;

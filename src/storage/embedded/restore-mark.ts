@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { CaxtonError, invalidConfig } from "../../base/errors.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { directoryError, nodeFileSystem, writeFileDurably } from "./file-system.ts";
+import { isFinderFile } from "../../base/finder-files.ts";
 
 const MARK_FILE = "RESTORING";
 
@@ -53,7 +54,7 @@ export async function beginRestore(directory: string): Promise<() => Promise<voi
 function namesIn(directory: string): string[] {
   try {
     return (existsSync(directory) ? readdirSync(directory) : []).filter(
-      (name) => name !== "lost+found",
+      (name) => name !== "lost+found" && !isFinderFile(name),
     );
   } catch (error) {
     throw directoryError(directory, error);

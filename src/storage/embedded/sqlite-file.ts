@@ -21,7 +21,10 @@ export function openPrivateDatabase(path: string): DatabaseSync {
   } finally {
     closeSync(fd);
   }
-  return new DatabaseSync(path, { timeout: 0 });
+  const database = new DatabaseSync(path, { timeout: 0 });
+  // On macOS, a plain fsync leaves the data in the drive's cache. Other systems ignore this.
+  database.exec("PRAGMA fullfsync = ON");
+  return database;
 }
 
 export function isFull(error: unknown): boolean {

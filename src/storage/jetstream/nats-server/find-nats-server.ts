@@ -45,7 +45,9 @@ function onPath(path: string): string[] {
 
 function fetchedOnes(folder: string): string[] {
   if (!existsSync(folder)) return [];
-  return readdirSync(folder).map((version) => join(folder, version, "nats-server"));
+  return readdirSync(folder)
+    .map((version) => join(folder, version, "nats-server"))
+    .filter((file) => existsSync(file));
 }
 
 /** Returns the version that the program reports, or a description of what went wrong. */

@@ -181,3 +181,16 @@ test("a directory of another user is refused, with the command that gives it to 
   const hint = `The node runs as user ${user}. Give it the directory: chown -R ${user} ${directory}`;
   expect(error).toMatchObject({ findings: [{ at: "storage.directory", hint }] });
 });
+
+test("ignores the files that desktops leave in its folders", async () => {
+  const directory = await temporaryDirectory();
+  const leave = (folder: string, names: string[]) =>
+    Promise.all(names.map((name) => writeFile(join(directory, folder, name), "x")));
+  await leave(".", [".DS_Store", "._log"]);
+  const first = await openSmall(directory);
+  const sha256 = await first.blobs.put(frameOf("blob", 10));
+  await first.close();
+  for (const folder of ["log", "blobs", "blobs/tmp", `blobs/${sha256.slice(0, 2)}`])
+    await leave(folder, [".DS_Store", `._${sha256}`, "Thumbs.db"]);
+  expect(await (await openSmall(directory)).blobs.list()).toEqual([sha256]);
+});
