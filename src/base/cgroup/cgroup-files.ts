@@ -13,6 +13,27 @@ export function textIn(folder: string, file: string): string {
   }
 }
 
+/**
+ * Returns the folders of a group and of its ancestors, whose limits apply too. In a container, the group itself may be
+ * mounted at the top.
+ */
+export function upFrom(mount: string, group: string): string[] {
+  const names = group.split("/");
+  return names.map((_, depth) => join(mount, names.slice(0, depth + 1).join("/")));
+}
+
+/** Returns the folders whose limits apply to this process, from the top, in cgroup v1 or v2. `root` has `proc` and `sys`. */
+export function ownFolders(controller: "cpu" | "memory", root = "/"): string[] {
+  return textIn(root, "proc/self/cgroup")
+    .split("\n")
+    .flatMap((line) => {
+      const [, controllers, group = ""] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
+      if (controllers === "") return upFrom(join(root, CGROUP_MOUNT), group);
+      if (controllers?.split(",").includes(controller) !== true) return [];
+      return upFrom(join(root, CGROUP_MOUNT, controller), group);
+    });
+}
+
 export function childrenOf(folder: string): string[] {
   const entries = readdirSync(folder, { withFileTypes: true });
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);

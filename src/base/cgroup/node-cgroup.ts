@@ -116,8 +116,7 @@ class DividedCgroup {
   }
 
   #wantedLimits(): Record<CgroupUsage["part"], HardLimits> {
-    const names = this.#path.split("/");
-    const above = names.map((_, i) => join(files.CGROUP_MOUNT, names.slice(0, i + 1).join("/")));
+    const above = files.upFrom(files.CGROUP_MOUNT, this.#path);
     const texts = (file: string): string[] => above.map((folder) => files.textIn(folder, file));
     const total = {
       bytes: minOf(texts("memory.max").map(files.bytesMaxOf), totalmem()),

@@ -2,7 +2,7 @@
  * Divides the node's memory between its parts. Each part that can grow has a limit in bytes. The defaults of these
  * limits add up to less than `limits.memoryBytesMax`, so that small machines need no configuration.
  */
-import { totalmem } from "node:os";
+import { usableBytes } from "../cgroup/cgroup-memory.ts";
 import type { NodeLimits } from "./config-schema.ts";
 
 const MIB = 1024 * 1024;
@@ -41,14 +41,6 @@ type GivenLimits = { readonly [Name in keyof MemoryLimits]?: number | undefined 
 /** A reload must not see the child cgroup into which the node has moved. */
 let bytesAtStart: number | undefined;
 
-/** Returns the memory of the machine, or the limit of the control group if that is lower. */
-function machineBytes(): number {
-  // `constrainedMemory` returns 0 if there is no control group, and more than the machine's memory if the group has no
-  // limit.
-  const constrained = process.constrainedMemory();
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
-}
-
 /** Returns the limits whose defaults depend on the memory. At `hardBytesMax` the kernel kills the process. */
 export function memoryLimits(
   given: GivenLimits,
@@ -56,7 +48,7 @@ export function memoryLimits(
   partitions: number,
   hardBytesMax = Infinity,
 ): MemoryLimits {
-  const available = Math.min((bytesAtStart ??= machineBytes()), hardBytesMax);
+  const available = Math.min((bytesAtStart ??= usableBytes()), hardBytesMax);
   const memoryBytesMax = given.memoryBytesMax ?? Math.floor(available * NODE_SHARE);
   const free = freeBytes(memoryBytesMax, workers);
   const share = (most: number, owners: number): number =>

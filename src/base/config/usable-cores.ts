@@ -2,9 +2,8 @@
  * Counts the cores that the node can keep busy. `availableParallelism` alone overlooks a CPU limit of less than one core,
  * and most limits of cgroup v1.
  */
-import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { coresMaxOf, ownFolders, textIn } from "../cgroup/cgroup-files.ts";
 import { minOf } from "../collections/long-lists.ts";
 
 let atStart: number | undefined;
@@ -16,15 +15,11 @@ export function coresAtStart(): number {
 
 /** Rounds a limit up to whole cores. `root` is the folder that has `proc` and `sys`. */
 export function usableCores(root = "/", cores = availableParallelism()): number {
-  const limits = textOf(join(root, "proc/self/cgroup"))
-    .split("\n")
-    .flatMap((line) => {
-      const [, controllers, group = ""] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
-      if (controllers === "") return upFrom(join(root, "sys/fs/cgroup"), group).map(limitInV2);
-      if (controllers?.split(",").includes("cpu") !== true) return [];
-      return upFrom(join(root, "sys/fs/cgroup/cpu"), group).map(limitInV1);
-    });
-  // A group without a limit has the quota "max" or -1.
+  const limits = ownFolders("cpu", root).flatMap((folder) => [
+    coresMaxOf(textIn(folder, "cpu.max")),
+    limitInV1(folder),
+  ]);
+  // In v1, a group without a limit has the quota -1.
   return Math.ceil(
     minOf(
       limits.filter((limit) => limit > 0),
@@ -33,29 +28,7 @@ export function usableCores(root = "/", cores = availableParallelism()): number 
   );
 }
 
-/**
- * Returns the folders of a group and of its ancestors, whose limits apply too. In a container, the group itself may be
- * mounted at the top.
- */
-function upFrom(mount: string, group: string): string[] {
-  const names = group.split("/");
-  return names.map((_, depth) => join(mount, names.slice(0, depth + 1).join("/")));
-}
-
-function limitInV2(folder: string): number {
-  const [quota, period] = textOf(join(folder, "cpu.max")).split(" ");
-  return Number(quota) / Number(period);
-}
-
 function limitInV1(folder: string): number {
-  const microseconds = (name: string): number => Number(textOf(join(folder, `cpu.cfs_${name}_us`)));
+  const microseconds = (name: string): number => Number(textIn(folder, `cpu.cfs_${name}_us`));
   return microseconds("quota") / microseconds("period");
-}
-
-function textOf(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return "";
-  }
 }

@@ -7,6 +7,8 @@
  *    process is killed, only the build in this process fails.
  * 3. An idle process is kept for the next build for a while, because starting a process takes longer than most builds.
  *    A process that has used much of its CPU time is replaced.
+ * 4. Builds are killed when the cgroup that they share with the node is nearly full. The kernel might choose the node, whose
+ *    shared pages it counts once for each actor, and Kubernetes has it kill the whole container.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -14,6 +16,8 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { entryFile } from "../../../base/assets.ts";
+import { ownFolders } from "../../../base/cgroup/cgroup-files.ts";
+import { nearlyReachedLimit } from "../../../base/cgroup/cgroup-memory.ts";
 import { type BuildCgroup, nodeCgroup } from "../../../base/cgroup/node-cgroup.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { CaxtonError } from "../../../base/errors.ts";
@@ -32,6 +36,8 @@ export type BuildAnswer =
 type BuildLimits = Pick<NodeLimits, "buildsMax" | "buildCpuMsMax" | "buildMemoryBytesMax">;
 
 const IDLE_MS = 60_000;
+/** Time between two checks of the memory that is left while a build runs. */
+const MEMORY_CHECK_MS = 20;
 /** Maximum number of builds that wait for a process. Each of them keeps its upload in memory. */
 const WAITING_MAX = 20;
 /** Maximum share of its CPU time limit that a process may have used to get another build. */
@@ -48,7 +54,7 @@ const NOT_STARTED = /^(spawn |code 12[67]$)/;
 
 /**
  * A shell script that sets the limits and then replaces itself with the build process. The memory limit counts writable
- * mappings. If the machine runs out of memory, the operating system kills the build process before the node. $3 is the
+ * mappings. If the machine runs out of memory, the operating system prefers to kill the build process. $3 is the
  * file by which the process joins its cgroup, or empty.
  */
 const START = `
@@ -64,6 +70,7 @@ exec "$@"
 
 export class BuildProcesses {
   readonly #limits: BuildLimits;
+  readonly #root: string;
   readonly #waiting: (() => void)[] = [];
   readonly #idle: BuildProcess[] = [];
   readonly #all = new Set<BuildProcess>();
@@ -74,8 +81,10 @@ export class BuildProcesses {
   #interpreter: Interpreter | undefined;
   #running = 0;
 
-  constructor(limits: BuildLimits) {
+  /** `root` is the folder that has `proc` and `sys`. */
+  constructor(limits: BuildLimits, root = "/") {
     this.#limits = limits;
+    this.#root = root;
   }
 
   /**
@@ -89,7 +98,10 @@ export class BuildProcesses {
       while (idle?.isReusable === false) idle = this.#idle.pop();
       const process = idle ?? this.#start();
       const interpreter = idle === undefined ? this.#interpreter : undefined;
-      const outcome = await process.build({ ...request, interpreter });
+      const watch = this.#watchMemory(process);
+      const outcome = await process
+        .build({ ...request, interpreter })
+        .finally(() => clearInterval(watch));
       this.#interpreter = interpreterOf(outcome) ?? this.#interpreter;
       if (process.isReusable) this.#idle.push(process);
       else void process.end();
@@ -107,6 +119,17 @@ export class BuildProcesses {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#all].map((process) => process.end()));
+  }
+
+  #watchMemory(process: BuildProcess): NodeJS.Timeout {
+    // With child cgroups, the last folder is that of the node alone.
+    const shared = ownFolders("memory", this.#root).slice(0, nodeCgroup() ? -1 : undefined);
+    return setInterval(() => {
+      for (const folder of shared) {
+        const limit = nearlyReachedLimit(folder, this.#root);
+        if (limit !== undefined) process.endAtLimit(limit);
+      }
+    }, MEMORY_CHECK_MS);
   }
 
   async #turn(): Promise<void> {
@@ -148,6 +171,7 @@ class BuildProcess {
   #answered: ((answer: BuildAnswer) => void) | undefined;
   #cpuMs = 0;
   #isEnding = false;
+  #reachedBytes: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits: BuildLimits, ended: () => void) {
@@ -202,9 +226,15 @@ class BuildProcess {
     if (!this.#isEnding && pid !== undefined) {
       this.#isEnding = true;
       this.#keepsNodeAlive(true);
-      process.kill(-pid, "SIGKILL");
+      killGroup(pid);
     }
     return this.#ended;
+  }
+
+  /** Kills the process, because the server has nearly reached this limit of its memory. */
+  endAtLimit(bytes: number): void {
+    this.#reachedBytes = bytes;
+    void this.end();
   }
 
   #keepsNodeAlive(yes: boolean): void {
@@ -218,6 +248,12 @@ class BuildProcess {
       const message = `The server could not start the process of the build: ${how}.`;
       const hint =
         "The agent may be correct. Check that the server may run /bin/sh and its own Node.js, and that its installation was not removed or replaced while it ran.";
+      return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
+    }
+    if (this.#reachedBytes !== undefined) {
+      const message = `The build was killed for lack of memory. The server and its builds have nearly reached their limit of ${String(this.#reachedBytes)} bytes.`;
+      const hint =
+        "Deploy less code at once, or while no other build runs. Or give the server more memory.";
       return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
     }
     const killedAt = this.#cgroup?.killedAt();
@@ -234,6 +270,16 @@ class BuildProcess {
         : `The build ended with ${how}: it needs more memory than limits.buildMemoryBytesMax (${String(buildMemoryBytesMax)} bytes), or it hangs.`;
     const hint = "Deploy less code at once, or raise the limit in the server's configuration.";
     return { kind: "refused", code: "BUILD_FAILED", findings: [{ at: "source", message, hint }] };
+  }
+}
+
+function killGroup(pid: number): void {
+  try {
+    process.kill(-pid, "SIGKILL");
+  } catch (error) {
+    // The process has just ended, and its exit is still to be reported. macOS answers EPERM until it is reaped.
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ESRCH" && code !== "EPERM") throw error;
   }
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmdirSync } from "node:fs";
+import { mkdtempSync, rmdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
@@ -7,6 +7,7 @@ import { BuildProcesses } from "../../../../src/actors/deploy/pipeline/build-pro
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { VOID, agentBuilder, br, i32, loop, OPS } from "../../../support/wasm-builder.ts";
 import type { Code } from "../../../support/wasm-builder.ts";
+import { cgroupRoot } from "../../../support/cgroup-root.ts";
 
 const MIB = 1024 * 1024;
 const { limits } = loadConfig({ sets: ["limits.buildsMax=1"] });
@@ -60,4 +61,17 @@ test("a build that needs too much time or memory is ended, and those behind it a
     { kind: "refused", code: "BUILD_FAILED", findings: message("limits.buildMemoryBytesMax") },
     expect.objectContaining({ kind: "built" }),
   ]);
+});
+
+test("kills a build when the server's cgroup is nearly full, and builds again afterwards", async () => {
+  const full = { "pod/memory.max": 1024 * MIB, "pod/memory.current": 1000 * MIB };
+  const root = cgroupRoot("0::/pod/node", full);
+  const builds = new BuildProcesses(limits, root);
+  expect(await build(builds, loop(VOID, br(0)))).toMatchObject({
+    code: "BUILD_FAILED",
+    findings: [{ message: expect.stringContaining("their limit of 1073741824 bytes") }],
+  });
+  writeFileSync(`${root}/sys/fs/cgroup/pod/memory.current`, String(500 * MIB));
+  expect(await build(builds, [])).toMatchObject({ kind: "built" });
+  await builds.stop();
 });

@@ -1,8 +1,6 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { usableCores } from "../../../../src/base/config/usable-cores.ts";
+import { cgroupRoot } from "../../../support/cgroup-root.ts";
 
 const v1 = (folder: string, quota: number) => ({
   [`cpu/${folder}/cpu.cfs_quota_us`]: `${quota}\n`,
@@ -27,13 +25,5 @@ test.each([
   ["v1, no limit", "1:cpu:/\n2:cpuset:/other", { ...v1(".", -1), ...v1("other", 100_000) }, 8],
   ["no control groups", "", {}, 8],
 ])("counts the usable ones of 8 cores: %s", (_, groups, files, expected) => {
-  const root = mkdtempSync(join(tmpdir(), "caxton-cores-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text);
-  };
-  if (groups !== "") write("proc/self/cgroup", `${groups}\n`);
-  for (const [path, text] of Object.entries(files)) write(`sys/fs/cgroup/${path}`, text);
-  expect(usableCores(root, 8)).toBe(expected);
+  expect(usableCores(cgroupRoot(groups, files), 8)).toBe(expected);
 });
