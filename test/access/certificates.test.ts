@@ -146,6 +146,20 @@ test("accepts a certificate of an intermediate authority, on each new connection
   expect(await https(shown)).toContain("cert:leaf");
 });
 
+test("accepts a certificate that comes with an expired copy of its renewed authority", async () => {
+  makeCertificate(folder, "renewed");
+  writeFileSync(path("renewed.ext"), "basicConstraints=critical,CA:true\n");
+  const sign = "x509 -req -in renewed.csr -signkey renewed.key -extfile renewed.ext";
+  openssl(`${sign} -days 0 -out before.pem`);
+  openssl(`${sign} -out renewed.pem`);
+  const { key } = makeCertificate(folder, "kept");
+  openssl("x509 -req -in kept.csr -CA renewed.pem -CAkey renewed.key -out kept.pem");
+  writeFileSync(path("trusted.crt"), read("own/ca.crt") + read("renewed.pem"));
+  const cert = read("kept.pem") + read("before.pem");
+  const shown = { cert, key, headers: { connection: "close" } };
+  await expect.poll(() => https(shown)).toContain("cert:kept");
+});
+
 test("refuses the certificate that a browser sends by itself", async () => {
   for (const headers of [{ origin: "https://example.org" }, { "sec-fetch-site": "same-origin" }]) {
     expect(await https({ ...pair("own/ops"), headers })).toMatch(/^401 .*browser/);

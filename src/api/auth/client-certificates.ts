@@ -37,7 +37,7 @@ export class ClientCertificates {
   /** Returns undefined if the client has shown no certificate. Throws UNAUTHENTICATED if the certificate is not valid. */
   admit(socket: TLSSocket): Caller | undefined {
     if (!this.#connections.has(socket)) {
-      const found = peerOf(socket);
+      const found = peerOf(socket, this.#own.current.ca ?? "");
       this.#connections.set(socket, found);
       if (found !== undefined && "caller" in found) this.#peers.set(found.caller, found);
     }
@@ -68,11 +68,11 @@ export class ClientCertificates {
   }
 }
 
-function peerOf(socket: TLSSocket): Peer | CaxtonError | undefined {
+function peerOf(socket: TLSSocket, ca: string): Peer | CaxtonError | undefined {
   const shown = socket.getPeerCertificate(true) as DetailedPeerCertificate | null;
   if (shown?.raw === undefined) return undefined;
   const name = nameOf(shown);
-  const chain = chainOf(shown);
+  const chain = verifiedChain(chainOf(shown), certificatesIn(ca));
   const expiresAtMs = minOf(chain.map(({ validToDate }) => validToDate.getTime()));
   if (!socket.authorized)
     return faultOf(String(socket.authorizationError), name, chain[0]!, expiresAtMs);
@@ -107,6 +107,31 @@ function chainOf(leaf: DetailedPeerCertificate): X509Certificate[] {
     chain.push(issuer);
     at = above;
   }
+}
+
+/** Like OpenSSL, prefers a valid authority of the node to the copy that the client has sent, which may be older. */
+function verifiedChain(
+  sent: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): X509Certificate[] {
+  const now = new Date();
+  const valid = authorities
+    .filter(({ validFromDate, validToDate }) => validFromDate <= now && now <= validToDate)
+    .toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime());
+  const chain: X509Certificate[] = [];
+  let rest = sent;
+  for (let at = sent[0]; at !== undefined;) {
+    const last: X509Certificate = at;
+    chain.push(last);
+    if (last.checkIssued(last) && last.verify(last.publicKey)) break;
+    const trusted = valid.find(
+      (each) => !chain.includes(each) && last.checkIssued(each) && last.verify(each.publicKey),
+    );
+    // Above a trusted certificate, only trusted ones count.
+    rest = trusted === undefined ? rest.slice(1) : [];
+    at = trusted ?? rest[0];
+  }
+  return chain;
 }
 
 /** `code` is OpenSSL's name for the fault. */
