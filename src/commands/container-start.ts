@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { hostname, tmpdir } from "node:os";
+import { hostname, networkInterfaces, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { Config } from "../base/config/config-schema.ts";
 import { type ConfigSources, loadConfig } from "../base/config/config.ts";
@@ -21,9 +21,6 @@ const [CERT, KEY, TOKEN] = ["tls.crt", "tls.key", "operator-token"].map(
 ) as [string, string, string];
 
 const ALWAYS = {
-  "api.grpc.host": "0.0.0.0",
-  "api.rest.host": "0.0.0.0",
-  "api.http.host": "0.0.0.0",
   "storage.directory": `${VOLUME}/store`,
 };
 const WITH_TLS = { "api.tls.cert": CERT, "api.tls.key": KEY };
@@ -31,14 +28,33 @@ const WITH_TOKEN = { "api.operatorTokenFile": TOKEN };
 
 /** Returns the image's defaults that fit the operator's settings. */
 export function containerDefaults(sources: ConfigSources): Record<string, string> {
-  const all = { ...ALWAYS, ...WITH_TLS, ...WITH_TOKEN };
+  const host = wildcardFor(ownAddresses());
+  const usual = { ...ALWAYS, "api.grpc.host": host, "api.rest.host": host, "api.http.host": host };
+  const all = { ...usual, ...WITH_TLS, ...WITH_TOKEN };
   const { api, insecure } = loadConfig({ ...sources, defaults: all });
   // An operator who has kept REST on loopback does not want the console beyond it.
-  const always = { ...ALWAYS, "api.console.host": api.rest.host };
+  const always = { ...usual, "api.console.host": api.rest.host };
   if (insecure) return always;
   const needsTls = !api.tls.proxy && api.tls.cert === CERT && api.tls.key === KEY;
   const needsToken = sources.env?.["CAXTON_OPERATOR_TOKEN"] === undefined;
   return { ...always, ...(needsTls && WITH_TLS), ...(needsToken && WITH_TOKEN) };
+}
+
+/** Returns `::`, which takes IPv4 too, if other machines can reach this one over IPv6 alone. */
+export function wildcardFor(addresses: readonly string[]): string {
+  const routed = addresses.filter((each) => !/^(127\.|169\.254\.|::1$|fe80:)/.test(each));
+  return routed.length > 0 && routed.every((each) => each.includes(":")) ? "::" : "0.0.0.0";
+}
+
+function ownAddresses(): string[] {
+  try {
+    return Object.values(networkInterfaces()).flatMap((all = []) =>
+      all.map(({ address }) => address),
+    );
+  } catch {
+    // Some sandboxes refuse the call.
+    return [];
+  }
 }
 
 /** Makes the credentials that the configuration expects in the volume, and tells `caxton` how to reach the node. */

@@ -64,11 +64,11 @@ export class SystemCalls {
   readonly #usageAt = this.#ffi.getRawPointer(this.#usage.buffer);
   #entries = Buffer.alloc(0);
 
-  /** Returns the number of this thread's page faults since the last call. Each first write to a page is one. */
+  /** Returns this thread's page faults since the last call, in units of 4 KiB. Each first write to a page of the system is a fault. */
   newFaults(): number {
     const before = this.#usage[USAGE_AT_FAULTS]!;
     this.#libc.getrusage(RUSAGE_THREAD, this.#usageAt);
-    return (this.#usage[USAGE_AT_FAULTS]! - before) >>> 0;
+    return ((this.#usage[USAGE_AT_FAULTS]! - before) >>> 0) * (this.#pageBytes / 4096);
   }
 
   addressOf(memory: Buffer): bigint {
