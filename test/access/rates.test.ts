@@ -59,7 +59,7 @@ describe("a cluster", () => {
   let cluster: TestCluster;
   let redis: RedisServer;
   let port: number;
-  let ca: string;
+  let tls: { ca: string; cert: string; key: string };
   let password = "first-secret";
   const startRedis = (): Promise<void> =>
     redis.start("--requirepass", "for-tests", "--user", "caxton", "on", `>${password}`, ...RIGHTS);
@@ -68,16 +68,18 @@ describe("a cluster", () => {
 
   beforeAll(async () => {
     [port] = (await freePorts(1)) as [number];
-    const { certFile, keyFile, cert } = makeCertificate(folder, "redis");
-    ca = cert;
+    const { certFile, keyFile, cert, key } = makeCertificate(folder, "redis");
+    tls = { ca: cert, cert, key };
     redis = new RedisServer([
-      ...["--port", "0", "--tls-port", String(port), "--tls-auth-clients", "no"],
+      ...["--port", "0", "--tls-port", String(port), "--tls-ca-cert-file", certFile],
       ...["--tls-cert-file", certFile, "--tls-key-file", keyFile],
     ]);
     cluster = await TestCluster.start(IDS, [
       `rates.redis.url=rediss://caxton@127.0.0.1:${port}/2`,
       `rates.redis.passwordFile=${fileWith("password", `${password}\n`)}`,
       `rates.redis.caFile=${certFile}`,
+      `rates.redis.certFile=${certFile}`,
+      `rates.redis.keyFile=${keyFile}`,
       "egress.allowedAddresses=127.0.0.1",
     ]);
     const manifest = manifestOf("shop/echo", { quota: { messagesPerSecond: RATE } });
@@ -163,7 +165,7 @@ describe("a cluster", () => {
       host: "127.0.0.1",
       db: 2,
       password: "for-tests",
-      tls: { ca },
+      tls,
     });
     const keys = (await client.keys("*")).sort();
     expect(keys).toEqual([`caxton:default:agent:shop/echo:${RATE}`, "caxton:default:probe"]);

@@ -43,6 +43,10 @@ const redisSchema = z
       "File with the password for Redis. The node reads it again when it reconnects.",
     ),
     caFile: filePath("File with the authorities that sign the certificate of Redis, PEM."),
+    certFile: filePath(
+      "File with the node's client certificate for Redis, PEM. The node reads it again when it reconnects.",
+    ),
+    keyFile: filePath("File with the private key of `rates.redis.certFile`, PEM."),
     keyPrefix: z.string().min(1).max(200).optional().meta({
       description: "Start of all keys in Redis. Clusters that share a Redis need different ones.",
       defaultText: "`caxton:`, `storage.nats.cluster` and a colon",
@@ -51,6 +55,14 @@ const redisSchema = z
   .refine(({ url, caFile }) => caFile === undefined || url?.startsWith("rediss:") === true, {
     path: ["caFile"],
     error: "needs a rates.redis.url that begins with rediss://",
+  })
+  .refine(({ url, certFile }) => certFile === undefined || url?.startsWith("rediss:") === true, {
+    path: ["certFile"],
+    error: "needs a rates.redis.url that begins with rediss://",
+  })
+  .refine(({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined), {
+    path: ["certFile"],
+    error: "and rates.redis.keyFile must be set together",
   })
   .prefault({});
 

@@ -102,7 +102,9 @@ export class RedisLedger implements Ledger {
 type Connection = Pick<RedisOptions, "host" | "port" | "db" | "username" | "password" | "tls">;
 
 async function connectionOf(config: RedisConfig): Promise<Connection> {
-  const read = async (name: "passwordFile" | "caFile"): Promise<string | undefined> => {
+  const read = async (
+    name: `${"password" | "ca" | "cert" | "key"}File`,
+  ): Promise<string | undefined> => {
     const path = config[name];
     if (path === undefined) return undefined;
     return readFile(path, "utf8").catch((error: unknown) => {
@@ -111,7 +113,7 @@ async function connectionOf(config: RedisConfig): Promise<Connection> {
   };
   const url = new URL(config.url!);
   const host = url.hostname.replace(/^\[|\]$/g, "");
-  const ca = await read("caFile");
+  const [ca, cert, key] = [await read("caFile"), await read("certFile"), await read("keyFile")];
   const isName = /[a-z]/i.test(host) && !host.includes(":");
   return {
     host,
@@ -119,6 +121,8 @@ async function connectionOf(config: RedisConfig): Promise<Connection> {
     db: Number(url.pathname.slice(1)),
     username: decodeURIComponent(url.username),
     password: (await read("passwordFile"))?.trim() ?? decodeURIComponent(url.password),
-    ...(url.protocol === "rediss:" && { tls: { ca, ...(isName && { servername: host }) } }),
+    ...(url.protocol === "rediss:" && {
+      tls: { ca, cert, key, ...(isName && { servername: host }) },
+    }),
   };
 }

@@ -47,7 +47,10 @@ function besides(path: string): Record<string, string> {
   if (path === "api.tls.key") return { CAXTON_API_TLS_CERT: "cert.pem" };
   if (path === "backup.s3.accessKeyId") return { CAXTON_BACKUP_S3_SECRET_ACCESS_KEY_FILE: "a" };
   if (path === "backup.s3.secretAccessKeyFile") return { CAXTON_BACKUP_S3_ACCESS_KEY_ID: "a" };
-  if (path === "rates.redis.caFile") return { CAXTON_RATES_REDIS_URL: "rediss://localhost" };
+  if (/^rates\.redis\.(ca|cert|key)File$/.test(path)) {
+    const files = { CAXTON_RATES_REDIS_CERT_FILE: "a", CAXTON_RATES_REDIS_KEY_FILE: "a" };
+    return { CAXTON_RATES_REDIS_URL: "rediss://localhost", ...files };
+  }
   const engine = { CAXTON_STORAGE_ENGINE: "jetstream" };
   const peers = { ...engine, CAXTON_CLUSTER_PEERS: "a,b,c" };
   if (/^cluster\.(peers|host)$/.test(path)) return peers;
