@@ -115,7 +115,9 @@ async function logIn(context: Context, options: LoginOptions): Promise<Login> {
   const { endpoint, caFile, tlsName, login: before } = context;
   const client = await connectWith({ endpoint, caFile, tlsName }, LIST_TIMEOUT_MS);
   const { issuers } = await client.logins.listIssuers({}).finally(() => client.close());
-  const { url, audience, clientId, scopes } = chosen(issuers, options.issuer, before);
+  const issuer = chosen(issuers, options.issuer, before);
+  const { url, audience, clientId, publicClientSecret } = issuer;
+  const scopes = issuer.hasDefaultScopes ? undefined : issuer.scopes;
   if (
     !endpoint
       .split(",")
@@ -129,6 +131,7 @@ async function logIn(context: Context, options: LoginOptions): Promise<Login> {
     url,
     audience,
     clientId,
+    ...(publicClientSecret !== "" && { publicClientSecret }),
     caFile: issuerCaFile === undefined ? keptCaFile : resolve(issuerCaFile),
   };
   const { logInWithBrowser, logInWithDevice } = await import("../login/provider.ts");

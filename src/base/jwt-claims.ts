@@ -17,10 +17,22 @@ export function decodedPart(part = ""): Claims | undefined {
 
 /** Returns true if the claims name the issuer and one of its audiences. */
 export function isMeantFor(
-  { iss, aud }: Claims,
-  { url, audience }: { readonly url: string; readonly audience: string },
+  claims: Claims,
+  issuer: {
+    readonly url: string;
+    readonly audience: string;
+    readonly audienceClaim?: string | undefined;
+  },
 ): boolean {
-  return iss === url && itemsOf(audience).some((each) => [aud].flat().includes(each));
+  const named = [audienceOf(claims, issuer.audienceClaim)].flat();
+  return (
+    claims["iss"] === issuer.url && itemsOf(issuer.audience).some((each) => named.includes(each))
+  );
+}
+
+/** `aud` wins: a token that our client has got for another service is not for us. */
+export function audienceOf(claims: Claims, audienceClaim = "aud"): unknown {
+  return claims["aud"] ?? claims[audienceClaim];
 }
 
 /** Returns true if a token begins like a JSON Web Token: with a JSON object in base64url, and a dot. */

@@ -1,6 +1,7 @@
 /** Gets, refreshes and revokes tokens at an OpenID provider, for the command line and the console. */
 import * as oidc from "openid-client";
 import { fetch } from "undici";
+import { DEFAULT_SCOPES } from "./config/config-issuers.ts";
 import { CaxtonError } from "./errors.ts";
 import { decodedPart, isMeantFor } from "./jwt-claims.ts";
 import { openDispatcher } from "./network/dispatcher.ts";
@@ -13,6 +14,7 @@ export interface Provider {
   readonly url: string;
   readonly audience: string;
   readonly clientId: string;
+  readonly publicClientSecret?: string | undefined;
   /** File with authorities for the provider's HTTPS. */
   readonly caFile?: string | undefined;
 }
@@ -46,17 +48,51 @@ export class OidcClient {
     this.configuration = configuration;
   }
 
-  /** Returns the provider's page for a login. */
-  async urlOfLogin(redirectUri: string, scope: string, checks: LoginChecks): Promise<string> {
+  /** Returns the provider's page for a login. `scopes` are those that the operator has chosen, if any. */
+  async urlOfLogin(
+    redirectUri: string,
+    scopes: string | undefined,
+    checks: LoginChecks,
+  ): Promise<string> {
+    const scope = scopes ?? this.#defaultScopes();
+    // OpenID Connect gives a refresh token only with the user's consent. Entra ID, which alone has this field, needs no prompt
+    // for that, and would refuse users for whom an admin has consented.
+    const isEntra = "cloud_instance_name" in this.configuration.serverMetadata();
     return oidc.buildAuthorizationUrl(this.configuration, {
       redirect_uri: redirectUri,
       scope,
       state: checks.expectedState,
-      code_challenge: await oidc.calculatePKCECodeChallenge(checks.pkceCodeVerifier),
-      code_challenge_method: "S256",
-      // OpenID Connect gives a refresh token only with the user's consent.
-      ...(scope.split(" ").includes("offline_access") && { prompt: "consent" }),
+      ...(await challengeOf(checks.pkceCodeVerifier)),
+      ...(!isEntra && scope.split(" ").includes("offline_access") && { prompt: "consent" }),
     }).href;
+  }
+
+  /** `confirm` shows the code to the user. Keycloak demands PKCE here too if the client has it. */
+  async logInWithDevice(
+    scopes: string | undefined,
+    confirm: (code: string, url: string) => void,
+  ): Promise<Login> {
+    const { configuration, provider } = this;
+    const metadata = configuration.serverMetadata();
+    if (metadata.device_authorization_endpoint === undefined) {
+      throw new CaxtonError("LOGIN_FAILED", `${provider.url} offers no login with --device.`);
+    }
+    const verifier = metadata.supportsPKCE() ? oidc.randomPKCECodeVerifier() : undefined;
+    const started = await oidc.initiateDeviceAuthorization(configuration, {
+      scope: scopes ?? this.#defaultScopes(),
+      ...(verifier !== undefined && (await challengeOf(verifier))),
+    });
+    confirm(started.user_code, started.verification_uri_complete ?? started.verification_uri);
+    const signal = AbortSignal.timeout(started.expires_in * 1000);
+    const proof = verifier === undefined ? {} : { code_verifier: verifier };
+    try {
+      return loginOf(
+        provider,
+        await oidc.pollDeviceAuthorizationGrant(configuration, started, proof, { signal }),
+      );
+    } catch (error) {
+      throw signal.aborted ? new CaxtonError("LOGIN_FAILED", "The code has expired.") : error;
+    }
   }
 
   /** `url` is the one with which the browser has come back. */
@@ -83,6 +119,20 @@ export class OidcClient {
     });
     return true;
   }
+
+  /** Google refuses offline_access, and gives desktop applications a refresh token without it. */
+  #defaultScopes(): string {
+    const isRefused =
+      this.configuration.serverMetadata().scopes_supported?.includes("offline_access") === false;
+    return isRefused ? DEFAULT_SCOPES.replace(" offline_access", "") : DEFAULT_SCOPES;
+  }
+}
+
+async function challengeOf(verifier: string): Promise<Record<string, string>> {
+  return {
+    code_challenge: await oidc.calculatePKCECodeChallenge(verifier),
+    code_challenge_method: "S256",
+  };
 }
 
 /** `ca` is the text of the provider's `caFile`. `failureOf` explains the errors. */
@@ -92,14 +142,15 @@ export async function withProvider<T>(
   ca: string | undefined,
   work: (client: OidcClient) => Promise<T>,
 ): Promise<T> {
-  const { url, clientId } = provider;
+  const { url, clientId, publicClientSecret: secret } = provider;
   if (!isSafeUrl(url)) throw new CaxtonError("LOGIN_FAILED", `The issuer ${url} has no HTTPS.`);
   const isLocal = isLoopbackUrl(url);
   const dispatcher = openDispatcher(issuerNetwork(network, url, ca), TIMEOUT_SECONDS * 1000);
   const send = (target: string, options: object): unknown =>
     fetch(target, { ...options, dispatcher });
+  const authentication = secret === undefined ? oidc.None() : oidc.ClientSecretPost(secret);
   try {
-    const client = await oidc.discovery(new URL(url), clientId, undefined, oidc.None(), {
+    const client = await oidc.discovery(new URL(url), clientId, undefined, authentication, {
       [oidc.customFetch]: send as oidc.CustomFetch,
       timeout: TIMEOUT_SECONDS,
       // oxlint-disable-next-line typescript/no-deprecated -- marked so only to stand out
@@ -124,7 +175,7 @@ export function failureOf(url: string, error: Error): Error {
 }
 
 /** Takes the access token if the server can read it. Some providers give opaque ones, and then the ID token is used. */
-export function loginOf(provider: Provider, answer: oidc.TokenEndpointResponse): Login {
+function loginOf(provider: Provider, answer: oidc.TokenEndpointResponse): Login {
   for (const token of [answer.access_token, answer.id_token ?? ""]) {
     const claims = decodedPart(token.split(".")[1]);
     if (claims === undefined || !isMeantFor(claims, provider)) continue;

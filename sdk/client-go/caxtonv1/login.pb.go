@@ -32,9 +32,13 @@ type Issuer struct {
 	// Public client with which users log in. Empty if the issuer is only for programs.
 	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	// Scopes to ask for, separated by spaces.
-	Scopes        string `protobuf:"bytes,5,opt,name=scopes,proto3" json:"scopes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Scopes string `protobuf:"bytes,5,opt,name=scopes,proto3" json:"scopes,omitempty"`
+	// The operator has not chosen the scopes. So leave out offline_access if the issuer does not list it.
+	HasDefaultScopes bool `protobuf:"varint,6,opt,name=has_default_scopes,json=hasDefaultScopes,proto3" json:"has_default_scopes,omitempty"`
+	// Secret that some issuers demand even of public clients. It protects nothing. Empty if the client has none.
+	PublicClientSecret string `protobuf:"bytes,7,opt,name=public_client_secret,json=publicClientSecret,proto3" json:"public_client_secret,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Issuer) Reset() {
@@ -98,6 +102,20 @@ func (x *Issuer) GetClientId() string {
 func (x *Issuer) GetScopes() string {
 	if x != nil {
 		return x.Scopes
+	}
+	return ""
+}
+
+func (x *Issuer) GetHasDefaultScopes() bool {
+	if x != nil {
+		return x.HasDefaultScopes
+	}
+	return false
+}
+
+func (x *Issuer) GetPublicClientSecret() string {
+	if x != nil {
+		return x.PublicClientSecret
 	}
 	return ""
 }
@@ -186,13 +204,15 @@ var File_caxton_v1_login_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_login_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/login.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\x7f\n" +
+	"\x15caxton/v1/login.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\xdf\x01\n" +
 	"\x06Issuer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x1a\n" +
 	"\baudience\x18\x03 \x01(\tR\baudience\x12\x1b\n" +
 	"\tclient_id\x18\x04 \x01(\tR\bclientId\x12\x16\n" +
-	"\x06scopes\x18\x05 \x01(\tR\x06scopes\"\x14\n" +
+	"\x06scopes\x18\x05 \x01(\tR\x06scopes\x12,\n" +
+	"\x12has_default_scopes\x18\x06 \x01(\bR\x10hasDefaultScopes\x120\n" +
+	"\x14public_client_secret\x18\a \x01(\tR\x12publicClientSecret\"\x14\n" +
 	"\x12ListIssuersRequest\"B\n" +
 	"\x13ListIssuersResponse\x12+\n" +
 	"\aissuers\x18\x01 \x03(\v2\x11.caxton.v1.IssuerR\aissuers2u\n" +

@@ -3,7 +3,7 @@ import { compactVerify } from "jose";
 import { DEFAULT_ISSUER } from "../../base/access/subject.ts";
 import type { IssuerConfig } from "../../base/config/config-issuers.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
-import { type Claims, decodedPart, isMeantFor } from "../../base/jwt-claims.ts";
+import { audienceOf, type Claims, decodedPart, isMeantFor } from "../../base/jwt-claims.ts";
 import { type Caller, loginCaller } from "./caller.ts";
 import { isLoginName, NAME_LENGTH_MAX } from "./login-name.ts";
 import type { IssuerKeys, SigningKey } from "./issuer-keys.ts";
@@ -49,7 +49,9 @@ export async function verifyJwt(token: string, issuers: readonly IssuerKeys[]): 
   const { config } = issuer;
   // These checks need no key. So a token that could never be valid causes no request to the provider.
   if (!isMeantFor(claims, config)) {
-    throw refusal(`is for the audience ${shown(claims["aud"])}, not for "${config.audience}"`);
+    throw refusal(
+      `is for the audience ${shown(audienceOf(claims, config.audienceClaim))}, not for "${config.audience}"`,
+    );
   }
   const expiresAtMs = checkTimes(claims, config);
   const key = await signerOf(token, kid, issuer);

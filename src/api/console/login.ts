@@ -69,14 +69,15 @@ async function run({ config }: ApiContext, step: z.output<typeof stepSchema>): P
   if (found?.clientId === undefined) {
     throw new CaxtonError("LOGIN_FAILED", "auth.issuers has no such issuer with a clientId.");
   }
-  const { clientId, caFile, audience, scopes } = found;
+  const { clientId, publicClientSecret, caFile, audience, scopes } = found;
   // Loaded late, because a start should be short.
   const { failureOf, newChecks, withProvider } = await import("../../base/oidc-client.ts");
   const ca = caFile === undefined ? undefined : await readFile(caFile, "utf8");
   const own = readNetworkSettings(config.current.egress);
   // Without egress.proxy, the variables of the environment name the proxy.
   const network = own.proxy === "" ? { ...FROM_ENVIRONMENT, ca: own.ca } : own;
-  return withProvider({ url: found.url, clientId, audience }, network, ca, async (client) => {
+  const provider = { url: found.url, clientId, publicClientSecret, audience };
+  return withProvider(provider, network, ca, async (client) => {
     switch (step.step) {
       case "begin": {
         const made = newChecks();

@@ -1,6 +1,6 @@
 /** Tells clients where they can log in: the metadata of a protected resource (RFC 9728). */
 import type { IncomingMessage } from "node:http";
-import { apiIssuers, type IssuerConfig } from "../../base/config/config-issuers.ts";
+import { DEFAULT_SCOPES, apiIssuers, type IssuerConfig } from "../../base/config/config-issuers.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 
 const METADATA = "/.well-known/oauth-protected-resource";
@@ -30,7 +30,9 @@ export function resourceMetadata(
     resource_name: "Caxton",
     authorization_servers: issuers.map(({ url }) => url),
     // Whether it wants a refresh token is the client's own matter.
-    scopes_supported: issuers[0]!.scopes.split(" ").filter((scope) => scope !== "offline_access"),
+    scopes_supported: (issuers[0]!.scopes ?? DEFAULT_SCOPES)
+      .split(" ")
+      .filter((scope) => scope !== "offline_access"),
     bearer_methods_supported: ["header"],
   };
   return { type: "application/json", body: Buffer.from(JSON.stringify(metadata)) };

@@ -1,4 +1,4 @@
-import { apiIssuers } from "../../base/config/config-issuers.ts";
+import { apiIssuers, DEFAULT_SCOPES } from "../../base/config/config-issuers.ts";
 import { LoginServiceService } from "../../gen/caxton/v1/login.ts";
 import type { ApiContext } from "../request.ts";
 import type { Methods } from "./method.ts";
@@ -12,12 +12,14 @@ export function loginService({ config }: ApiContext): Methods<LoginServiceServic
   return {
     listIssuers: async () => ({
       issuers: apiIssuers(config.current.auth.issuers).map(
-        ({ name, url, audience, clientId = "", scopes }) => ({
+        ({ name, url, audience, clientId = "", publicClientSecret = "", scopes }) => ({
           name,
           url,
           audience,
           clientId,
-          scopes,
+          scopes: scopes ?? DEFAULT_SCOPES,
+          hasDefaultScopes: scopes === undefined,
+          publicClientSecret,
         }),
       ),
     }),

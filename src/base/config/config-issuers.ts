@@ -4,6 +4,7 @@ import { isSafeUrl } from "../safe-url.ts";
 import { count, filePath, itemsOf, shortName } from "./setting-types.ts";
 
 const ISSUERS_MAX = 16;
+export const DEFAULT_SCOPES = "openid profile email offline_access";
 
 const text = z.string().min(1).max(1024);
 const claimValue = z.union([text, z.array(text).min(1)], {
@@ -30,11 +31,20 @@ const issuerSchema = z.strictObject({
         "Value that the claim `aud` must contain, or several with commas between them, of which one is enough.",
       defaultText: "required",
     }),
+  audienceClaim: text.optional().meta({
+    description:
+      "Claim that stands for `aud` in tokens without one, such as `client_id` for Amazon Cognito.",
+  }),
   clientId: text.optional().meta({
     description: "Public client at the issuer with which `caxton login` logs in.",
   }),
-  scopes: text.default("openid profile email offline_access").meta({
+  publicClientSecret: text.optional().meta({
+    description:
+      "Secret of this client, if the issuer demands one even of desktop applications, as Google does. The node shows it to anonymous callers.",
+  }),
+  scopes: text.optional().meta({
     description: "Scopes that `caxton login` and MCP clients ask for, separated by spaces.",
+    defaultText: `\`${DEFAULT_SCOPES}\`; the last only if the issuer supports it`,
   }),
   userClaim: text.default("sub").meta({
     description: "Claim with the user's name. Choose one that users can't change.",

@@ -29,6 +29,10 @@ export interface Issuer {
   clientId: string;
   /** Scopes to ask for, separated by spaces. */
   scopes: string;
+  /** The operator has not chosen the scopes. So leave out offline_access if the issuer does not list it. */
+  hasDefaultScopes: boolean;
+  /** Secret that some issuers demand even of public clients. It protects nothing. Empty if the client has none. */
+  publicClientSecret: string;
 }
 
 export interface ListIssuersRequest {
@@ -39,7 +43,7 @@ export interface ListIssuersResponse {
 }
 
 function createBaseIssuer(): Issuer {
-  return { name: "", url: "", audience: "", clientId: "", scopes: "" };
+  return { name: "", url: "", audience: "", clientId: "", scopes: "", hasDefaultScopes: false, publicClientSecret: "" };
 }
 
 export const Issuer: MessageFns<Issuer> = {
@@ -58,6 +62,12 @@ export const Issuer: MessageFns<Issuer> = {
     }
     if (message.scopes !== "") {
       writer.uint32(42).string(message.scopes);
+    }
+    if (message.hasDefaultScopes !== false) {
+      writer.uint32(48).bool(message.hasDefaultScopes);
+    }
+    if (message.publicClientSecret !== "") {
+      writer.uint32(58).string(message.publicClientSecret);
     }
     return writer;
   },
@@ -115,6 +125,22 @@ export const Issuer: MessageFns<Issuer> = {
             message.scopes = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hasDefaultScopes = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.publicClientSecret = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -137,6 +163,8 @@ export const Issuer: MessageFns<Issuer> = {
     message.audience = object.audience ?? "";
     message.clientId = object.clientId ?? "";
     message.scopes = object.scopes ?? "";
+    message.hasDefaultScopes = object.hasDefaultScopes ?? false;
+    message.publicClientSecret = object.publicClientSecret ?? "";
     return message;
   },
 };

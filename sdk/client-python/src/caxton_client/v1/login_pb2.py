@@ -14,19 +14,19 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/login.proto\x12\tcaxton.v1\"X\n\x06Issuer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03url\x18\x02 \x01(\t\x12\x10\n\x08\x61udience\x18\x03 \x01(\t\x12\x11\n\tclient_id\x18\x04 \x01(\t\x12\x0e\n\x06scopes\x18\x05 \x01(\t\"\x14\n\x12ListIssuersRequest\"9\n\x13ListIssuersResponse\x12\"\n\x07issuers\x18\x01 \x03(\x0b\x32\x11.caxton.v1.Issuer2^\n\x0cLoginService\x12N\n\x0bListIssuers\x12\x1d.caxton.v1.ListIssuersRequest\x1a\x1e.caxton.v1.ListIssuersResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63\x61xton_client/v1/login.proto\x12\tcaxton.v1\"\x92\x01\n\x06Issuer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03url\x18\x02 \x01(\t\x12\x10\n\x08\x61udience\x18\x03 \x01(\t\x12\x11\n\tclient_id\x18\x04 \x01(\t\x12\x0e\n\x06scopes\x18\x05 \x01(\t\x12\x1a\n\x12has_default_scopes\x18\x06 \x01(\x08\x12\x1c\n\x14public_client_secret\x18\x07 \x01(\t\"\x14\n\x12ListIssuersRequest\"9\n\x13ListIssuersResponse\x12\"\n\x07issuers\x18\x01 \x03(\x0b\x32\x11.caxton.v1.Issuer2^\n\x0cLoginService\x12N\n\x0bListIssuers\x12\x1d.caxton.v1.ListIssuersRequest\x1a\x1e.caxton.v1.ListIssuersResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'caxton_client.v1.login_pb2', _globals)
 if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
-  _globals['_ISSUER']._serialized_start=43
-  _globals['_ISSUER']._serialized_end=131
-  _globals['_LISTISSUERSREQUEST']._serialized_start=133
-  _globals['_LISTISSUERSREQUEST']._serialized_end=153
-  _globals['_LISTISSUERSRESPONSE']._serialized_start=155
-  _globals['_LISTISSUERSRESPONSE']._serialized_end=212
-  _globals['_LOGINSERVICE']._serialized_start=214
-  _globals['_LOGINSERVICE']._serialized_end=308
+  _globals['_ISSUER']._serialized_start=44
+  _globals['_ISSUER']._serialized_end=190
+  _globals['_LISTISSUERSREQUEST']._serialized_start=192
+  _globals['_LISTISSUERSREQUEST']._serialized_end=212
+  _globals['_LISTISSUERSRESPONSE']._serialized_start=214
+  _globals['_LISTISSUERSRESPONSE']._serialized_end=271
+  _globals['_LOGINSERVICE']._serialized_start=273
+  _globals['_LOGINSERVICE']._serialized_end=367
 # @@protoc_insertion_point(module_scope)
