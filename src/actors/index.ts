@@ -34,7 +34,6 @@ export { PAGE_BYTES } from "./wasm/instance.ts";
 export { compileNamespace, namespaceText } from "./agent/namespace.ts";
 export type { AgentRefusal } from "./message/agent-refusal.ts";
 export type { NamespaceInfo } from "./contract/namespaces.ts";
-export { routeWarnings } from "./agent/route-warnings.ts";
 export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";

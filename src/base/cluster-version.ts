@@ -60,6 +60,8 @@ export const SINCE = {
   restorePointsByDeployment: 8,
   /** Actors wait only for a limited time on their way back to an earlier version. */
   boundedWayBack: 8,
+  /** The handler of messages can get the requests in place of an app. */
+  requestsTo: 8,
   /** The code TURN_LIMIT_EXCEEDED. */
   turnLimitCode: 8,
 } as const;

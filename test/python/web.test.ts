@@ -56,6 +56,11 @@ beforeAll(async () => {
 afterAll(() => server.dispose());
 
 describe("a handler in Python", () => {
+  test("gets the requests in place of the app if the manifest says so", async () => {
+    await server.deploy("guarded/agent.py");
+    expect(await textOf(caller("guarded")("/report"))).toBe("refused");
+  });
+
   test("returns a Response with a status, several cookies and a location", async () => {
     const response = await pages("/created");
     expect([response.status, await response.json()]).toEqual([201, { made: true }]);

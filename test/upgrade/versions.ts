@@ -7,7 +7,7 @@ export const OLDEST = "4974169";
 /** Frames of version 3, checkpoints of version 4. */
 const CHECKPOINT_4 = "b2f221de";
 /** The release without a cluster version: frames of version 4, checkpoints of version 7. */
-const CLUSTER_VERSION_1 = "c83afb19";
+export const CLUSTER_VERSION_1 = "c83afb19";
 /** Checkpoints of version 8. Its code carries no variables, and it has no rollouts. */
 export const CLUSTER_VERSION_2 = "acbafe35";
 /**

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startNode } from "../../sdk/agent/testing/index.ts";
 import { until } from "../support/until.ts";
-import { fixture, KitNode } from "./kit-node.ts";
+import { ANY_ROUTE, fixture, KitNode } from "./kit-node.ts";
 
 const node = new KitNode();
 const BASE = "/agents/default/hono";
@@ -196,6 +196,18 @@ describe("an agent with fetch and onMessage", () => {
     const { warnings } = await node.deploy("lonely", BOTH, {});
     expect(warnings).toMatchObject([{ at: "spec.http" }]);
   });
+});
+
+test("gives requests to the handler if the manifest says so, also after the key is gone", async () => {
+  const answerWith = async (spec: object) => {
+    const { warnings } = await node.deploy("chosen", BOTH, { http: [ANY_ROUTE], ...spec });
+    const response = await node.fetch("chosen/a/any");
+    return [response.status, warnings.map(({ at }) => at).join()];
+  };
+  expect(await answerWith({})).toEqual([201, "spec.requestsTo"]);
+  expect(await answerWith({ requestsTo: "handler" })).toEqual([200, ""]);
+  expect(await answerWith({})).toEqual([200, "spec.requestsTo"]);
+  expect(await answerWith({ requestsTo: "app" })).toEqual([201, ""]);
 });
 
 test("answers with a Response that onMessage returns or passes to reply", async () => {

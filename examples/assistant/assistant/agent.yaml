@@ -10,6 +10,7 @@ spec:
     # A conversation with a model gets long.
     messageBytesMax: 262144
   # The node of this example listens on loopback only. Elsewhere, replace `public` with `users`.
+  requestsTo: app
   http:
     - { method: GET, path: /, public: true }
     - { method: GET, path: "/users/{name}", key: "{name}", websocket: true, public: true }

@@ -7,7 +7,12 @@ import {
   FLAG_REPLY,
   FLAG_TIMER,
 } from "../../../src/actors/message/envelope-codes.ts";
-import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../../../src/actors/message/large-bodies.ts";
+import {
+  APP_FEATURE,
+  BOTH_FEATURE,
+  LARGE_BODIES_FEATURE,
+  REQUESTS_TO_CONFIG,
+} from "../../../src/actors/message/large-bodies.ts";
 import "./globals.ts";
 import {
   answered,
@@ -68,7 +73,8 @@ export function serve(agent: AgentModule): void {
     const ctx = new HandlerContext(handler);
     if (web.socketEvent !== undefined && nodeHeader(handler.message, "http-socket") !== undefined)
       return web.socketEvent(agent, handler.message!, ctx);
-    if (app !== undefined && nodeHeader(handler.message, "http-method") !== undefined)
+    const isRequest = app !== undefined && nodeHeader(handler.message, "http-method") !== undefined;
+    if (isRequest && (onMessage === undefined || host.config(REQUESTS_TO_CONFIG) !== "handler"))
       return web.serving!.fetch(app, handler, ctx);
     if (onMessage === undefined) throw new TerminalError(ONLY_REQUESTS);
     return onMessage(handler.message!, ctx);
@@ -83,7 +89,12 @@ export function serve(agent: AgentModule): void {
   host.serve(
     // The server reads the names at deployment.
     Object.assign(deliver, {
-      exports: [...Object.keys(agent), ...features, ...(app ? [APP_FEATURE] : [])].join(","),
+      exports: [
+        ...Object.keys(agent),
+        ...features,
+        ...(app ? [APP_FEATURE] : []),
+        ...(app && onMessage ? [BOTH_FEATURE] : []),
+      ].join(","),
     }),
     finish,
     (request) => {

@@ -21,6 +21,8 @@ import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import { OUTDATED_EXAMPLES_MAX } from "../partition/queries.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
+import { receiverWarnings } from "../agent/request-receiver.ts";
+import { routeWarnings } from "../agent/route-warnings.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import type { AgentTopics } from "../agent/topics.ts";
 import { splitAgent } from "../message/address.ts";
@@ -82,7 +84,10 @@ export class AgentAdmin implements AgentOperations {
     const revision = this.registry.revision(newestRevision(record));
     return {
       agent: describe(record, revision, shares),
-      features: revision.features ?? [],
+      warnings: [
+        ...routeWarnings(revision.manifest, revision.features ?? []),
+        ...receiverWarnings(revision),
+      ],
       rollout: isRolling(record) ? await this.rollouts.describe(record) : undefined,
       ...deployed,
     };

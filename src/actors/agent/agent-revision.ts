@@ -39,6 +39,8 @@ export interface AgentRevision extends Descendant {
    * an older node.
    */
   readonly sendsOutside?: boolean | undefined;
+  /** Set if the previous revision gave requests to its handler (see request-receiver.ts). */
+  readonly keepsHandler?: boolean | undefined;
   /** Whether the code has its own functions that export and import an actor's state. */
   readonly exportsState?: boolean;
   readonly importsState?: boolean;

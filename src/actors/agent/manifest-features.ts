@@ -32,6 +32,7 @@ const NEEDS: Needs<AgentManifest> = {
   upgrade: ({ rehearse }) => rehearse && ["history", "spec.upgrade.rehearse"],
   variantFlags: () => ["rollouts", "A flag with variants (spec.flags)"],
   callers: () => ["namespaces", "spec.callers"],
+  requestsTo: () => ["requestsTo", "spec.requestsTo"],
   quota: () => ["quotas", "spec.quota"],
   history: () => ["history", "spec.history"],
   http: (routes) => {

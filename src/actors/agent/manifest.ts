@@ -43,6 +43,7 @@ export interface AgentManifest {
   readonly variantFlags?: readonly FlagRule[];
   /** Namespaces, agents or `*` whose messages the agent accepts. If undefined, its namespace decides. */
   readonly callers?: readonly string[] | undefined;
+  readonly requestsTo?: "app" | "handler" | undefined;
   /** Patterns of topics. The agent's actor `default` gets the messages of these topics. */
   readonly subscribe?: readonly string[] | undefined;
   /** Patterns of topics. Events that the agent emits on these topics are also sent to the subscribers of the topics. */
@@ -282,6 +283,11 @@ export const manifestSchema = z.strictObject({
         description:
           'All other agents that may send to this one: namespaces, agents as `namespace/name`, or `"*"`. Its own namespace counts only if it is listed. See docs/namespaces.md.',
         defaultText: "as its namespace says",
+      }),
+      requestsTo: z.enum(["app", "handler"]).optional().meta({
+        description:
+          "Who gets the requests of routes if the code has a web app and a handler of messages. See docs/web.md.",
+        defaultText: "as in the previous version; app for a new agent",
       }),
       subscribe: topics(
         "Topics whose messages the actor `default` gets. `*` matches one word, `>` at the end all that follow.",

@@ -361,8 +361,8 @@ export interface DeployResult {
   /** Has the version and manifest of this deployment, also during its rollout. */
   readonly agent: AgentInfo;
   readonly rollout: RolloutInfo | undefined;
-  /** Features that the kit of this version has declared. */
-  readonly features: readonly string[];
+  /** Routes that may not work as their author expects. */
+  readonly warnings: readonly Finding[];
   /** Whether the agent was changed. False if this version was already deployed. */
   readonly changed: boolean;
   readonly stages: readonly DeployStage[];

@@ -45,7 +45,9 @@ interface StoredAgent {
 }
 
 export interface NewVersion
-  extends BuiltCode, Pick<AgentRevision, "version" | "manifest" | "lineage" | "sendsOutside"> {}
+  extends
+    BuiltCode,
+    Pick<AgentRevision, "version" | "manifest" | "lineage" | "sendsOutside" | "keepsHandler"> {}
 
 export class AgentRegistry {
   private readonly storage: Storage;
@@ -276,6 +278,7 @@ export class AgentRegistry {
       replayOnly: module.info.replayOnly,
       carriesTrace: true,
       sendsOutside: added.sendsOutside,
+      keepsHandler: added.keepsHandler,
       globals: module.info.mutableGlobals.map((global) => global.exportName),
     };
     for (;;) {

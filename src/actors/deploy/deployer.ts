@@ -9,6 +9,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import { formatAddress } from "../message/address.ts";
+import { BOTH_FEATURE } from "../message/large-bodies.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
 import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
@@ -259,6 +260,13 @@ export class Deployer {
     if (added.version === newest?.version) return this.finish(request, manifest, newest.id);
     const candidate = { ...request, version: added.version, manifest };
     if (before !== undefined) rollouts.checkDeployment(before, candidate);
+    if (added.keepsHandler === true && added.code.features?.includes(BOTH_FEATURE) === true) {
+      controller.require(
+        before,
+        "requestsTo",
+        "An agent whose handler gets requests before its app",
+      );
+    }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
     const revision = await registry.addVersion({ ...added, sendsOutside });

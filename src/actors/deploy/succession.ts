@@ -3,6 +3,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
 import { lineageAfter } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
+import { givesRequestsToHandler } from "../agent/request-receiver.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
@@ -42,7 +43,8 @@ export class Succession {
     const chosen = (await this.#keepingMemory(built, manifest)) ?? built;
     const version = versionOf(chosen.original, manifest);
     const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
-    return { ...chosen, version, manifest, lineage };
+    const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
+    return { ...chosen, version, manifest, lineage, keepsHandler };
   }
 
   async #keepingMemory(

@@ -74,6 +74,7 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
     library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
     carriesTrace: true,
     sendsOutside: true,
+    keepsHandler: added.keepsHandler,
   };
   const module: LoadedModule = {
     ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },

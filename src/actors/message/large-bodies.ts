@@ -28,3 +28,7 @@ export const FEATURE_PREFIX = "caxton:";
 export const LARGE_BODIES_FEATURE = "caxton:large-bodies";
 /** Declared if the program is a web application. */
 export const APP_FEATURE = "caxton:app";
+/** Declared if the program has an app and a handler of messages. */
+export const BOTH_FEATURE = "caxton:app-and-handler";
+/** Configuration that such a program reads: "app" or "handler". */
+export const REQUESTS_TO_CONFIG = "caxton.requestsTo";

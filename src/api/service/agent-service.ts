@@ -4,7 +4,6 @@ import {
   rolloutWarnings,
   type AgentManifest,
   issuersOf,
-  routeWarnings,
 } from "../../actors/index.ts";
 import type { DeployRequest, DeploySource } from "../../actors/index.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
@@ -121,7 +120,7 @@ async function deploy(
       .manifests()
       .find((each) => each.namespace === namespace && each.name === name);
   const warnings = [
-    ...routeWarnings(deployed, result.features),
+    ...result.warnings,
     ...issuerWarnings(api, deployed),
     ...rolloutWarnings(deployed, stable),
     ...rehearsalWarnings(result.rehearsal),

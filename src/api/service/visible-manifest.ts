@@ -18,6 +18,7 @@ const CONTENTS: Readonly<Record<keyof AgentManifest, readonly string[]>> = {
   flags: [],
   variantFlags: [],
   callers: [],
+  requestsTo: [],
   subscribe: [],
   publish: [],
   egress: ["*.headers.*"],

@@ -6,7 +6,7 @@ import { isBuiltInPackage, PYDANTIC_DEPENDENCIES } from "../../../base/bundling/
 import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
-import { APP_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
+import { APP_FEATURE, BOTH_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
 import { VECTORS_FEATURE } from "../../wasm/host/vector-form.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
@@ -102,6 +102,9 @@ export function collectPython(
   );
   const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
   const features = [LARGE_BODIES_FEATURE, ...(hasHandle ? [] : [APP_FEATURE])];
+  // A compiled graph of LangGraph is the usual other value with this name.
+  const hasApp = /^(app\b(?!.*\.compile\()|async def app\b|from .* import .*\bapp\b)/m.test(text);
+  if (hasHandle && hasApp) features.push(BOTH_FEATURE);
   if (hasVectors) features.push(VECTORS_FEATURE);
   const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
   return {

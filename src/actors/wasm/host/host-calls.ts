@@ -15,6 +15,8 @@ import { nearestImport } from "./host-vectors.ts";
 import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
+import { requestReceiverOf } from "../../agent/request-receiver.ts";
+import { REQUESTS_TO_CONFIG } from "../../message/large-bodies.ts";
 import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
@@ -107,6 +109,7 @@ export class HostCalls {
     if (turn.carried !== undefined && name === CARRIED_NAME) return this.carried(bufferLen);
     const { config } = turn.revision.manifest;
     if (Object.hasOwn(config, name)) return Buffer.from(config[name]!);
+    if (name === REQUESTS_TO_CONFIG) return Buffer.from(requestReceiverOf(turn.revision));
     if (!name.startsWith(VARIANT_PREFIX)) return undefined;
     const variant = this.variant(name.slice(VARIANT_PREFIX.length));
     return variant === undefined ? undefined : Buffer.from(variant);

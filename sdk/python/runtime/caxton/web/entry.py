@@ -31,9 +31,11 @@ def dispatcher_of(agent: ModuleType, app: Any, has_room: bool) -> Handle:
         is_socket = "http-socket-event" in headers
         if is_socket and room is not None:
             return room(message, ctx)
-        if not is_socket and "http-method" in headers and serve is not None:
+        has_handle = callable(getattr(agent, "handle", None))
+        is_request = not is_socket and "http-method" in headers
+        if is_request and serve is not None and not (has_handle and ctx.config("caxton.requestsTo") == "handler"):
             return serve(message, ctx)
-        if callable(getattr(agent, "handle", None)):
+        if has_handle:
             return agent.handle(message, ctx)
         if is_socket:
             raise TerminalError(

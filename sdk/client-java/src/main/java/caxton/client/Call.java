@@ -111,7 +111,8 @@ final class Call {
   /** Calls a method with one response. */
   <Q, A> CompletableFuture<A> unary(MethodDescriptor<Q, A> method, Q request) {
     return run(
-        node -> once(node, method, request, Connection.headersOf(token), Duration.ZERO, same -> same),
+        node ->
+            once(node, method, request, Connection.headersOf(token), Duration.ZERO, same -> same),
         null);
   }
 
