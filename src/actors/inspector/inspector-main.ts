@@ -5,8 +5,8 @@ import { setTimeout as sleep, setImmediate as yieldThread } from "node:timers/pr
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../../base/assert.ts";
 import { systemClock } from "../../base/clock.ts";
+import { JobShares } from "../../base/job-shares.ts";
 import type { InspectorStart } from "./inspector.ts";
-import { JobShares } from "./job-shares.ts";
 import { type JobName, JOBS } from "./jobs.ts";
 import { PastCode } from "../past/past-code.ts";
 import { Past } from "../past/past.ts";

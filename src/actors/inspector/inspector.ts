@@ -5,9 +5,10 @@
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../base/assets.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { JobShares } from "../../base/job-shares.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { GUEST_STACK_MEGABYTES } from "../wasm/rewrite/bounds.ts";
-import { JobShares, ownerOf } from "./job-shares.ts";
+import { ownerOf } from "./job-owners.ts";
 import type { JobItem, JobName, JobRequest } from "./jobs.ts";
 import type { PastPorts } from "../past/past.ts";
 import { servedSource } from "./remote-source.ts";

@@ -7,6 +7,7 @@ import {
 } from "../../actors/index.ts";
 import type { DeployRequest, DeploySource } from "../../actors/index.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
+import { JobShares } from "../../base/job-shares.ts";
 import type {
   AgentServiceService,
   DeployAgentRequest,
@@ -17,7 +18,6 @@ import type {
 import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
-import { SERVER } from "../auth/scope.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { urlOfAgent } from "../web/agent-hosts.ts";
 import { checkedSource } from "./deploy-source.ts";
@@ -34,29 +34,37 @@ interface AgentName {
 
 /** Maximum number of concurrent deployments. Each deployment has a module or sources in memory. */
 const DEPLOYS_MAX = 8;
-/** Size of the uploads of concurrent deployments from which no further one is accepted. */
+/** Size of the uploads of concurrent deployments from which no further one is accepted. A team's first one has twice as much. */
 const DEPLOYING_BYTES_MAX = 128 * 1024 ** 2;
 const DEPLOY_RETRY_AFTER_MS = 1000;
 
+/** Returns the first namespace in which the caller may deploy, or "" if it may deploy in all. */
+function teamOf({ gate }: ApiContext, { caller }: CallInfo): string {
+  const scopes = gate.rightsOf(caller).scopesOf("agents.deploy");
+  return scopes.map(({ namespace = "" }) => namespace).sort()[0]!;
+}
+
 export function agentService(api: ApiContext): Methods<AgentServiceService> {
   const { kernel } = api;
-  let deploysRunning = 0;
+  const deploys = new JobShares();
   let deployingBytes = 0;
   return {
     deployAgent: async (request: DeployAgentRequest, call) => {
-      if (deploysRunning >= DEPLOYS_MAX || deployingBytes >= DEPLOYING_BYTES_MAX) {
-        throw new CaxtonError("OVERLOADED", `${deploysRunning} deployments are running already.`, {
+      const team = teamOf(api, call);
+      const bytesMax = DEPLOYING_BYTES_MAX * (deploys.countOf(team) === 0 ? 2 : 1);
+      if (!deploys.admits(team, DEPLOYS_MAX) || deployingBytes >= bytesMax) {
+        throw new CaxtonError("OVERLOADED", `${deploys.size} deployments are running already.`, {
           retryAfterMs: DEPLOY_RETRY_AFTER_MS,
         });
       }
       const source = checkedSource(request, api.config.current.limits);
       const bytes = sourceBytes(source);
-      deploysRunning++;
+      deploys.add(team);
       deployingBytes += bytes;
       try {
         return await deploy(api, request, source, call);
       } finally {
-        deploysRunning--;
+        deploys.remove(team);
         deployingBytes -= bytes;
       }
     },
@@ -101,9 +109,8 @@ async function deploy(
 ): Promise<DeployAgentResponse> {
   const { manifest, resetMemory, dryRun: isDryRun, again, origin, assumedNamespace } = request;
   const { logMs, keepMsMax = logMs } = api.config.current.retention;
-  const isTeam = !api.gate.rightsOf(call.caller).allows("agents.deploy", SERVER);
   const deployment: DeployRequest = {
-    keepMsMax: isTeam ? keepMsMax : undefined,
+    keepMsMax: teamOf(api, call) === "" ? undefined : keepMsMax,
     manifest,
     source,
     resetMemory,

@@ -66,7 +66,12 @@ export function parseMapping(text: string, schema?: z.ZodType): Checked<Record<s
     if (errors.length > 0) {
       const findings = errors.slice(0, FINDINGS_MAX).map(({ pos: [offset], message }) => {
         const { line, col } = lineCounter.linePos(offset);
-        return { at: `line ${String(line)}, column ${String(col)}`, message };
+        const hint = pasteHint(lines.slice(offset - col + 1, offset + 200));
+        return {
+          at: `line ${String(line)}, column ${String(col)}`,
+          message,
+          ...(hint && { hint }),
+        };
       });
       return { ok: false, findings };
     }
@@ -95,6 +100,15 @@ function* tokensOf(text: string, lineCounter: LineCounter): Generator<CST.Token>
       throw new Error(`more than ${DEPTH_MAX} levels are nested`);
   }
   yield* parser.end();
+}
+
+/** Names what a paste from a web page or a chat has left in the line of an error. The parser's own text does not. */
+function pasteHint(text: string): string | undefined {
+  const [line = ""] = text.split("\n", 1);
+  if (line.startsWith("```")) return "Remove the lines with ``` around the text.";
+  return line.includes("\u00a0")
+    ? "Replace the no-break spaces in this line with plain ones."
+    : undefined;
 }
 
 function unreadable(message: string): Checked<never> {
@@ -188,10 +202,11 @@ function quantityAt(issue: z.core.$ZodIssue, shape: Shape): Quantity | undefined
   return quantityOf(String(issue.path.at(-1)));
 }
 
-/** Returns true for a section whose keys are all comments. YAML has null for it, and it means the same as no section. */
+/** Returns true for a section whose keys are all comments, or an empty description. YAML has null for it, which means the same as no key. */
 function isEmptySection(issue: z.core.$ZodIssue): boolean {
-  const isSection = issue.code === "invalid_type" && SECTIONS.has(issue.expected);
-  return isSection && issue.input === null && typeof issue.path.at(-1) === "string";
+  if (issue.code !== "invalid_type" || issue.input !== null) return false;
+  const key = issue.path.at(-1);
+  return key === "description" || (SECTIONS.has(issue.expected) && typeof key === "string");
 }
 
 /** Copies each section on the path once, because a YAML alias may share it with the author's own values. */
@@ -269,7 +284,10 @@ function unknownKey(path: readonly PropertyKey[], known: readonly string[]): Fin
   return {
     at: pathText(path),
     message: "unknown key",
-    hint: didYouMean(String(path.at(-1)), known) ?? `Known here: ${known.join(", ")}.`,
+    hint:
+      pasteHint(String(path.at(-1))) ??
+      didYouMean(String(path.at(-1)), known) ??
+      `Known here: ${known.join(", ")}.`,
   };
 }
 

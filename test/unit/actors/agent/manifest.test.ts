@@ -22,6 +22,19 @@ function findings(text: string): string[] {
 }
 
 describe("compileManifest", () => {
+  test.for([
+    ["```yaml\n" + MINIMAL + "```\n", "Remove the lines"],
+    [MINIMAL.replace("kind: ", "kind:\u00a0"), "no-break spaces"],
+    [`${HEAD}metadata:\n\u00a0\u00a0name: counter\n`, "no-break spaces"],
+  ] as const)("names what a paste has left in %j", ([text, hint]) => {
+    expect(findings(text).join()).toContain(hint);
+  });
+
+  test("takes an empty description for none", () => {
+    const text = `${HEAD}metadata:\n  name: counter\n  description:\n`;
+    expect(compileManifest(text, limits)).toEqual(compileManifest(MINIMAL, limits));
+  });
+
   test("fills in all defaults", () => {
     expect(compileManifest(MINIMAL, limits)).toEqual({
       namespace: "default",
