@@ -80,6 +80,20 @@ test("the Ingress of the console leads to its Service, and the nodes know its ad
   );
 });
 
+test("gives the pods the CA of Kubernetes if an issuer needs it, and a service account", () => {
+  const mount = "/var/run/secrets/kubernetes.io/serviceaccount";
+  const issuer = `config.auth.issuers[0].caFile=${mount}/ca.crt`;
+  expect(template(issuer)).toContain("configMap: { name: kube-root-ca.crt }");
+  const own = `${issuer},extraVolumeMounts[0].mountPath=${mount}`;
+  for (const values of [own, EXTRAS]) expect(template(values)).not.toContain("kube-root-ca.crt");
+  expect(template("serviceAccountName=backups")).toContain('serviceAccountName: "backups"');
+});
+
+test("leaves the ids to OpenShift on request", () => {
+  const ids = ["runAsUser", "runAsGroup", "fsGroup"].map((id) => `podSecurityContext.${id}=null`);
+  expect(template(ids.join(","))).not.toMatch(/runAsUser|runAsGroup|"fsGroup"/);
+});
+
 test.each([
   ["replicas=2", "Set replicas to 1 or 3"],
   ["replicas=0", "replicas"],

@@ -13,6 +13,8 @@ imagePullSecrets: []
 
 # Settings of the nodes, as in docs/configuration.md. A change restarts the pods one after the other.
 config: {}
+# Allows an upgrade while a pod is not ready. The cluster may then lose its majority for a while.
+upgradeWhileDegraded: false
 
 # Without an existingSecret, a job makes the files once, and keeps them in the Secret NAME-credentials.
 tls:
@@ -86,6 +88,8 @@ nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
+# An existing service account for the nodes, for example with a role for S3. Default: that of the namespace.
+serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}
 podSecurityContext:

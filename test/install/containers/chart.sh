@@ -56,6 +56,7 @@ prints '^0 0 0$' kubectl get pods caxton-0 caxton-1 caxton-2 --output 'jsonpath=
 
 step "refuses another storage"
 refuses 'change the storage from own-nats to embedded' upgrade --set replicas=1
+refuses "can't resize its volumes" upgrade --set persistence.size=60Gi
 
 step "grows, and shrinks only after 'caxton cluster remove'"
 upgrade --set replicas=4 >/dev/null

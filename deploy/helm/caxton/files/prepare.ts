@@ -27,6 +27,30 @@ interface Plan extends Installation {
   /** Host name of the Service for clients. */
   readonly host: string;
   readonly certificateNames: readonly string[];
+  readonly persistence: { readonly size: string; readonly storageClass?: string };
+  readonly upgradeWhileDegraded: boolean;
+}
+
+interface WithData {
+  readonly data?: Readonly<Record<string, string>>;
+}
+
+interface Pod {
+  readonly metadata: { readonly deletionTimestamp?: string };
+  readonly status: {
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  };
+}
+
+interface Claim {
+  readonly spec: {
+    readonly storageClassName?: string;
+    readonly resources: { readonly requests: { readonly storage: string } };
+  };
+}
+
+interface StatefulSet {
+  readonly spec: { readonly volumeClaimTemplates: readonly [Claim] };
 }
 
 interface ClusterStatus {
@@ -43,31 +67,29 @@ function refuse(message: string, fix: string): never {
   process.exit(1);
 }
 
-/** Reads an object of the namespace, or creates one. Returns its data, or undefined if there is no such object. */
-async function kubernetes(
-  path: string,
-  created?: object,
-): Promise<Record<string, string> | undefined> {
+/** Reads an object of the namespace, or creates one. Returns undefined if there is no such object. */
+async function kubernetes<T = WithData>(path: string, created?: object): Promise<T | undefined> {
   const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "" } = process.env;
   const origin = `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
   const token = readFileSync("/var/run/secrets/kubernetes.io/serviceaccount/token", "utf8");
-  const response = await fetch(`${origin}/api/v1/namespaces/${plan.namespace}/${path}`, {
+  const group = path.startsWith("statefulsets/") ? "apis/apps" : "api";
+  const response = await fetch(`${origin}/${group}/v1/namespaces/${plan.namespace}/${path}`, {
     headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
     signal: AbortSignal.timeout(ANSWER_MS_MAX),
     ...(created && { method: "POST", body: JSON.stringify(created) }),
   });
   if (response.status === 404 && created === undefined) return undefined;
   if (!response.ok) throw new Error(`Kubernetes refused ${path}: ${await response.text()}`);
-  return ((await response.json()) as { data?: Record<string, string> }).data ?? {};
+  return (await response.json()) as T;
 }
 
 async function checkSecret({ name, value, keys }: SecretUse): Promise<void> {
-  const data = await kubernetes(`secrets/${name}`);
-  if (data === undefined) {
+  const secret = await kubernetes(`secrets/${name}`);
+  if (secret === undefined) {
     const message = `${value} names the Secret ${name}, which is not in the namespace ${plan.namespace}.`;
     refuse(message, "Create it first, or remove the value.");
   }
-  const missing = keys.filter((key) => !data[key]).join(", ");
+  const missing = keys.filter((key) => !secret.data?.[key]).join(", ");
   if (missing !== "")
     refuse(`The Secret ${name} lacks ${missing}.`, `Give it the keys ${keys.join(", ")}.`);
 }
@@ -99,8 +121,8 @@ async function makeSecretOnce(name: string, installed: Installation | undefined)
 async function clusterStatus(): Promise<ClusterStatus> {
   const read = async (folder: string, key: string): Promise<string | undefined> => {
     const name = plan.secrets[folder]?.name;
-    const data = name === undefined ? undefined : await kubernetes(`secrets/${name}`);
-    return data && Buffer.from(data[key] ?? "", "base64").toString();
+    const secret = name === undefined ? undefined : await kubernetes(`secrets/${name}`);
+    return secret && Buffer.from(secret.data?.[key] ?? "", "base64").toString();
   };
   const [ca, token] = [await read("tls", "tls.crt"), await read("auth", "operator-token")];
   const options = {
@@ -136,8 +158,49 @@ async function checkRemoved(replicasBefore: number): Promise<void> {
   if (storageUnavailable) refuse(`${falls}, but the nats-servers have no majority.`, fix);
 }
 
+/** Kubernetes writes 1024Mi as 1Gi. */
+function mebibytes(size: string): number {
+  return parseInt(size, 10) * 1024 ** ["Mi", "Gi", "Ti", "Pi"].indexOf(size.slice(-2));
+}
+
+/** Kubernetes would refuse a changed claim only after the ConfigMap has got the new storage.sizeBytesMax. */
+async function checkClaim(): Promise<void> {
+  const set = await kubernetes<StatefulSet>(`statefulsets/${plan.name}`);
+  if (set === undefined) return;
+  const { storageClassName = "", resources } = set.spec.volumeClaimTemplates[0].spec;
+  const { size, storageClass = "" } = plan.persistence;
+  if (storageClassName !== storageClass) {
+    refuse(
+      `persistence.storageClass changes from "${storageClassName}" to "${storageClass}", but volumes keep their class.`,
+      "Keep the value, or install a second release and move the data with 'caxton storage copy'.",
+    );
+  }
+  if (mebibytes(resources.requests.storage) === mebibytes(size)) return;
+  refuse(
+    `persistence.size changes from ${resources.requests.storage} to ${size}, but a StatefulSet can't resize its volumes.`,
+    `Keep the value. Or enlarge each claim data-${plan.name}-N, run 'kubectl delete statefulset ${plan.name} --cascade=orphan', and upgrade again.`,
+  );
+}
+
+/** Kubernetes restarts the pods from the last one, and does not check whether those before it are ready. */
+async function checkReady(replicas: number): Promise<void> {
+  const names = Array.from({ length: replicas }, (_, ordinal) => `${plan.name}-${ordinal}`);
+  const down: string[] = [];
+  for (const name of names) {
+    const pod = await kubernetes<Pod>(`pods/${name}`);
+    const ready = pod?.status.conditions?.find(({ type }) => type === "Ready");
+    if (ready?.status !== "True" || pod?.metadata.deletionTimestamp !== undefined) down.push(name);
+  }
+  // Without a majority, nothing is left to protect, and the upgrade may be the repair.
+  if (2 * down.length >= replicas || down.every((name) => name === names.at(-1))) return;
+  refuse(
+    `An upgrade now would stop another pod while these are not ready: ${down.join(", ")}. The cluster could lose its majority.`,
+    "Wait until all pods are ready. If this change is the repair, set upgradeWhileDegraded=true, or run 'helm rollback --no-hooks'.",
+  );
+}
+
 async function prepare(): Promise<void> {
-  const text = (await kubernetes(`configmaps/${plan.name}`))?.["installed.json"];
+  const text = (await kubernetes(`configmaps/${plan.name}`))?.data?.["installed.json"];
   const installed = text === undefined ? undefined : (JSON.parse(text) as Installation);
   if (installed !== undefined && installed.storage !== plan.storage) {
     refuse(
@@ -155,6 +218,10 @@ async function prepare(): Promise<void> {
   for (const use of uses) if (use.value !== "") await checkSecret(use);
   if (installed?.storage === "own-nats" && plan.replicas < installed.replicas) {
     await checkRemoved(installed.replicas);
+  }
+  await checkClaim();
+  if (installed?.storage === "own-nats" && !plan.upgradeWhileDegraded) {
+    await checkReady(Math.min(installed.replicas, plan.replicas));
   }
   const made = uses.find(({ value }) => value === "");
   if (made !== undefined) await makeSecretOnce(made.name, installed);

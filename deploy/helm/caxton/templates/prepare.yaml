@@ -10,10 +10,13 @@ annotations:
 {{- $secrets := include "caxton.secrets" . | fromJson }}
 {{- $readable := list (print $name "-credentials") }}
 {{- range $secrets }}{{ $readable = append $readable .name }}{{ end }}
+{{- $pods := list }}
+{{- range until (int .Values.replicas) }}{{ $pods = append $pods (printf "%s-%d" $name .) }}{{ end }}
 {{- $host := include "caxton.serviceHost" . }}
 {{- $names := list $name (trimSuffix ".svc" $host) $host (print $host "." .Values.clusterDomain) (print "*." (include "caxton.podDomain" .)) }}
 {{- $plan := dict "name" $name "namespace" .Release.Namespace "host" $host "certificateNames" (concat $names .Values.tls.extraNames)
-  "storage" (include "caxton.storage" .) "replicas" (int .Values.replicas) "secrets" $secrets -}}
+  "storage" (include "caxton.storage" .) "replicas" (int .Values.replicas) "secrets" $secrets
+  "persistence" .Values.persistence "upgradeWhileDegraded" (.Values.upgradeWhileDegraded | default false) -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -26,6 +29,8 @@ metadata:
 rules:
   - { apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ $name }}] }
   - { apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: {{ uniq $readable | toJson }} }
+  - { apiGroups: [""], resources: [pods], verbs: [get], resourceNames: {{ toJson $pods }} }
+  - { apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}] }
   {{- if has (print $name "-credentials") (rest $readable) }}
   - { apiGroups: [""], resources: [secrets], verbs: [create] }
   {{- end }}

@@ -6,6 +6,11 @@
 {{- if eq .Values.antiAffinity "hard" }}
 {{- $rule = dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart) }}
 {{- end }}
+{{- /* The pods get no token of Kubernetes, and so not its CA either, unless an issuer needs that. */}}
+{{- $caFolder := "/var/run/secrets/kubernetes.io/serviceaccount" }}
+{{- $caFile := print $caFolder "/ca.crt" }}
+{{- $needsCa := contains $caFile (dig "auth" "issuers" list .Values.config | toJson) }}
+{{- range .Values.extraVolumeMounts }}{{ if hasPrefix .mountPath $caFile }}{{ $needsCa = false }}{{ end }}{{ end }}
 {{- $affinity := deepCopy .Values.affinity }}
 {{- $_ := set $affinity "podAntiAffinity" ($affinity.podAntiAffinity | default $rule) -}}
 apiVersion: apps/v1
@@ -15,7 +20,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ int .Values.replicas }}
-  # No node gets ready without the others. Upgrades still restart one pod at a time.
+  # No node gets ready without the others. Upgrades restart one pod at a time, even if another is down: see prepare.ts.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -29,6 +34,9 @@ spec:
         {{- merge (dict "checksum/config" (sha256sum $config)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "caxton.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60
       affinity:
@@ -79,6 +87,9 @@ spec:
             {{- range $folder, $_ := $secrets }}
             - { name: {{ $folder }}, mountPath: /secrets/{{ $folder }}, readOnly: true }
             {{- end }}
+            {{- if $needsCa }}
+            - { name: kubernetes-ca, mountPath: {{ $caFolder }}, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -87,6 +98,9 @@ spec:
         - { name: config, configMap: { name: {{ $name }} } }
         {{- range $folder, $secret := $secrets }}
         - { name: {{ $folder }}, secret: { secretName: {{ quote $secret.name }}, defaultMode: 288 } }
+        {{- end }}
+        {{- if $needsCa }}
+        - { name: kubernetes-ca, configMap: { name: kube-root-ca.crt } }
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
