@@ -86,12 +86,18 @@ export class OldWork {
     this.#firstAskAfterPause = this.#host.state.nextSendNo;
   }
 
-  /** Returns for how much longer an ask must not time out. */
-  graceMs({ number }: PendingAsk): number {
+  /** Time for which no deadline may end work that waited for the pause. During the pause, the time until the next check. */
+  get holdMs(): number {
+    if (this.isPaused) return ASK_GRACE_MS;
     const { ports } = this.#host;
     const resumed = ports.afterRestore()?.resumed;
-    if (resumed?.endedPause !== true || number >= this.#firstAskAfterPause) return 0;
+    if (resumed?.endedPause !== true) return 0;
     return Math.min(ASK_GRACE_MS, resumed.atMs + ASK_GRACE_MS - ports.clock.wallMs());
+  }
+
+  /** Returns for how much longer an ask must not time out. */
+  graceMs({ number }: PendingAsk): number {
+    return number >= this.#firstAskAfterPause ? 0 : this.holdMs;
   }
 
   /** Called with the effects of each turn, before they are logged. Marks them if the turn is old. */

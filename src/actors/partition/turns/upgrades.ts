@@ -81,7 +81,9 @@ export class Upgrades {
   tick(): void {
     while (this.draining.minKey <= this.host.clock.servedMs()) {
       const actor = this.draining.pop()!;
-      if (this.isDue(actor)) this.host.turns.wake(actor);
+      const { holdMs } = this.host.oldWork;
+      if (holdMs > 0) this.draining.push(this.host.clock.servedMs() + holdMs, actor);
+      else if (this.isDue(actor)) this.host.turns.wake(actor);
     }
   }
 
@@ -89,7 +91,8 @@ export class Upgrades {
   isDue(actor: Actor): boolean {
     const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
     if (!mustUpgrade && !mustRestore(actor)) return false;
-    return !actor.isBusy || this.deadlineOf(actor) <= this.host.clock.servedMs();
+    if (!actor.isBusy) return true;
+    return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
   }
 
   restore(actor: Actor): void {

@@ -65,6 +65,22 @@ test.for([
   },
 );
 
+test("drainMs ends no handler while a restored server is paused, nor just after", () => {
+  const driver = new ShardDriver([old]);
+  const restore = { restoredAtMs: driver.nowMs, cutMs: driver.nowMs, sendNoMin: 1 };
+  driver.handle({ kind: "after-restore", restore: { ...restore, resumed: undefined } });
+  const waiting = driver.submit(ONE, "wait", { wantsReply: true });
+  driver.settle();
+  deploy(driver, { ...next, spec: "upgrade: { drainMs: 30000 }" });
+  driver.nowMs += 600_000;
+  driver.tick();
+  const { nowMs: atMs } = driver;
+  const resumed = { atMs, stoppedAtMs: atMs, repeatsCalls: false, endedPause: true };
+  driver.handle({ kind: "after-restore", restore: { ...restore, resumed } });
+  driver.tick();
+  expect(driver.told.find(({ requestId }) => requestId === waiting)?.text).toBe("v1: waited");
+});
+
 describe("an actor goes over to another version", () => {
   test("with what the old one exported, before its next message", () => {
     const driver = new ShardDriver([old]);
