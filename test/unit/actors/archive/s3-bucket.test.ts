@@ -52,7 +52,7 @@ const listen = async (server: Server) => {
   await once(server.listen(0, "127.0.0.1"), "listening");
   return (server.address() as AddressInfo).port;
 };
-const [s3Port, proxyPort] = [await listen(s3), await listen(proxy)];
+const [s3Port, tunnelPort] = [await listen(s3), await listen(proxy)];
 afterAll(() => {
   for (const server of [s3, proxy]) server.close().closeAllConnections();
   rmSync(folder, { recursive: true });
@@ -83,7 +83,7 @@ test.each([
   [["backup.s3.useProxy=true"], ["user:p@ss:word"]],
   [["backup.s3.useProxy=true", "egress.noProxy=example.org, 127.0.0.1"], []],
 ])("uses egress.proxy only on request: %j", async (sets, logins) => {
-  const named = [`egress.proxy=http://127.0.0.1:${proxyPort}`, `egress.proxyLoginFile=${secret}`];
+  const named = [`egress.proxy=http://127.0.0.1:${tunnelPort}`, `egress.proxyLoginFile=${secret}`];
   await (await open([TRUSTED, ...named, ...sets])).delete("x");
   expect(tunnels).toEqual(logins);
 });
