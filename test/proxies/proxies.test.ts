@@ -3,6 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { connect } from "../../sdk/client-ts/index.ts";
 import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { runCommand } from "../support/command-line.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { deployRoom, Guest, socketRoute } from "../web/room-agent.ts";
 
@@ -32,7 +34,7 @@ let proxies: readonly Proxy[];
 
 beforeAll(async () => {
   const path = execFileSync("sh", [join(ROOT, "scripts/proxies.sh")], { encoding: "utf8" }).trim();
-  cluster = await TestCluster.start(NODES);
+  cluster = await TestCluster.start(NODES, ["api.tls.proxy=true"]);
   await cluster.node("a").wire.deploy(manifest("adder"), fixtureModule("adder"));
   proxies = [await startHaproxy(path), await startNginx(path)];
 });
@@ -144,6 +146,40 @@ test("WebSockets pass both proxies", async () => {
     await expect.poll(() => guest.got.at(-1)).toBe("say hello");
     guest.socket.close();
   }
+});
+
+test("the audit log has the client's address behind both proxies, whatever the client claims", async () => {
+  const claim = { "x-forwarded-for": "203.0.113.7" };
+  for (const { name, grpcPort, restPort } of proxies) {
+    const calls = [
+      [restPort, "DELETE", `/api/v1/agents/default/${name.toLowerCase()}`, {}],
+      [
+        grpcPort,
+        "POST",
+        "/caxton.v1.AgentService/DeleteAgent",
+        { "content-type": "application/grpc", te: "trailers" },
+      ],
+    ] as const;
+    for (const [port, method, path, headers] of calls) {
+      const options = { ca: certificate.cert, localAddress: "127.0.0.9" };
+      const session = connectHttp2(`https://127.0.0.1:${port}`, options);
+      const stream = session.request({ ":method": method, ":path": path, ...claim, ...headers });
+      if (method === "POST") stream.end(Buffer.from("\0\0\0\0\f\n\x07default\x12\x01x", "latin1"));
+      await text(stream);
+      session.close();
+    }
+  }
+  const addresses = async () => {
+    const { stdout } = await runCommand([
+      "audit",
+      "export",
+      "--endpoint",
+      cluster.node("a").server.endpoint,
+    ]);
+    const lines = stdout.split("\n").filter((line) => line.includes("DeleteAgent"));
+    return lines.map((line) => /"address": ?"([^"]*)"/.exec(line)![1]);
+  };
+  await expect.poll(addresses).toEqual(Array(4).fill("127.0.0.9"));
 });
 
 test("clients of gRPC and REST continue behind both proxies when a node is killed", async () => {

@@ -11,6 +11,11 @@ import { answerBy, type Route } from "./routes.ts";
 /** Time for a client to send its request. */
 const REQUEST_TIMEOUT_MS = 60_000;
 const HEADERS_TIMEOUT_MS = 10_000;
+/**
+ * Time for which an idle connection stays open. A proxy must be the side that closes it, or a request that crosses the close
+ * fails with 502. By default nginx waits 60 s, Traefik 90 s and Caddy 120 s.
+ */
+const KEEP_ALIVE_MS = 130_000;
 /** Time for clients to read their last answers when the node stops. */
 const SLOW_READER_MS = 2000;
 
@@ -52,7 +57,12 @@ export function serverOf(
   const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: HEADERS_TIMEOUT_MS };
   return createHttpServer(
     api.certificate,
-    { ...timeouts, ...options, ...headerOptionsOf(api.config.current) },
+    {
+      ...timeouts,
+      keepAliveTimeout: KEEP_ALIVE_MS,
+      ...options,
+      ...headerOptionsOf(api.config.current),
+    },
     (request, response) => void answerBy((routes ??= makeRoutes()), api, request, response),
   );
 }
