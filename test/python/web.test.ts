@@ -68,6 +68,14 @@ describe("a handler in Python", () => {
     expect(response.headers.getSetCookie().map((one) => one.split(";")[0])).toEqual(["a=1", "b=2"]);
   });
 
+  test.each(["given", "assigned", "replied"])(
+    "sets no cookie with a line break that was %s",
+    async (how) => {
+      const response = await pages(`/cookie/${how}`);
+      expect([response.status, response.headers.getSetCookie()]).toEqual([422, []]);
+    },
+  );
+
   test("names the length of its answer to HEAD, and of no other", async () => {
     const responses = [await pages("/sized", { method: "HEAD" }), await pages("/sized")];
     expect(responses.map(({ headers }) => headers.get("content-length"))).toEqual(["400000", "0"]);

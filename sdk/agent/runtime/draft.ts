@@ -105,11 +105,21 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
     if (key === "" || key.includes("\0")) {
       throw new TypeError("the name of a header must not be empty nor hold a zero byte");
     }
-    // Cookies can have commas, so line breaks separate them.
-    const separator = key.toLowerCase() === "set-cookie" ? "\n" : ", ";
-    add(TAG_HEADER, `${key}\0${Array.isArray(value) ? value.join(separator) : (value as string)}`);
+    add(TAG_HEADER, `${key}\0${headerText(key, value)}`);
   }
   return { ...draft, codes, extensions: encoded(extensions) };
+}
+
+function headerText(name: string, value: string | readonly string[]): string {
+  const values: readonly string[] = Array.isArray(value) ? value : [String(value)];
+  if (name.toLowerCase() !== "set-cookie") return values.join(", ");
+  // Cookies can have commas, so line breaks separate them.
+  if (values.some((cookie) => /[\n\r]/.test(cookie))) {
+    throw new TypeError(
+      "a value of set-cookie must not hold a line break: percent-encode it, and give several cookies as a list",
+    );
+  }
+  return values.join("\n");
 }
 
 function codeOf(names: readonly string[], name: string): number {

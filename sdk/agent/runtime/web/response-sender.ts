@@ -32,7 +32,7 @@ import type { ChunkReader } from "./http-call.ts";
 
 export interface Head {
   readonly contentType: string;
-  readonly headers: Readonly<Record<string, string>>;
+  readonly headers: Readonly<Record<string, string | readonly string[]>>;
 }
 
 const PART_BYTES_MAX = 64 * 1024;

@@ -49,12 +49,15 @@ function requestOf(handler: Handler): Request {
 }
 
 function headOf(response: Response, handler: Handler): Head {
-  const headers: Record<string, string> = { "http-status": String(response.status) };
+  const headers: Record<string, string | readonly string[]> = {
+    "http-status": String(response.status),
+  };
   let contentType = "application/octet-stream";
   const isHead = handler.message?.header("http-method") === "HEAD";
   valuesOf(response.headers).forEach((values, name) => {
-    const value = values.join(name === "set-cookie" ? "\n" : ", ");
+    const value = values.join(", ");
     if (name === "content-type") contentType = value;
+    else if (name === "set-cookie") headers[name] = values;
     else if (name === "location") headers[name] = withBase(value, handler);
     else if (name === "content-length" && isHead) headers["http-length"] = value;
     // A server behind a proxy must not speak for the kit.

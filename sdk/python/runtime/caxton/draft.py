@@ -64,7 +64,7 @@ def _extended(code, kind, *, performative=None, content_type=None, headers=None,
         kind = _code_of(codes.CONTENT_TYPES, content_type)
         if kind == codes.OTHER:
             fields.append((codes.TAG_CONTENT_TYPE, content_type))
-    fields += [(codes.TAG_HEADER, f"{key}\0{_header_text(key, value)}") for key, value in (headers or {}).items()]
+    fields += [(codes.TAG_HEADER, f"{key}\0{header_text(key, value)}") for key, value in (headers or {}).items()]
     # The host accepts extensions only in the order of their tags.
     fields.sort(key=lambda field: field[0])
     parts = []
@@ -74,11 +74,22 @@ def _extended(code, kind, *, performative=None, content_type=None, headers=None,
     return code, kind, b"".join(parts)
 
 
-def _header_text(name: object, value: object) -> object:
-    if not isinstance(value, (list, tuple)):
-        return value
-    # Cookies can have commas, so line breaks separate them.
-    return ("\n" if str(name).lower() == "set-cookie" else ", ").join(map(str, value))
+class _Cookies(str):
+    """Cookies that were checked and joined. Cookies can have commas, so line breaks separate them."""
+
+    __slots__ = ()
+
+
+def header_text(name: object, value: object) -> str:
+    """Joins the values of a header. A value may be an earlier result."""
+    values = value if isinstance(value, (list, tuple)) else (value,)
+    if str(name).lower() != "set-cookie":
+        return ", ".join(map(str, values))
+    if any(sign in str(one) for one in values if not isinstance(one, _Cookies) for sign in "\r\n"):
+        raise ValueError(
+            "a value of set-cookie must not hold a line break: percent-encode it, and give several cookies as a list"
+        )
+    return _Cookies("\n".join(map(str, values)))
 
 
 def _code_of(names, name):

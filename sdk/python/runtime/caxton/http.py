@@ -5,7 +5,7 @@ import re
 from typing import Any
 
 from . import codes
-from .draft import encoded
+from .draft import encoded, header_text
 from .errors import AskError
 from .json_values import json_value
 
@@ -32,8 +32,7 @@ class Response:
         self.headers: dict[str, str] = {}
         for name, value in headers.items() if hasattr(headers, "items") else headers:
             name = name.lower()
-            separator = "\n" if name == "set-cookie" else ", "
-            self.headers[name] = f"{self.headers[name]}{separator}{value}" if name in self.headers else str(value)
+            self.headers[name] = header_text(name, [self.headers[name], value] if name in self.headers else value)
         self.headers["content-type"] = content_type or self.headers.get("content-type", codes.CONTENT_TYPES[kind])
 
     @classmethod

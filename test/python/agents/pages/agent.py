@@ -20,6 +20,14 @@ async def handle(message, ctx):
         case "/created":
             headers = [("Set-Cookie", "a=1"), ("Set-Cookie", "b=2"), ("Location", "/there"), ("Content-Length", "1")]
             return Response({"made": True}, status=201, headers=headers)
+        case "/cookie/given":
+            return Response("", headers={"Set-Cookie": "a=1\nb=2"})
+        case "/cookie/assigned":
+            response = Response("")
+            response.headers["set-cookie"] = "a=1\nb=2"
+            return response
+        case "/cookie/replied":
+            ctx.reply("", headers={"set-cookie": ["a=1", "b=2\nc=3"]})
         case "/sized":
             return Response(b"", headers={"Content-Length": "400000"})
         case "/forged":

@@ -7,7 +7,7 @@ from typing import Any, cast
 import _caxton  # type: ignore[import-not-found]
 
 from .. import handlers
-from ..draft import encoded
+from ..draft import encoded, header_text
 from ..http import Response
 
 _PART_BYTES_MAX = 64 * 1024
@@ -110,8 +110,7 @@ class Sender:
             elif name == _RESUME and value == self._handler.resumed:
                 fields[name] = value
             elif name not in _OF_THE_NODE and not name.startswith(("http-", "caxton-")):
-                separator = "\n" if name == "set-cookie" else ", "
-                fields[name] = f"{fields[name]}{separator}{value}" if name in fields else value
+                fields[name] = header_text(name, [fields[name], value] if name in fields else value)
         self.status = status
         self._head = {"content_type": fields.pop("content-type", None), "headers": fields}
         _turn.add(self, 0)
