@@ -74,6 +74,7 @@ export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
 export {
   LENGTH_HEADER,
+  INTERRUPTED_HEADER,
   RESUME_HEADER,
   SOCKET_PREFIX,
   STATUS_HEADER,
@@ -93,6 +94,7 @@ export {
   SOCKET_OPENED,
   SOCKET_REASON_HEADER,
   SOCKET_UNKNOWN,
+  SOCKET_UNLISTED_HEADER,
   isAgentCloseCode,
   type SocketEvent,
 } from "./message/socket-headers.ts";

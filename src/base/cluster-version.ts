@@ -64,6 +64,8 @@ export const SINCE = {
   requestsTo: 8,
   /** The code TURN_LIMIT_EXCEEDED. */
   turnLimitCode: 8,
+  /** Nodes mark the messages of WebSockets that their agent does not store. */
+  unlistedSockets: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -166,3 +166,8 @@ export function asCaxtonError(thrown: unknown): CaxtonError {
   if (thrown instanceof CaxtonError) return thrown;
   return new CaxtonError("INTERNAL", undefined, { cause: ensureError(thrown) });
 }
+
+/** Whether the client of a WebSocket or of server-sent events should connect again after this error. */
+export function isPassing({ code }: CaxtonError): boolean {
+  return ERRORS[code].retryable || ERRORS[code].isPassing === true;
+}

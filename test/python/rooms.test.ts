@@ -60,6 +60,17 @@ test("a room in Python closes a socket, and forgets it although on_close raises"
   expect(await factsOf("leave")).toEqual({ keys: [], sockets: 1 });
 });
 
+test("a room in Python runs a retried message that has failed after an await", async () => {
+  const { ada, grace } = await pair("retry");
+  await ada.room.send("order");
+  const letterId = async () => /\b\d+-\d+\b/.exec(await server.command("dead-letter", "list"))?.[0];
+  await expect.poll(letterId).toBeDefined();
+  await grace.room.send("menu");
+  expect(await ada.next()).toBe("first 1 grace: menu");
+  await server.command("dead-letter", "retry", (await letterId())!);
+  expect(await ada.next()).toBe("first 2 ada: order");
+});
+
 test("a room in Python refuses a connection with a Response", async () => {
   expect((await join("club", "stranger").closed).reason).toMatch(/^AGENT_REFUSED: .*403/);
   expect(await factsOf("club")).toEqual({ keys: [], sockets: 0 });

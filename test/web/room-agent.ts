@@ -26,6 +26,11 @@ export async function onSocketMessage(socket, message, ctx) {
   else if (text === "data") socket.send(socket.data);
   else if (text === "kick") { socket.send("bye"); socket.close(4001, "kicked"); }
   else if (text === "wait") await ctx.sleep(300);
+  else if (text.startsWith("order")) {
+    if (text.endsWith("late")) await ctx.sleep(1);
+    if (!ctx.state.get("fixed")) throw new Error("bug");
+    said.push(text);
+  }
   else if (text === "fail") throw new Error("bad message");
 }
 export function onClose(socket, { code, reason }) {
@@ -34,7 +39,8 @@ export function onClose(socket, { code, reason }) {
   while (socket.data.url.includes("spin"));
 }
 export function onMessage(message, ctx) {
-  const { say, bytes, kept: toKept, socket, client } = message.json();
+  const { say, bytes, kept: toKept, socket, client, put } = message.json();
+  if (put) ctx.state.put(put[0], "x".repeat(put[1]));
   if (say) { said.push(say); ctx.sockets.broadcast(say); }
   if (bytes) ctx.sockets.broadcast(new Uint8Array(bytes));
   if (toKept) for (const each of kept) each.send(toKept);
@@ -55,7 +61,13 @@ export function socketRoute(name: string, more: object = {}): object {
   return { ...route, public: true, requestsMax: 1000, ...more };
 }
 
-export function deployRoom(client: CaxtonClient, name: string, spec: object, addedCode = "") {
+export function deployRoom(
+  client: CaxtonClient,
+  name: string,
+  spec: object,
+  addedCode = "",
+  resetMemory = false,
+) {
   const manifest = JSON.stringify({
     apiVersion: "caxton/v1",
     kind: "Agent",
@@ -63,7 +75,7 @@ export function deployRoom(client: CaxtonClient, name: string, spec: object, add
     spec,
   });
   const value = { language: "typescript", files: { "index.ts": CODE + addedCode } };
-  return client.deploy({ manifest, source: { $case: "bundle", value } });
+  return client.deploy({ manifest, resetMemory, source: { $case: "bundle", value } });
 }
 
 export async function askRoom(

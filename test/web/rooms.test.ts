@@ -168,12 +168,11 @@ describe("a room", () => {
     await until(async () => (await ask("bad")).open.length === 0);
   });
 
-  test("keeps its sockets, and those in variables, over a deployment and a reset", async () => {
+  test("keeps its sockets, and those in variables, over a deployment", async () => {
     await deployRoom(client, "changing", SPEC);
     const member = await Member.join(urlOf("changing/rooms/a"));
     await deployRoom(client, "changing", SPEC, "export const added = 1;");
     await askRoom(client, "default/changing/a", { kept: "kept" });
-    await client.actors.resetActor({ address: "default/changing/a" });
     await member.room.send("say still here");
     await until(() => member.got.length === 3);
     expect([member.got.slice(1), member.opens]).toEqual([["kept", "say still here"], 1]);
@@ -221,6 +220,80 @@ describe("a room", () => {
     await until(() => later.resets === 1 && later.opens === 2);
     expect(await afterCloses("a", 1, "restored")).toContain(`close ${left.room.id!} 1006`);
     expect((await askRoom(client, "default/restored/a")).open).toEqual([later.room.id]);
+  });
+
+  test("resets its clients whenever its state is replaced, also one that is away", async () => {
+    const [name, address] = ["replaced", "default/replaced/a"];
+    await deployRoom(client, name, SPEC);
+    const members = [
+      await Member.join(urlOf("replaced/rooms/a")),
+      await Member.join(proxied("replaced/rooms/a")),
+    ];
+    const other = await Member.join(urlOf("replaced/rooms/b"));
+    let resets = 0;
+    const expectAfter = async (replace: () => Promise<unknown>, said: string[]) => {
+      await askRoom(client, address, { say: "say spam" });
+      await until(() => members.every((each) => each.said.includes("say spam")));
+      await replace();
+      resets++;
+      const shown = () => members.map((each) => [each.resets, each.said]);
+      await expect.poll(shown).toEqual(members.map(() => [resets, said]));
+    };
+    await askRoom(client, address, { say: "say hello" });
+    const { turns } = (await client.actors.getActor({ address })).actor!;
+    const guest = await Guest.join(urlOf("replaced/rooms/a"));
+    const ids = members.map(({ room }) => room.id);
+    await expectAfter(
+      () => client.actors.revertActor({ address, to: { point: { $case: "turn", value: turns } } }),
+      ["say hello"],
+    );
+    expect((await guest.closed).code).toBe(4410);
+    expect((await afterCloses("a", 3, name)).join()).toContain(`close ${ids[0]} 4410`);
+
+    await deployRoom(client, name, SPEC, "export const added = 1;");
+    const agent = { namespace: "default", name };
+    await expectAfter(
+      () => client.releases.rollBackAgent({ ...agent, restore: true }),
+      ["say hello"],
+    );
+    await expectAfter(async () => {
+      proxy.disturb({ isCut: true });
+      await client.actors.resetActor({ address });
+      proxy.heal();
+    }, []);
+    expect(other.resets).toBe(0);
+    await expectAfter(() => deployRoom(client, name, SPEC, "export const added = 2;", true), []);
+    await until(() => other.resets === 1);
+  });
+
+  test("lets its clients resume when a route's parameter is renamed", async () => {
+    await deployRoom(client, "renamed", SPEC);
+    const member = await Member.join(urlOf("renamed/rooms/a"));
+    const http = [socketRoute("rooms", { path: "/{kind}/{room}", key: "{room}" })];
+    await deployRoom(client, "renamed", { ...SPEC, http });
+    await until(() => member.opens === 2 || member.closed !== undefined);
+    expect([member.closed, member.resets]).toEqual([undefined, 0]);
+  });
+
+  test("learns of closed sockets while it is over its storage quota", async () => {
+    await deployRoom(client, "full", { ...SPEC, quota: { storedBytesMax: 100_000 } });
+    const member = await Member.join(urlOf("full/rooms/a"));
+    await askRoom(client, "default/full/a", { put: ["large", 110_000] });
+    const refusal = () => client.send("default/full/a", {}).catch((error: unknown) => error);
+    await expect.poll(refusal).toMatchObject({ code: "STORAGE_QUOTA_EXCEEDED" });
+    member.room.close();
+    await afterCloses("a", 1, "full");
+  });
+
+  test("acknowledges no message of a socket whose actor was deleted", async () => {
+    await deployRoom(client, "deleted", SPEC);
+    const member = await Member.join(urlOf("deleted/rooms/a"));
+    // Sends as soon as the deletion is durable, which is mostly before the next sweep.
+    await client.actors.deleteActor({ address: "default/deleted/a" });
+    const isAcknowledged = await member.room.send("say lost");
+    await until(() => member.opens === 2);
+    const { said } = await askRoom(client, "default/deleted/a");
+    expect(said).toEqual(isAcknowledged ? ["say lost"] : []);
   });
 
   test("lets an agent send to a client, whose subscription gets the message", async () => {
@@ -340,6 +413,14 @@ describe("a client", () => {
     await until(() => quick.got.length === sent + 2);
     expect(quick.opens).toBe(1);
     slow.socket.terminate();
+  });
+
+  test("gets pings between large frames, by which a slow reader shows that it lives", async () => {
+    const guest = await Guest.join(urlOf("room/rooms/slow"));
+    const pingedAfter = new Set<number>();
+    guest.socket.on("ping", () => pingedAfter.add(guest.got.length));
+    for (let i = 0; i < 4; i++) await ask("slow", { bytes: 40_000 });
+    await expect.poll(() => [2, 3, 4, 5].every((count) => pingedAfter.has(count))).toBe(true);
   });
 
   test("gets a clear answer at the wrong kind of route, and from a foreign page", async () => {

@@ -35,6 +35,7 @@ beforeAll(async () => {
       "api.rest.agentHosts=chat.example.org=shop/web",
       "api.allowedHosts=api.shop.localhost",
       "log.level=debug",
+      "api.rest.corsOrigins=https://friend-of-node.example.org",
     ],
   });
   client = connect({ endpoint: server.endpoint, attemptsMax: 1 });
@@ -74,6 +75,26 @@ describe("a request", () => {
       expect((await call(`GET ${BASE}${path}`)).json.code).toBe("INVALID_ARGUMENT");
     }
     expect((await call(`GET ${BASE}/%6Dore`)).status).toBe(200);
+  });
+
+  test.each([["a=1\nb=2"], [["a=1", "b=2\r\nc=3"]]])(
+    "gets no cookie from a line break in %j",
+    async (value) => {
+      const { json, headers } = await call(`GET ${BASE}/${replyWith({ "Set-Cookie": value })}`);
+      expect([json.code, headers["set-cookie"]]).toEqual(["AGENT_FAILED", undefined]);
+    },
+  );
+
+  test("keeps the node's vary beside that of the agent", async () => {
+    const varyFor = async (vary: string) =>
+      (await call(`GET ${BASE}/${replyWith({ Vary: vary })}`)).headers.vary;
+    expect(await varyFor("accept-language")).toBe("accept-language, origin");
+    expect(await varyFor("Origin, accept")).toBe("Origin, accept");
+  });
+
+  test("keeps its connection for longer than proxies keep an idle one", async () => {
+    const { headers } = await call(`GET ${BASE}/`, { connection: "keep-alive" });
+    expect(Number(/timeout=(\d+)/.exec(String(headers["keep-alive"]))![1])).toBeGreaterThan(120);
   });
 
   test("gets several cookies, each confined to the agent", async () => {

@@ -67,6 +67,7 @@ const SPEC = JSON.stringify({
     route("/{key}/brief", { streamMs: 1000 }),
     route("/{key}/feed", { endsWithCaller: true, requestsMax: 1 }),
     route("/{key}/single", { requestsMax: 1 }),
+    route("/{key}/only", { requestsMax: 1 }),
     route("/{key}/hook", { idHeader: "x-id" }),
     route("/{key}/private", { public: false }),
     route("/{key}/{action}"),
@@ -245,6 +246,48 @@ describe("on one node", () => {
     expect((await open(node, "endless/brief", seen)).response.statusCode).toBe(504);
     await (await open(node, "endless/brief", { ...seen, accept: "text/event-stream" })).until();
     expect(await (await fetch(urlOf(node, "endless/opened"))).json()).toBe(2);
+  });
+
+  test("an EventSource gets a new stream after a reset and for a foreign id, but not after a failure", async () => {
+    const accept = "text/event-stream";
+    const idAfter = async (key: string, end: () => Promise<unknown>) => {
+      await order(node, key, event("a"));
+      const { until } = await open(node, `${key}/open`);
+      await until("data: a");
+      await end();
+      return lastId(await until());
+    };
+    const statusOf = async (key: string, headers: Record<string, string>) => {
+      const { response, cancel } = await open(node, `${key}/open`, headers);
+      cancel();
+      return response.statusCode;
+    };
+    const address = "default/feed/reset";
+    const seen = {
+      "last-event-id": await idAfter("reset", () =>
+        runCommand(["actor", "reset", address, "--yes", "--endpoint", node.endpoint]),
+      ),
+    };
+    expect(await statusOf("reset", seen)).toBe(422);
+    expect(await statusOf("reset", { ...seen, accept })).toBe(201);
+    const forged = seen["last-event-id"].replace(
+      /stream\.(.{6})./,
+      (all, start) => `stream.${start}${all.endsWith("A") ? "B" : "A"}`,
+    );
+    expect(await statusOf("restored", { "last-event-id": forged })).toBe(400);
+    expect(await statusOf("restored", { "last-event-id": forged, accept })).toBe(201);
+    const failed = await idAfter("own", () => order(node, "own", "fail"));
+    expect(await statusOf("own", { "last-event-id": failed, accept })).toBe(422);
+  });
+
+  test("an EventSource is asked to connect again while its route is full", async () => {
+    const first = await open(node, "busy/only");
+    const { response, until } = await open(node, "busy/only", { accept: "text/event-stream" });
+    expect(response.statusCode).toBe(200);
+    expect(await until()).toMatch(/^retry: 1000\nevent: error\n.*OVERLOADED/);
+    expect((await open(node, "busy/only")).response.statusCode).toBe(429);
+    await order(node, "busy", "end");
+    await first.until();
   });
 
   test("endsWithCaller ends the handler of a stream whose reader has left", async () => {

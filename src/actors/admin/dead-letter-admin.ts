@@ -1,5 +1,5 @@
 /** The API's operations on dead letters. A dead letter's id is `<partition>-<seq>`. */
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type {
   AgentFilter,
   DeadLetter,
@@ -7,9 +7,12 @@ import type {
   FilteredPageRequest,
   Page,
 } from "../contract/kernel.ts";
-import type { QuotaRefusal } from "../partition/state/quota-use.ts";
+import type { Refusal } from "../partition/intake/admission.ts";
 import { addressFilter } from "../pool/calls/partition-access.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
+
+const SOCKET_HINT =
+  "The dead letter stays. If the agent needs its content, send that as an ordinary message, and drop the dead letter.";
 
 export class DeadLetterAdmin implements DeadLetterOperations {
   private readonly partitions: PartitionAccess;
@@ -37,15 +40,21 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     );
   }
 
-  retry(id: string): Promise<void> {
-    return this.dispose(id, "dead-letter-retry");
+  async retry(id: string): Promise<void> {
+    try {
+      await this.dispose(id, "dead-letter-retry");
+    } catch (error) {
+      // A partition also skips a retry that it has begun to refuse after the check.
+      if (hasCode(error, "DEAD_LETTER_NOT_FOUND")) checkRetry(await this.get(id).catch(() => ({})));
+      throw error;
+    }
   }
 
   drop(id: string): Promise<void> {
     return this.dispose(id, "dead-letter-drop");
   }
 
-  async get(id: string): Promise<DeadLetter & { readonly retryRefusal?: QuotaRefusal }> {
+  async get(id: string): Promise<DeadLetter & { readonly retryRefusal?: Refusal }> {
     const match = /^(\d{1,5})-(\d{1,15})$/.exec(id);
     const partition = Number(match?.[1] ?? -1);
     const seq = Number(match?.[2]);
@@ -62,10 +71,14 @@ export class DeadLetterAdmin implements DeadLetterOperations {
   }
 
   private async dispose(id: string, kind: "dead-letter-retry" | "dead-letter-drop"): Promise<void> {
-    const { partition, retryRefusal } = await this.get(id);
-    if (kind === "dead-letter-retry" && retryRefusal !== undefined) {
-      throw new CaxtonError(retryRefusal.code, retryRefusal.reason);
-    }
-    await this.partitions.control(partition, { kind, seq: Number(id.split("-")[1]) });
+    const letter = await this.get(id);
+    if (kind === "dead-letter-retry") checkRetry(letter);
+    await this.partitions.control(letter.partition, { kind, seq: Number(id.split("-")[1]) });
   }
+}
+
+function checkRetry({ retryRefusal }: { readonly retryRefusal?: Refusal }): void {
+  if (retryRefusal === undefined) return;
+  const { code, reason } = retryRefusal;
+  throw new CaxtonError(code, reason, code === "SOCKET_EXPIRED" ? { hint: SOCKET_HINT } : {});
 }

@@ -12,6 +12,12 @@ export function messageIdPrefix(incarnation: number, partition: number): Buffer 
   return Buffer.from(text, "latin1");
 }
 
+export function messageIdOf(prefix: Buffer, sendNo: number): string {
+  const bytes = Buffer.alloc(ACTOR_MESSAGE_ID_BYTES);
+  writeMessageId(bytes, 0, prefix, sendNo);
+  return bytes.toString("latin1");
+}
+
 export function writeMessageId(out: Buffer, at: number, prefix: Buffer, sendNo: number): void {
   for (let i = 0; i < PREFIX_BYTES; i++) out[at + i] = prefix[i]!;
   let low = sendNo >>> 0;

@@ -8,6 +8,8 @@ export const SOCKET_EVENT_HEADER = "http-socket-event";
 export const SOCKET_HOLDER_HEADER = "http-socket-holder";
 /** Header of a `message`. The numbers of a socket rise, and a repeat has the same number. */
 export const SOCKET_NUMBER_HEADER = "http-socket-number";
+/** Header of a `message` whose agent keeps no key for the socket. Other messages are refused if that key is missing. */
+export const SOCKET_UNLISTED_HEADER = "http-socket-unlisted";
 /** Headers of a `close`, and of a message that closes its socket. */
 export const SOCKET_CODE_HEADER = "http-socket-code";
 export const SOCKET_REASON_HEADER = "http-socket-reason";
@@ -19,6 +21,9 @@ export type SocketEvent = "open" | "resume" | "message" | "close" | "forget";
 
 /** Start of the keys under which the kits keep the open sockets in key-value state. The id follows. */
 export const SOCKET_KEY_PREFIX = "caxton.socket.";
+
+/** Feature of SDKs that store the id of a socket's newest message, and so can tell its retry from a duplicate. */
+export const SOCKET_RETRIES_FEATURE = "caxton:socket-retries";
 
 /** Status of a kit's reply to `open`. It says that the socket has a key in the state. */
 export const SOCKET_OPENED = "101";

@@ -23,6 +23,10 @@ export interface ControlFollowUp {
   readonly cancelled: Actor[];
   /** Failures to send to actors in place of the replies that they wait for. */
   readonly failures: { sender: string; root: RootMessage; code: string; reason: string }[];
+  /** Messages whose handlers an operator has ended. They may have streams. */
+  readonly interrupted: { sender: string; root: RootMessage }[];
+  /** Actors with WebSockets whose state was replaced. */
+  readonly resetRooms: Actor[];
   /** Message of a schedule that runs. */
   scheduled: Buffer | undefined;
 }
@@ -36,6 +40,8 @@ export function emptyFollowUp(): ControlFollowUp {
     deliveries: [],
     cancelled: [],
     failures: [],
+    interrupted: [],
+    resetRooms: [],
     scheduled: undefined,
   };
 }
@@ -50,7 +56,9 @@ export function resetActor(
   const failure = { code: "AGENT_FAILED", reason };
   for (const { handler } of failHandlers(state, actor, failure, state.time.lastNowMs)) {
     follow.failures.push({ sender: actor.address, root: handler.root, ...failure });
+    follow.interrupted.push({ sender: actor.address, root: handler.root });
   }
+  if (state.socketKeys.has(actor)) follow.resetRooms.push(actor);
   state.resetMemory(actor);
   follow.dropped.push(actor);
   // Its deadline for an upgrade ends with its work.

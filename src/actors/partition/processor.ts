@@ -40,6 +40,8 @@ import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { Replacements } from "./replacement/replacements.ts";
 import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
+import { socketRetryRefusal } from "./intake/socket-admission.ts";
+import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
@@ -350,6 +352,8 @@ export class PartitionProcessor {
       for (const { sender, root, code, reason } of follow.failures) {
         this.mail.failures.sendFailure(sender, root, code, reason);
       }
+      for (const { sender, root } of follow.interrupted) interruptStream(this, sender, root);
+      for (const actor of follow.resetRooms) resetSockets(this, actor);
       for (const delivery of follow.deliveries) this.mail.delivered(delivery);
       for (const actor of follow.outdated) this.upgrades.review(actor);
       for (const actor of follow.wake) this.turns.wake(actor);
@@ -385,7 +389,10 @@ export class PartitionProcessor {
     if (control.kind === "namespaces") return control.generation <= this.state.namespaceGeneration;
     if (control.kind === "settings") return isSameSettings(control.settings, this.state.settings);
     if (control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop") {
-      return this.state.deadLetters.get(control.seq) === undefined;
+      const record = this.state.deadLetters.get(control.seq);
+      if (record === undefined || control.kind === "dead-letter-drop") return record === undefined;
+      // The socket may have changed since the caller's check.
+      return socketRetryRefusal(this.state, record.envelope) !== undefined;
     }
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);

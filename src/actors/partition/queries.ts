@@ -31,6 +31,7 @@ import {
   waitsOf,
 } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
+import { socketRetryRefusal } from "./intake/socket-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import type { QuotaQuery } from "./quota-reports.ts";
 import type { ReplacementQuery } from "./replacement/replacements.ts";
@@ -254,7 +255,8 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
       return (
         record && {
           ...deadLetter(processor, record),
-          retryRefusal: retryRefusal(state, record.envelope),
+          retryRefusal:
+            socketRetryRefusal(state, record.envelope) ?? retryRefusal(state, record.envelope),
         }
       );
     }

@@ -1,7 +1,7 @@
 /** Answers REST requests with the methods of the API. */
 import { createHash } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
+import { asCaxtonError, type CaxtonError, isPassing } from "../../base/errors.ts";
 import { announceDeprecations } from "../http/deprecation-headers.ts";
 import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { EVENT_HEADERS } from "../http/server-sent-events.ts";
@@ -92,9 +92,9 @@ export class ApiMethods {
   }
 
   /** Returns true if the reader of a stream should connect again by itself. Other programs than browsers get a status. */
-  #shouldReconnect({ headers }: IncomingMessage, { code }: CaxtonError): boolean {
+  #shouldReconnect({ headers }: IncomingMessage, error: CaxtonError): boolean {
     const isEventSource = headers.accept?.includes("text/event-stream") === true;
-    return ERRORS[code].retryable && (isEventSource || this.#api.openCalls.isDraining);
+    return isPassing(error) && (isEventSource || this.#api.openCalls.isDraining);
   }
 
   async #decode(match: Match, url: URL, request: IncomingMessage): Promise<RequestMessage> {

@@ -7,13 +7,20 @@ import { resourceMetadata } from "../http/protected-resource.ts";
 import { checkJsonValues, checkRequestBytes } from "../http/request-size.ts";
 import { refuseForeignPages, refuseHostOfConsole } from "../http/web-pages.ts";
 import { mcpEndpoint } from "../mcp/mcp.ts";
-import { AGENT_ROUTE, type ApiContext, nodeIsStopping, SETTLE_EVENT } from "../request.ts";
+import {
+  AGENT_ROUTE,
+  type ApiContext,
+  nodeIsStopping,
+  type RequestRecord,
+  SETTLE_EVENT,
+} from "../request.ts";
 import type { GuardedMethods } from "../service/guard.ts";
 import type { ApiService } from "../service/services.ts";
 import { AgentRoutes } from "../web/agent-routes.ts";
+import { isEventSource } from "../web/ask-route.ts";
 import { sendBrowserClient, wantsBrowserClient } from "../web/browser-client.ts";
 import { agentUrlOf } from "../web/find-route.ts";
-import { allowPage } from "../web/route-origins.ts";
+import { allowPage, keepingVary } from "../web/route-origins.ts";
 import { sendStream } from "../web/send-stream.ts";
 import { admitRequest } from "./admit-request.ts";
 import { ApiMethods, JSON_TYPE, RETRY_AFTER_STOP_MS } from "./api-methods.ts";
@@ -51,13 +58,19 @@ function agentsRoute(agents: AgentRoutes): Route {
     const url = agentUrlOf(api, exchange.url, request);
     if (url === undefined) return undefined;
     refuseHostOfConsole(request, api.config.current);
-    return recorded(exchange, AGENT_ROUTE, async (record) => {
+    const work = async (record: RequestRecord): Promise<void> => {
       if (await allowPage(api, url, response, record)) return;
       const answer = await agents.answer(url, request, record);
-      const headers = { ...answerHeaders(api, record), ...answer.headers };
+      const headers = { ...answerHeaders(api, record), ...keepingVary(response, answer.headers) };
       if ("body" in answer) response.writeHead(answer.status, headers).end(answer.body);
       else await sendStream(api, { ...answer, headers }, response);
-    });
+    };
+    return recorded(
+      exchange,
+      AGENT_ROUTE,
+      work,
+      isEventSource(request.method, request.headers.accept),
+    );
   };
 }
 

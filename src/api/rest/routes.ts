@@ -1,9 +1,10 @@
 /** Answers an HTTP request with the first route of a table that takes it. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError, isPassing } from "../../base/errors.ts";
 import { isRefusal } from "../pipeline.ts";
 import { type ApiContext, RequestRecord } from "../request.ts";
 import { strangerCall } from "./admit-request.ts";
+import { postponeEvents } from "./events.ts";
 import { refuseRequest } from "./refusal.ts";
 
 /** Maximum length of a path in an error message. */
@@ -50,13 +51,17 @@ export async function recorded(
   { api, request, response }: Exchange,
   method: string,
   work: (record: RequestRecord) => Promise<void>,
+  isEventSource = false,
 ): Promise<void> {
   const record = new RequestRecord(api, method, request.headers.traceparent);
   try {
     await work(record);
     record.succeeded();
-  } catch (error) {
-    refuseRequest(api, response, record, error);
+  } catch (thrown) {
+    const error = asCaxtonError(thrown);
+    if (isEventSource && isPassing(error) && !response.headersSent)
+      postponeEvents(response, record, error);
+    else refuseRequest(api, response, record, error);
   }
 }
 

@@ -132,17 +132,20 @@ export class RouteAsker {
     this.#hasStreams ||= supports(clusterVersionOf(this.#api), "streams");
     if (!this.#hasStreams || !target.isDurable) return answerOf(await this.#ask(exchange), target);
     const seen = parseResponseOffset(message.headers?.["last-event-id"]);
-    const takesOnlyEvents = ONLY_EVENTS.test(message.headers?.["accept"] ?? "");
+    const accept = message.headers?.["accept"] ?? "";
     try {
       if (seen !== undefined) return await this.#resume(exchange, seen);
     } catch (error) {
       // An EventSource gives up after an error status, although its agent may have further events.
-      const isEventSource = takesOnlyEvents && message.headers?.["http-method"] === "GET";
-      const isOver = hasCode(error, "STREAM_EXPIRED") || hasCode(error, "RESUME_TOKEN_EXPIRED");
-      if (!isEventSource || !isOver) throw error;
+      const isOver =
+        isUnknownStream(error) ||
+        hasCode(error, "STREAM_EXPIRED") ||
+        (hasCode(error, "AGENT_FAILED") && exchange.reader?.isInterrupted === true);
+      if (!isOver || !isEventSource(message.headers?.["http-method"], accept)) throw error;
+      exchange.reader?.close();
     }
     const from = newStream(await this.#api.kernel.outputs.position(message.receiver));
-    const reader = this.#read(exchange, from, takesOnlyEvents);
+    const reader = this.#read(exchange, from, ONLY_EVENTS.test(accept));
     const asking = this.#ask(exchange, from.stream);
     reader.watch(asking);
     const head = await reader.head();
@@ -177,8 +180,7 @@ export class RouteAsker {
       );
     }
     return this.#resume(exchange, from).catch((error: unknown) => {
-      const isGone = hasCode(error, "RESUME_TOKEN_EXPIRED") || hasCode(error, "INVALID_ARGUMENT");
-      if (isGone) return NO_CONTENT;
+      if (isUnknownStream(error)) return NO_CONTENT;
       throw error;
     });
   }
@@ -201,6 +203,16 @@ export class RouteAsker {
       bytesMax: config.current.limits.subscriberBytesMax,
     }));
   }
+}
+
+/** Whether a request looks like that of an EventSource. Other clients of routes can handle an error status. */
+export function isEventSource(method: string | undefined, accept = ""): boolean {
+  return method === "GET" && ONLY_EVENTS.test(accept);
+}
+
+/** Whether the log lacks a stream. An id from before a restore of the data is invalid. */
+function isUnknownStream(error: unknown): boolean {
+  return hasCode(error, "RESUME_TOKEN_EXPIRED") || hasCode(error, "INVALID_ARGUMENT");
 }
 
 function streamedAnswer(exchange: Exchange, head: StreamHead): StreamedAnswer {

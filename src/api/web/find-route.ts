@@ -62,6 +62,15 @@ export function noSocketRoute(): CaxtonError {
   );
 }
 
+/** Returns undefined where `findRoute` throws. */
+export function routeIfAny(...given: Parameters<typeof findRoute>): HttpRoute | undefined {
+  try {
+    return findRoute(...given).route;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns the first route that fits. Upgrades to WebSockets have routes of their own. Throws if there is none. */
 export function findRoute(
   { kernel }: ApiContext,

@@ -9,7 +9,7 @@ import { allowsOrigin, ANY, isSameOrigin, refuseForeignPages } from "../http/web
 import type { ApiContext, RequestRecord } from "../request.ts";
 import { strangerCall } from "../rest/admit-request.ts";
 import { allowOrigin, answerPreflight, EXPOSED_HEADERS } from "../rest/cors.ts";
-import { type AgentUrl, findRoute, type RouteTarget } from "./find-route.ts";
+import { type AgentUrl, routeIfAny, type RouteTarget } from "./find-route.ts";
 
 const SHOWN_LENGTH_MAX = 200;
 
@@ -64,9 +64,23 @@ export function checkPage(
 /** Adds to the headers of an agent's response what a route with `origins` promises, and removes what would contradict it. */
 export function exposeHeaders(headers: Map<string, string | string[]>): void {
   for (const name of headers.keys()) if (name.startsWith("access-control-")) headers.delete(name);
-  headers.set("vary", [headers.get("vary") ?? [], "origin"].flat().join(", "));
+  headers.set("vary", withOrigin(headers.get("vary")));
   // Lists the names, because * does not count in a request with credentials.
   headers.set("access-control-expose-headers", [EXPOSED_HEADERS, ...headers.keys()].join(", "));
+}
+
+/** Returns the headers of an agent's response, whose `vary` must not replace the one that `allowPage` has set. */
+export function keepingVary(
+  response: ServerResponse,
+  headers: Readonly<Record<string, string | string[]>>,
+): typeof headers {
+  return response.hasHeader("vary") ? { ...headers, vary: withOrigin(headers["vary"]) } : headers;
+}
+
+function withOrigin(vary: string | string[] = []): string {
+  const names = [vary].flat().join(", ");
+  if (/(^|,)\s*origin\s*(,|$)/i.test(names)) return names;
+  return names === "" ? "origin" : `${names}, origin`;
 }
 
 function refusalOfPage(
@@ -91,13 +105,4 @@ function refusalOfPage(
 /** Returns true if the route takes requests without a token, with or without a signature. */
 export function isForStrangers(route: HttpRoute): boolean {
   return route.public || route.signature !== undefined;
-}
-
-/** Returns undefined in place of an error, which the request gets later. */
-function routeIfAny(api: ApiContext, url: AgentUrl, verb: string): HttpRoute | undefined {
-  try {
-    return findRoute(api, url, verb).route;
-  } catch {
-    return undefined;
-  }
 }

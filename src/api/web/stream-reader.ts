@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 import {
   type Following,
+  INTERRUPTED_HEADER,
   type Message,
   type Output,
   type OutputOperations,
@@ -51,6 +52,7 @@ export class StreamReader {
   readonly #body = { bytes: 0, crc: 0 };
   #isAsking = false;
   #isComplete = false;
+  #isInterrupted = false;
   /** How the handler has ended. Parts that it has written may still be on their way. */
   #outcome: { readonly reply: Uint8Array } | { readonly error: Error } | undefined;
   /** Set when no further part will come. */
@@ -76,6 +78,11 @@ export class StreamReader {
   /** Whether the end of the stream was read from the log. */
   get isComplete(): boolean {
     return this.#isComplete;
+  }
+
+  /** Whether the log says that the node has ended the handler, such as for a deployment or a reset. */
+  get isInterrupted(): boolean {
+    return this.#isInterrupted;
   }
 
   /** Lets the ask of the request say how the handler ends. */
@@ -180,6 +187,10 @@ export class StreamReader {
       this.#isComplete = true;
       const isExpired = message.headers[STREAM_MS_HEADER] !== undefined;
       this.#finish(isExpired ? new CaxtonError("STREAM_EXPIRED") : undefined);
+      return;
+    }
+    if (message.headers[INTERRUPTED_HEADER] !== undefined) {
+      this.#isInterrupted = true;
       return;
     }
     this.#head ??= this.#headIn(message);

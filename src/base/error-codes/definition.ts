@@ -27,7 +27,7 @@ export interface ErrorDefinition {
   readonly http: number;
   /** True if the same request may succeed later without a change. */
   readonly retryable: boolean;
-  /** Set if the error is not retryable, but ends when an operator acts. A WebSocket can then be resumed. */
+  /** Set if the error is not retryable, but ends when an operator acts. A WebSocket or an EventSource then connects again. */
   readonly isPassing?: true;
   /** Needed only where the default of `effectOf` for the status does not fit. */
   readonly effect?: Effect;

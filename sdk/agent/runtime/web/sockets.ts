@@ -19,6 +19,7 @@ import {
   SOCKET_NUMBER_HEADER,
   SOCKET_OPENED,
   SOCKET_REASON_HEADER,
+  SOCKET_RETRIES_FEATURE,
   SOCKET_UNKNOWN,
   type SocketEvent,
 } from "../../../../src/actors/message/socket-headers.ts";
@@ -30,6 +31,8 @@ import { isInTurn } from "../handlers.ts";
 import { host } from "../host.ts";
 import { log } from "../log.ts";
 import { type Room, web } from "../requests.ts";
+import { features } from "../serve.ts";
+import { TerminalError } from "../terminal-error.ts";
 import { RUNTIME_CLASSES } from "../variables/classes.ts";
 
 /** Size of a socket's data as JSON. It is written to the log again with each message of the socket. */
@@ -43,6 +46,8 @@ interface Entry {
   readonly user?: string | undefined;
   /** Number of the newest message that was handled. */
   readonly number: number;
+  /** Id of that message. The retry of a dead letter has the same id, and a duplicate from the client has another one. */
+  readonly message?: string;
   readonly data?: unknown;
   /** True from `socket.close()` until the node reports the end of the connection. */
   readonly closing?: boolean;
@@ -175,12 +180,15 @@ function resume(id: string, headers: Headers, ctx: Context): void {
 function receive(room: Room, id: string, number: number, message: Message, ctx: Context): unknown {
   const entry = entryOf(id);
   if (entry === undefined) {
-    log.warn(`dropped a message of the socket ${id}, which is closed`);
     sendClose(id, CLOSE_UNKNOWN, "SOCKET_EXPIRED: The actor does not know this socket.");
-    return undefined;
+    // Keeps the acknowledged message as a dead letter. A failure in this turn would undo the close.
+    return ctx.sleep(1).then(() => {
+      throw new TerminalError(`The socket ${id} was closed before its message was handled.`);
+    });
   }
-  if (entry.closing === true || number <= entry.number) return undefined;
-  store(id, { ...entry, number });
+  const isDuplicate = number <= entry.number && message.id !== entry.message;
+  if (entry.closing === true || isDuplicate) return undefined;
+  store(id, { ...entry, number, message: message.id });
   return room.onSocketMessage?.(new ActorSocket(id, entry.user, entry.data), message, ctx);
 }
 
@@ -221,5 +229,6 @@ web.socketEvent = (room, message, ctx) => {
       return close(room, id, headers, ctx);
   }
 };
+features.push(SOCKET_RETRIES_FEATURE);
 RUNTIME_CLASSES.Socket = ActorSocket;
 Object.defineProperty(HandlerContext.prototype, "sockets", { value: sockets });

@@ -7,6 +7,7 @@ import { pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
 import { APP_FEATURE, BOTH_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
+import { SOCKET_RETRIES_FEATURE } from "../../message/socket-headers.ts";
 import { VECTORS_FEATURE } from "../../wasm/host/vector-form.ts";
 import { checkSourceFiles } from "./source-files.ts";
 
@@ -101,7 +102,11 @@ export function collectPython(
     new RegExp(`^\\S.*\\b${name}\\b`, "m").test(text),
   );
   const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
-  const features = [LARGE_BODIES_FEATURE, ...(hasHandle ? [] : [APP_FEATURE])];
+  const features = [
+    LARGE_BODIES_FEATURE,
+    SOCKET_RETRIES_FEATURE,
+    ...(hasHandle ? [] : [APP_FEATURE]),
+  ];
   // A compiled graph of LangGraph is the usual other value with this name.
   const hasApp = /^(app\b(?!.*\.compile\()|async def app\b|from .* import .*\bapp\b)/m.test(text);
   if (hasHandle && hasApp) features.push(BOTH_FEATURE);

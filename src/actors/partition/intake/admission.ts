@@ -10,6 +10,7 @@ import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
 import type { PartitionProcessor } from "../processor.ts";
+import { socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
 
 export interface Refusal {
   readonly code: ErrorCode;
@@ -74,9 +75,14 @@ export function refusalOf(
   // The receiver's handler may wait for this message, while the mailbox has others.
   if ((envelopeFlags(envelope, 0) & FLAG_REPLY) !== 0) return undefined;
   const isSend = (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) === 0;
+  const event = isSend ? socketEventOf(envelope) : undefined;
+  const expired = event === "message" ? socketMessageRefusal(state, actor, envelope) : undefined;
+  if (expired !== undefined) return expired;
+  // The end of a socket frees data, and there is at most one for each accepted opening.
+  const mayGrow = isSend && event !== "close" && event !== "forget";
   const overQuota =
     (actor ? undefined : newActorRefusal(share, state)) ??
-    (isSend ? sendRefusal(share, state) : undefined);
+    (mayGrow ? sendRefusal(share, state) : undefined);
   if (overQuota !== undefined) return overQuota;
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);

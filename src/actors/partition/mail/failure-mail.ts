@@ -19,7 +19,7 @@ import {
   findExtension,
   receiverHash,
 } from "../../message/envelope.ts";
-import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
+import { messageIdOf } from "../../message/message-id.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
@@ -166,10 +166,8 @@ export function answerFields(
 ): AnswerFields {
   const parts = envelopeParts(envelope, 0);
   const replyWith = findExtension(envelope, parts.extensions, parts.content, TAG_REPLY_WITH);
-  const idBytes = Buffer.alloc(ACTOR_MESSAGE_ID_BYTES);
-  writeMessageId(idBytes, 0, state.idPrefix, sendNo);
   return {
-    id: idBytes.toString("latin1"),
+    id: messageIdOf(state.idPrefix, sendNo),
     sender,
     receiver: envelope.toString("latin1", parts.sender, parts.receiver),
     inReplyTo: replyWith?.toString() ?? envelope.toString("utf8", parts.id, parts.sender),

@@ -10,6 +10,7 @@ import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-
 import { agentOf, hashAddressText } from "../../message/address.ts";
 import { SOCKET_KEY_PREFIX } from "../../message/socket-headers.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import { interruptStream, resetSockets } from "../mail/reader-mail.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import { growthRefusal, newActorRefusal, type QuotaRefusal } from "../state/quota-use.ts";
@@ -194,7 +195,7 @@ export class Replacements {
   #replacementFor({ address, origin, isQuarantined, copy }: ReplaceRequest): Replacement {
     const { clock } = this.#host;
     const before = this.#host.state.actorByAddress(address)?.state ?? new Map<string, Buffer>();
-    // The WebSockets that are open now stay open, and those of the past stay closed.
+    // The WebSockets that are open now stay listed until their `close`, and those of the past stay closed.
     const isSocket = ([key]: [string, unknown]): boolean => key.startsWith(SOCKET_KEY_PREFIX);
     const state = new Map([...before].filter(isSocket));
     for (const entry of copy.state) if (!isSocket(entry)) state.set(entry[0], asBuffer(entry[1]));
@@ -228,7 +229,9 @@ export class Replacements {
     if (copy.importsTimers) mail.cancel(actor, ALL_HANDLERS);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(address, handler.root, code, reason);
+      interruptStream(this.#host, address, handler.root);
     }
+    if (state.socketKeys.has(actor)) resetSockets(this.#host, actor);
     upgrades.review(actor);
     turns.wake(actor);
     crashSuspects.review();

@@ -16,6 +16,10 @@ export class SocketKeys {
     else this.#remove(address, key);
   }
 
+  has({ address }: Actor): boolean {
+    return this.#keys.has(address);
+  }
+
   /** Returns the sockets whose holder begins with `process`. */
   list(actorAt: (address: string) => Actor | undefined, process: string): ListedSocket[] {
     const found: ListedSocket[] = [];
@@ -37,11 +41,20 @@ export class SocketKeys {
   }
 }
 
-/** Returns the holder in the value of a socket's key. An agent may have put anything there. */
 export function holderIn(value: Uint8Array | undefined): string | undefined {
+  return socketIn(value)?.holder;
+}
+
+/** The value of a socket's key. `Entry` in sdk/agent/runtime/web/sockets.ts explains the fields. */
+type StoredSocket = { readonly holder: string } & Readonly<
+  Partial<Record<"number" | "message" | "closing", unknown>>
+>;
+
+/** Parses the value of a socket's key. An agent may have put anything there. */
+export function socketIn(value: Uint8Array | undefined): StoredSocket | undefined {
   try {
-    const { holder } = JSON.parse(UTF8.decode(value)) as { holder?: unknown };
-    return typeof holder === "string" ? holder : undefined;
+    const socket = JSON.parse(UTF8.decode(value)) as StoredSocket;
+    return typeof socket.holder === "string" ? socket : undefined;
   } catch {
     return undefined;
   }

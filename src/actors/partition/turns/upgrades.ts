@@ -13,6 +13,7 @@ import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { drainBackMs } from "../../agent/upgrade-settings.ts";
+import { interruptStream } from "../mail/reader-mail.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
 import { mustRestore } from "../state/restore-point.ts";
@@ -155,6 +156,7 @@ export class Upgrades {
     state.upgraded(actor, revision, parts, hadHandlers ? undefined : nowMs);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(actor.address, handler.root, code, reason);
+      interruptStream(this.host, actor.address, handler.root);
     }
     // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
     if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);

@@ -21,17 +21,21 @@ import {
   SOCKET_NUMBER_HEADER,
   SOCKET_PREFIX,
   SOCKET_REASON_HEADER,
+  SOCKET_UNLISTED_HEADER,
 } from "../../../actors/index.ts";
-import { asCaxtonError, CaxtonError, hasCode } from "../../../base/errors.ts";
+import { asCaxtonError, CaxtonError, hasCode, isPassing } from "../../../base/errors.ts";
 import type { CloseCause } from "../../metrics/socket-metrics.ts";
 import type { OpenCall } from "../../open-calls.ts";
 import type { Access, AdmittedCall } from "../../pipeline.ts";
 import type { ApiContext } from "../../request.ts";
+import type { AgentUrl } from "../find-route.ts";
 import { eventHeaders } from "./socket-events.ts";
 import { type IntakePorts, SocketIntake } from "./socket-intake.ts";
 import * as wire from "./wire.ts";
 
 const ALL_SOCKETS = `${SOCKET_PREFIX}*`;
+/** Bytes between two extra pings. The periodic ping waits behind all unread data, so a slow reader shows with these that it lives. */
+const PING_BYTES = 32 * 1024;
 export const LOST: wire.Close = { code: wire.CLOSE_LOST, reason: "" };
 /** Close codes by the errors of the package `ws`. */
 const FAULTS: Readonly<Record<string, number>> = {
@@ -41,6 +45,7 @@ const FAULTS: Readonly<Record<string, number>> = {
 
 export interface SocketFacts extends ListedSocket {
   readonly agent: string;
+  readonly url: AgentUrl;
   readonly route: HttpRoute;
   readonly bodyBytesMax: number;
   readonly access: Access;
@@ -74,6 +79,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   #lastNumber = 0;
   #pingedAtMs = performance.now();
   #awaitsPong = false;
+  #unpingedBytes = 0;
 
   constructor(api: ApiContext, facts: SocketFacts, release: Release) {
     this.#api = api;
@@ -127,7 +133,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
       if (code === wire.CLOSE_LOST || code === wire.CLOSE_RECONNECTING) this.lose();
       else this.disconnect("client", { code, reason: reason.toString() });
     });
-    for (const { bytes, isBinary } of early) connection.send(bytes, { binary: isBinary });
+    for (const frame of early) this.#write(frame);
     if (this.#ended !== undefined) this.#hangUp(this.#ended.close);
   }
 
@@ -153,7 +159,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
 
   /** Ends the connection because of an error. */
   refused(error: CaxtonError): void {
-    const mayResume = wire.isPassing(error) || hasCode(error, "UNAUTHENTICATED");
+    const mayResume = isPassing(error) || hasCode(error, "UNAUTHENTICATED");
     const cause = hasCode(error, "SUBSCRIBER_TOO_SLOW") ? "slow" : "refused";
     this.disconnect(cause, wire.closeFor(error), mayResume);
   }
@@ -222,10 +228,19 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   #send(frame: wire.Frame): void {
     this.#checkUnread();
     if (this.#ended !== undefined) return;
-    this.#connection?.send(frame.bytes, { binary: frame.isBinary });
-    if (this.#early === undefined) return;
-    this.#early.push(frame);
-    this.#earlyBytes += frame.bytes.length;
+    if (this.#early === undefined) this.#write(frame);
+    else {
+      this.#early.push(frame);
+      this.#earlyBytes += frame.bytes.length;
+    }
+  }
+
+  #write({ bytes, isBinary }: wire.Frame): void {
+    this.#connection!.send(bytes, { binary: isBinary });
+    this.#unpingedBytes += bytes.length;
+    if (this.#unpingedBytes < PING_BYTES) return;
+    this.#unpingedBytes = 0;
+    this.#connection!.ping();
   }
 
   #checkUnread(): void {
@@ -255,6 +270,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const headers = {
       ...eventHeaders(this.facts, "message"),
       [SOCKET_NUMBER_HEADER]: String(number),
+      ...(!this.isListed && { [SOCKET_UNLISTED_HEADER]: "yes" }),
       ...(user !== undefined && { "http-user": user }),
     };
     const contentType = isBinary ? "application/octet-stream" : "text/plain";

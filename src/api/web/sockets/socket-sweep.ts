@@ -15,6 +15,7 @@ import {
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { ApiContext } from "../../request.ts";
+import { routeIfAny } from "../find-route.ts";
 import { type HeldSocket, LOST } from "./held-socket.ts";
 import type { CloseSender } from "./socket-events.ts";
 import type { SocketTable } from "./socket-table.ts";
@@ -65,9 +66,11 @@ export class SocketSweep {
 
   /** Makes a client pass the checks of its route again if a deployment has changed them. */
   #checkRoute(socket: HeldSocket): void {
-    const { agent, route } = socket.facts;
+    const { agent, url, route } = socket.facts;
     const routes = this.#api.kernel.agents.manifestOf(agent)?.http ?? [];
-    const now = routes.find(({ websocket, path }) => websocket === true && path === route.path);
+    // The same object means the same manifest, which spares most sweeps the matching.
+    if (routes.includes(route)) return;
+    const now = routeIfAny(this.#api, url, "GET", true);
     if (now === undefined) {
       socket.refused(new CaxtonError("UNKNOWN_PATH", "The agent or its route was removed."));
     } else if (!isDeepStrictEqual(now, route)) {

@@ -125,12 +125,13 @@ export class Upgrades {
     const present = wire.BEFORE_OPENING + (await kernel.outputs.position(actor));
     if (openCalls.isDraining) throw nodeIsStopping();
     const wasHere = this.#table.find(id) !== undefined;
-    const { agent, route, bodyBytesMax } = target;
+    const { agent, origin, base, path, route, bodyBytesMax } = target;
     const isResumable = hello !== undefined;
     const socket = this.#table.add({
       id,
       actor,
       agent,
+      url: { agent, origin, base, path, query: "" },
       route,
       bodyBytesMax,
       access,

@@ -8,7 +8,7 @@ import { hash, randomBytes } from "node:crypto";
 import * as z from "zod";
 import { CLOSE_REASON_BYTES_MAX, type Output } from "../../../actors/index.ts";
 import { asBuffer } from "../../../base/bytes.ts";
-import { CaxtonError, ERRORS } from "../../../base/errors.ts";
+import { CaxtonError, ERRORS, isPassing } from "../../../base/errors.ts";
 
 export const SUBPROTOCOL = "caxton.v1";
 /** Start of a second subprotocol that a client offers. It carries the hello, because browsers can't set headers. */
@@ -104,11 +104,6 @@ export function frameOf(output: Output, hasHead: boolean): Frame {
   if (!hasHead) return plain;
   const head = (): Buffer => Buffer.from(`{"at":"${output.position}"}\n`);
   return (known.withHead ??= { ...plain, bytes: Buffer.concat([head(), plain.bytes]) });
-}
-
-/** Whether the client may resume its socket after this error. */
-export function isPassing({ code }: CaxtonError): boolean {
-  return ERRORS[code].retryable || ERRORS[code].isPassing === true;
 }
 
 export function closeFor(error: CaxtonError): Close {

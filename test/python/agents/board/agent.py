@@ -1,6 +1,8 @@
 """A board on which everybody sees the same notes."""
 
-from caxton import Close, Response, Socket
+import asyncio
+
+from caxton import Close, Response, Socket, TerminalError
 
 notes = []
 writers = set()
@@ -18,6 +20,9 @@ def on_open(socket: Socket, ctx):
 async def on_socket_message(socket, message, ctx):
     if message.content_type == "application/octet-stream":
         socket.send(message.content[::-1])
+    elif message.text == "order" and not notes:
+        await asyncio.sleep(0.001)
+        raise TerminalError("the board is empty")
     elif message.text == "bye":
         socket.close(4001, "as you wish")
     else:

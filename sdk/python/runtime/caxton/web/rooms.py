@@ -4,12 +4,14 @@ Owns the keys of the open sockets in the actor's key-value state. They have the 
 because the node reads them, and because a socket stays open when its agent is rewritten in the other language.
 """
 
+import asyncio
 import logging
 from types import ModuleType
 from typing import Any, NamedTuple
 
 from ..context import SOCKET_KEY_PREFIX, Context, current_context, state_keys
 from ..draft import encoded
+from ..errors import TerminalError
 from ..http import Response
 from ..message import Message
 
@@ -21,7 +23,7 @@ _CLOSE_UNKNOWN = 4410
 _OPENED = {"http-status": "101"}
 _UNKNOWN = {"http-status": "410"}
 
-# Has `holder` and `number`, and may have `user`, `data` and `closing`.
+# Has `holder` and `number`, and may have `message`, `user`, `data` and `closing`.
 Entry = dict[str, Any]
 
 _log = logging.getLogger("caxton")
@@ -161,10 +163,14 @@ class Room:
     async def _message(self, id: str, number: int, message: Message, ctx: Context) -> None:
         entry = _entry_of(id)
         if entry is None:
-            _log.warning("dropped a message of the socket %s, which is closed", id)
             _send_close(id, _CLOSE_UNKNOWN, "SOCKET_EXPIRED: The actor does not know this socket.")
-        elif not entry.get("closing") and number > entry["number"]:
-            _store(id, entry | {"number": number})
+            # Keeps the acknowledged message as a dead letter. A failure in this turn would undo the close.
+            await asyncio.sleep(0.001)
+            raise TerminalError(f"The socket {id} was closed before its message was handled.")
+        # The retry of a dead letter has the same id, and a duplicate from the client has another one.
+        is_duplicate = number <= entry["number"] and message.id != entry.get("message")
+        if not entry.get("closing") and not is_duplicate:
+            _store(id, entry | {"number": number, "message": message.id})
             await self._call("on_socket_message", Socket(id, entry), message, ctx)
 
     async def _close(self, id: str, headers: dict[str, str], ctx: Context) -> None:
