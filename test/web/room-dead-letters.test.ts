@@ -13,6 +13,17 @@ let client: CaxtonClient;
 const urlOf = (path: string) => `ws://127.0.0.1:${server.restPort}/agents/default/${path}`;
 const ask = (key: string, order?: object) => askRoom(client, `default/room/${key}`, order);
 
+async function deployCode(name: string, code: string) {
+  const manifest = JSON.stringify({
+    apiVersion: "caxton/v1",
+    kind: "Agent",
+    metadata: { name },
+    spec: SPEC,
+  });
+  const value = { language: "typescript", files: { "index.ts": code } };
+  await client.deploy({ manifest, source: { $case: "bundle", value } });
+}
+
 beforeAll(async () => {
   server = await startServerProcess({});
   client = connect({ endpoint: server.endpoint });
@@ -70,6 +81,24 @@ describe("a dead letter of a socket", () => {
     await expectRefusal(/is closed/);
   });
 
+  test("is made of an acknowledged message whose socket the actor has lost meanwhile", async () => {
+    const code = `export function onOpen(socket) { socket.send("open"); }
+    export function onSocketMessage(socket, message, ctx) {
+      ctx.state.delete("caxton.socket." + socket.id);
+    }`;
+    await deployCode("losing", code);
+    const { room } = await Member.join(urlOf("losing/rooms/a"));
+    const agent = { namespace: "default", name: "losing" };
+    await client.agents.suspendAgent(agent);
+    expect([await room.send("first"), await room.send("second")]).toEqual([true, true]);
+    await client.agents.resumeAgent(agent);
+    const contents = async () =>
+      (await lettersOf("a", "losing")).map(({ message }) =>
+        Buffer.from(message!.content).toString(),
+      );
+    await expect.poll(contents).toEqual(["second"]);
+  });
+
   test("stays if the agent stores numbers without ids, as earlier SDKs do", async () => {
     const code = `export async function onMessage({ headers }, ctx) {
       const number = Number(headers["http-socket-number"] ?? 0);
@@ -78,14 +107,7 @@ describe("a dead letter of a socket", () => {
       await ctx.sleep(1);
       throw new Error("bug");
     }`;
-    const manifest = JSON.stringify({
-      apiVersion: "caxton/v1",
-      kind: "Agent",
-      metadata: { name: "early" },
-      spec: SPEC,
-    });
-    const value = { language: "typescript", files: { "index.ts": code } };
-    await client.deploy({ manifest, source: { $case: "bundle", value } });
+    await deployCode("early", code);
     await new Member(urlOf("early/rooms/a")).room.send("order");
     await until(async () => (await lettersOf("a", "early")).length === 1);
     const { id } = (await lettersOf("a", "early"))[0]!;

@@ -32,7 +32,6 @@ import { host } from "../host.ts";
 import { log } from "../log.ts";
 import { type Room, web } from "../requests.ts";
 import { features } from "../serve.ts";
-import { TerminalError } from "../terminal-error.ts";
 import { RUNTIME_CLASSES } from "../variables/classes.ts";
 
 /** Size of a socket's data as JSON. It is written to the log again with each message of the socket. */
@@ -183,7 +182,7 @@ function receive(room: Room, id: string, number: number, message: Message, ctx: 
     sendClose(id, CLOSE_UNKNOWN, "SOCKET_EXPIRED: The actor does not know this socket.");
     // Keeps the acknowledged message as a dead letter. A failure in this turn would undo the close.
     return ctx.sleep(1).then(() => {
-      throw new TerminalError(`The socket ${id} was closed before its message was handled.`);
+      throw new Error(`The socket ${id} was closed before its message was handled.`);
     });
   }
   const isDuplicate = number <= entry.number && message.id !== entry.message;

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from caxton import Close, Response, Socket, TerminalError
+from caxton import Close, Response, Socket
 
 notes = []
 writers = set()
@@ -22,7 +22,7 @@ async def on_socket_message(socket, message, ctx):
         socket.send(message.content[::-1])
     elif message.text == "order" and not notes:
         await asyncio.sleep(0.001)
-        raise TerminalError("the board is empty")
+        raise RuntimeError("the board is empty")
     elif message.text == "bye":
         socket.close(4001, "as you wish")
     else:

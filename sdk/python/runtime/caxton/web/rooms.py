@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 
 from ..context import SOCKET_KEY_PREFIX, Context, current_context, state_keys
 from ..draft import encoded
-from ..errors import TerminalError
 from ..http import Response
 from ..message import Message
 
@@ -166,7 +165,7 @@ class Room:
             _send_close(id, _CLOSE_UNKNOWN, "SOCKET_EXPIRED: The actor does not know this socket.")
             # Keeps the acknowledged message as a dead letter. A failure in this turn would undo the close.
             await asyncio.sleep(0.001)
-            raise TerminalError(f"The socket {id} was closed before its message was handled.")
+            raise RuntimeError(f"The socket {id} was closed before its message was handled.")
         # The retry of a dead letter has the same id, and a duplicate from the client has another one.
         is_duplicate = number <= entry["number"] and message.id != entry.get("message")
         if not entry.get("closing") and not is_duplicate:
