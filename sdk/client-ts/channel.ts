@@ -146,10 +146,10 @@ export class Channel {
   }
 
   /** Chooses the node and the token of an attempt. Adds the endpoints that it tries to `tried`. */
-  async route(endMs: number, tried: Set<string>, tokenEndMs = endMs): Promise<Route> {
+  async route(endMs: number, tried: Set<string>): Promise<Route> {
     const headers =
       typeof this.#headers === "function"
-        ? await this.#inTime(this.#headers(), tokenEndMs)
+        ? await this.#inTime(this.#headers(), endMs)
         : this.#headers;
     const { signal } = this.#closing;
     const node =

@@ -143,15 +143,24 @@ export class MessageCalls {
       if (isLone || Date.now() < this.#unsupportedUntilMs) {
         for (let call; (call = this.#next()) !== undefined;) void this.#single(call, isLone);
       } else if (this.#queue.size > 0) {
-        // The token is for all queued calls, and each has a timer of its own.
-        const route = await this.#channel.route(this.#queue.peek()!.endMs, this.#tried, Infinity);
+        const route = await this.#channel.route(this.#queue.peek()!.endMs, this.#tried);
         this.#writeTo(this.#exchangeFor(route));
       }
     } catch (error) {
-      this.#failQueue(error);
+      if (error instanceof CaxtonError && error.status === "DEADLINE_EXCEEDED")
+        this.#failExpired(error);
+      else this.#failQueue(error);
     } finally {
       this.#isWriting = false;
     }
+  }
+
+  /** Called when the token has not come in the time of the first call. The others get another try. */
+  #failExpired(error: CaxtonError): void {
+    for (let call; (call = this.#queue.peek()) !== undefined && call.endMs <= Date.now();) {
+      this.#failed(this.#queue.take()!, error);
+    }
+    process.nextTick(() => this.#wake());
   }
 
   #failQueue(error: unknown): void {

@@ -1,5 +1,6 @@
 /** The public interface of this folder: the listeners of a node. */
 export type { ApiContext } from "./request.ts";
+export { carryRevocations } from "./auth/later-revocations.ts";
 export { Gate } from "./auth/gate.ts";
 export { AuditLog } from "./audit/audit-log.ts";
 export { Pipeline } from "./pipeline.ts";

@@ -1,6 +1,6 @@
 /** Decides what a restore does with the revocations and erasures that followed its moment, and says so. */
 import { addLaterErasures, type LaterChanges, plainAddress } from "../actors/index.ts";
-import { carryRevocations } from "../api/auth/later-revocations.ts";
+import { carryRevocations } from "../api/index.ts";
 
 const NAMES_SHOWN_MAX = 20;
 

@@ -69,10 +69,11 @@ const verbs = {
     return "done";
   },
   async race(ctx, how, url) {
-    if (how === "await") return (await kept).text;
+    if (how === "await") return (await Promise.race(new Map([[1, kept], [2, "late"]]).values())).text;
     for (let i = 0; i < 8; i++) {
       const { path, message } = ctx.event("objection", { timeoutMs: DAY_MS });
       if (how === "keep") kept = message;
+      if (how === "listen") message.then(({ text }) => ctx.state.put("note", text));
       await Promise.race([message, fetch(url).then((response) => response.text())]);
       if (how !== "loop") return path;
     }

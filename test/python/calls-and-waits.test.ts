@@ -26,6 +26,8 @@ async def handle(message, ctx):
                 event = ctx.event("objection", timeout=86400)
                 if how == "keep":
                     kept.append(event.message)
+                if how == "listen":
+                    event.message.add_done_callback(lambda done: ctx.state.put("note", done.result().text))
                 call = asyncio.create_task(ctx.fetch(url))
                 await asyncio.wait([event.message, call], return_when=asyncio.FIRST_COMPLETED)
                 if how != "loop":

@@ -100,6 +100,8 @@ export function testWaits(language: string): void {
     expect(await rest(lost[0]!, {})).toMatchObject({ status: 404 });
     expect(await rest(kept, { ok: 2 })).toMatchObject({ status: 204 });
     expect(await race("await")).toBe('{"ok":2}');
+    expect(await rest(await race("listen"), { ok: 3 })).toMatchObject({ status: 204 });
+    expect(await ask(`${language}/races`, "version")).toBe('1 {"ok":3}');
   });
 
   test("a request is sent again if its response breaks before the first byte, unless it must not be repeated", async () => {

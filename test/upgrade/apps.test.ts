@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { LAUNCHER } from "../support/server.ts";
 import { manifest } from "../support/wire.ts";
 import { command, startNode, temporaryDirectory } from "./nodes.ts";
-import { CLUSTER_VERSION_1, launcherOf } from "./versions.ts";
+import { CLUSTER_VERSION_1, launcherOf, PREVIOUS } from "./versions.ts";
 
-function guarded(word: string): string {
+function guarded(word: string, more = ""): string {
   const folder = temporaryDirectory();
-  const spec = "{http: [{method: GET, path: /report, public: true}]}";
+  const spec = `{http: [{method: GET, path: /report, public: true}], ${more}}`;
   writeFileSync(join(folder, "agent.yaml"), manifest("guarded", spec));
   const source = `export default { fetch: () => new Response("the report") };
     export const onMessage = () => "${word}";`;
@@ -29,4 +29,20 @@ test("a handler that guards an app still gets the requests after edits and a kil
     const url = `http://127.0.0.1:${node.server.restPort}/agents/default/guarded/report`;
     expect(await (await fetch(url)).text()).toBe(word);
   }
+});
+
+test("an agent of the last release keeps its app, until its manifest alone chooses the handler", async () => {
+  const launcher = launcherOf(PREVIOUS);
+  const options = { directory: temporaryDirectory() };
+  let node = await startNode({ ...options, launcher });
+  const report = async () =>
+    (await fetch(`http://127.0.0.1:${node.server.restPort}/agents/default/guarded/report`)).text();
+  await command(launcher, ["agent", "deploy", guarded("refused")], node);
+  expect(await report()).toBe("the report");
+  await node.server.kill("SIGTERM");
+  node = await startNode(options);
+  await command(LAUNCHER, ["agent", "deploy", guarded("refused", "attemptsMax: 2")], node);
+  expect(await report()).toBe("the report");
+  await command(LAUNCHER, ["agent", "deploy", guarded("refused", "requestsTo: handler")], node);
+  expect(await report()).toBe("refused");
 });

@@ -9,8 +9,8 @@ spec:
   limits:
     # A conversation with a model gets long.
     messageBytesMax: 262144
-  # The node of this example listens on loopback only. Elsewhere, replace `public` with `users`.
   requestsTo: app
+  # The node of this example listens on loopback only. Elsewhere, replace `public` with `users`.
   http:
     - { method: GET, path: /, public: true }
     - { method: GET, path: "/users/{name}", key: "{name}", websocket: true, public: true }

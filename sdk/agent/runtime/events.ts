@@ -82,6 +82,8 @@ export class EventPromise extends NativePromise<Message> {
   }
 
   [JOIN](): Joined {
-    return { promise: this.then(), leave: leaving(this.#event) };
+    void this.then(undefined, () => undefined);
+    // The race gets the reply itself, so that an event that has arrived wins against any later entry.
+    return { promise: this.#event.reply, leave: leaving(this.#event) };
   }
 }

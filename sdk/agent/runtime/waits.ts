@@ -134,9 +134,15 @@ for (const name of ["race", "any"] as const) {
     values: unknown,
   ) => Promise<unknown>;
   const value = function (this: unknown, values: unknown): Promise<unknown> {
-    const given: readonly unknown[] =
-      Array.isArray(values) || values instanceof Set ? [...values] : [];
-    if (!given.some(isJoinable)) return first.call(this, values);
+    const isList = Array.isArray(values) || values instanceof Set || values instanceof Iterator;
+    if (!isList) return first.call(this, values);
+    let given: readonly unknown[];
+    try {
+      given = [...(values as Iterable<unknown>)];
+    } catch (error) {
+      return NativePromise.reject(error as Error);
+    }
+    if (!given.some(isJoinable)) return first.call(this, given);
     const joined = given.map((one) => (isJoinable(one) ? one[JOIN]() : undefined));
     const promises = given.map((one, i) => joined[i]?.promise ?? NativePromise.resolve(one));
     const leave = (): void => joined.forEach((one) => one?.leave());

@@ -3,8 +3,9 @@
  * gave them all to the handler, which may check them before it calls an app. So such an agent keeps that over its edits.
  */
 import type { Finding } from "../../base/errors.ts";
-import { BOTH_FEATURE, LARGE_BODIES_FEATURE } from "../message/large-bodies.ts";
+import { APP_FEATURE, BOTH_FEATURE, LARGE_BODIES_FEATURE } from "../message/large-bodies.ts";
 import type { AgentRevision } from "./agent-revision.ts";
+import type { AgentManifest } from "./manifest.ts";
 
 type RequestReceiver = "app" | "handler";
 
@@ -18,7 +19,17 @@ export function givesRequestsToHandler(revision: AgentRevision): boolean {
   const isScript = guestKind !== "core" && guestKind !== "component";
   // The SDKs that serve apps are those that take large bodies.
   if (isScript && !features.includes(LARGE_BODIES_FEATURE)) return manifest.http.length > 0;
-  return requestReceiverOf(revision) === "handler";
+  const hasOnlyApp = features.includes(APP_FEATURE) && !features.includes(BOTH_FEATURE);
+  return !hasOnlyApp && requestReceiverOf(revision) === "handler";
+}
+
+/** Whether the code of a revision would ignore the manifest's choice, because its SDK is too old to ask. */
+export function ignoresChoice(
+  { features = [] }: AgentRevision,
+  { requestsTo }: AgentManifest,
+): boolean {
+  const fixed = features.includes(LARGE_BODIES_FEATURE) ? "app" : "handler";
+  return requestsTo !== undefined && requestsTo !== fixed && !features.includes(BOTH_FEATURE);
 }
 
 export function receiverWarnings(revision: AgentRevision): Finding[] {

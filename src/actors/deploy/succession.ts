@@ -3,7 +3,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
 import { lineageAfter } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
-import { givesRequestsToHandler } from "../agent/request-receiver.ts";
+import { givesRequestsToHandler, ignoresChoice } from "../agent/request-receiver.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
@@ -47,17 +47,15 @@ export class Succession {
     return { ...chosen, version, manifest, lineage, keepsHandler };
   }
 
-  async #keepingMemory(
-    built: BuiltCode,
-    { limits }: AgentManifest,
-  ): Promise<BuiltCode | undefined> {
+  async #keepingMemory(built: BuiltCode, manifest: AgentManifest): Promise<BuiltCode | undefined> {
     const { revision, shares, isLimited } = this.#before;
     if (revision === undefined || shares.every(({ actors }) => actors === 0)) return undefined;
     for (const id of new Set([revision.id, ...this.#actorsByRevision().keys()])) {
       const earlier = this.#registry.revision(id);
       if (startsLike(built, earlier)) return { ...built, memoryKey: earlier.memoryKey };
+      if (ignoresChoice(earlier, manifest)) continue;
       if (!(await hasSameSource(built, earlier, this.#registry))) continue;
-      const kept = await withEarlierCode(built, limits, earlier, this.#registry);
+      const kept = await withEarlierCode(built, manifest.limits, earlier, this.#registry);
       if (kept !== undefined && (!isLimited || startsLike(kept, earlier))) return kept;
     }
     return undefined;

@@ -5,7 +5,7 @@
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { Log } from "../../storage/index.ts";
 import { scanInTimeOrder } from "../history/log-scan.ts";
-import { decodeControl } from "../partition/control.ts";
+import { deletedBy } from "../partition/control.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
 
@@ -80,12 +80,4 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
     visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
   }
   return found;
-}
-
-/** Returns the actor or the agent that a control entry deletes. */
-export function deletedBy(json: string): string | undefined {
-  const control = decodeControl(json);
-  if (control.kind === "delete") return control.actor;
-  if (control.kind === "dead-letters-drop") return control.deletedAgent;
-  return control.kind === "remove" ? control.agent : undefined;
 }

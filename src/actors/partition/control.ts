@@ -191,3 +191,11 @@ export function decodeControl(json: string): Control {
   const { environment: revision, ...others } = stored;
   return { ...others, revision };
 }
+
+/** Returns the actor or the agent that a control entry deletes. */
+export function deletedBy(json: string): string | undefined {
+  const control = decodeControl(json);
+  if (control.kind === "delete") return control.actor;
+  if (control.kind === "dead-letters-drop") return control.deletedAgent;
+  return control.kind === "remove" ? control.agent : undefined;
+}

@@ -20,3 +20,11 @@ export function pythonEntry(
   const entries = handlers.length > 0 || needsHandle ? handlers : having(WEB_HANDLER);
   return entries.length === 1 ? entries[0] : USUAL_NAMES.find((name) => entries.includes(name));
 }
+
+/** Matches an `app` that is called, defined or imported. Literals and compiled graphs of LangGraph are no ASGI applications. */
+const APP =
+  /^(?:app *(?::[^=\n]+)?= *(?!.*\.compile\()[A-Za-z_]|(?:async +)?def +app\b|from +\S+ +import +(?:\([^)]{0,2000}|.*)\bapp\b)/m;
+
+export function mayHaveApp(text: string): boolean {
+  return APP.test(text);
+}

@@ -206,7 +206,8 @@ function quantityAt(issue: z.core.$ZodIssue, shape: Shape): Quantity | undefined
 function isEmptySection(issue: z.core.$ZodIssue): boolean {
   if (issue.code !== "invalid_type" || issue.input !== null) return false;
   const key = issue.path.at(-1);
-  return key === "description" || (SECTIONS.has(issue.expected) && typeof key === "string");
+  const isDescription = key === "description" && issue.path.at(-2) === "metadata";
+  return isDescription || (SECTIONS.has(issue.expected) && typeof key === "string");
 }
 
 /** Copies each section on the path once, because a YAML alias may share it with the author's own values. */

@@ -96,16 +96,26 @@ class _EventFuture(asyncio.Future):
     def __init__(self, number: int) -> None:
         super().__init__(loop=loop)
         self._number = number
+        # Does not count the callback of `ask`.
+        self.listeners = -1
+
+    def add_done_callback(self, callback, *, context=None) -> None:
+        self.listeners += 1
+        super().add_done_callback(callback, context=context)
 
     def remove_done_callback(self, callback) -> int:
         _lost_events.add(self._number)
-        return super().remove_done_callback(callback)
+        removed = super().remove_done_callback(callback)
+        self.listeners -= removed
+        return removed
 
 
 def _end_lost_events() -> None:
-    """Ends the events that have lost a race, unless the program still has their futures."""
+    """Ends the events that have lost a race, unless the program still has their futures, or callbacks on them."""
     _lost_events.intersection_update(_asks)
     for number in sorted(_lost_events):
+        if _asks[number][1].listeners > 0:
+            continue
         handler, future = _asks.pop(number)
         reference = weakref.ref(future)
         del future

@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { asset, ROOT } from "../../../base/assets.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { isBuiltInPackage, PYDANTIC_DEPENDENCIES } from "../../../base/bundling/python-built-in.ts";
-import { pythonEntry } from "../../../base/bundling/python-entry.ts";
+import { mayHaveApp, pythonEntry } from "../../../base/bundling/python-entry.ts";
 import { isStandardModule } from "../../../base/bundling/python-modules.ts";
 import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
 import { APP_FEATURE, BOTH_FEATURE, LARGE_BODIES_FEATURE } from "../../message/large-bodies.ts";
@@ -107,9 +107,7 @@ export function collectPython(
     SOCKET_RETRIES_FEATURE,
     ...(hasHandle ? [] : [APP_FEATURE]),
   ];
-  // A compiled graph of LangGraph is the usual other value with this name.
-  const hasApp = /^(app\b(?!.*\.compile\()|async def app\b|from .* import .*\bapp\b)/m.test(text);
-  if (hasHandle && hasApp) features.push(BOTH_FEATURE);
+  if (hasHandle && mayHaveApp(text)) features.push(BOTH_FEATURE);
   if (hasVectors) features.push(VECTORS_FEATURE);
   const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
   return {
