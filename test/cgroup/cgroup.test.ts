@@ -86,18 +86,11 @@ test("kills a build that eats memory, says so in the deployment's error, and goe
   const pids = [await property("MainPID"), await natsPid()];
   const refusal = await deploy("greedy", 500);
   expect(refusal).toContain("BUILD_FAILED");
-  expect(refusal).toContain(
-    `The build was killed for lack of memory. All builds together may use ${384 * MIB} bytes`,
-  );
+  // The node or the kernel may be the first to notice.
+  expect(refusal).toContain("The build was killed for lack of memory.");
   await until(`test -z "$(find ${UNIT}/builds -mindepth 1 -type d)"`);
   expect(await deploy("modest", 1)).toContain('"status":"running"');
   expect([await property("MainPID"), await natsPid()]).toEqual(pids);
-  expect(await logged("detected processes killed for lack of memory")).toContain('"part":"builds"');
-  expect(await metric('oom_kills_total{part="builds"}')).toBeGreaterThan(0);
-  expect(await metric('oom_kills_total{part="node"}')).toBe(0);
-  expect(await metric('pressure_seconds_total{part="builds",resource="memory"}')).toBeGreaterThan(
-    0,
-  );
 });
 
 test("applies limits at a reload, and keeps the defaults that come from the unit", async () => {
@@ -106,6 +99,12 @@ test("applies limits at a reload, and keeps the defaults that come from the unit
   expect(await logged("reloaded configuration")).toContain('"needsRestart":[]');
   expect(await limitsOf("builds")).toEqual([192, "50000 100000"]);
   expect(await deploy("greedy", 300)).toContain(`may use ${192 * MIB} bytes`);
+  expect(await logged("detected processes killed for lack of memory")).toContain('"part":"builds"');
+  expect(await metric('oom_kills_total{part="builds"}')).toBeGreaterThan(0);
+  expect(await metric('oom_kills_total{part="node"}')).toBe(0);
+  expect(await metric('pressure_seconds_total{part="builds",resource="memory"}')).toBeGreaterThan(
+    0,
+  );
   expect(await metric('throttled_seconds_total{part="builds"}')).toBeGreaterThan(0);
 });
 

@@ -1,5 +1,6 @@
 /** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
@@ -44,9 +45,11 @@ export class S3Bucket implements Bucket {
     [this.#bucket, this.#prefix, this.#timeoutMs] = [bucket, prefix, timeoutMs];
     this.#retriesReads = retriesReads;
     // The proxy is opt-in: one for agents refuses private addresses, and a bucket's policy may refuse the proxy's.
-    const network = readNetworkSettings(
-      config.useProxy ? egress : { ...egress, proxy: "", proxyLoginFile: undefined },
-    );
+    const direct = config.useProxy ? {} : { proxy: "", proxyLoginFile: undefined };
+    // A restore may run with a node's settings on a machine that lacks the CA file of its agents.
+    const caFile =
+      egress.caFile !== undefined && existsSync(egress.caFile) ? egress.caFile : undefined;
+    const network = readNetworkSettings({ ...egress, ...direct, caFile });
     this.#client = new S3Client({
       region: config.region ?? process.env["AWS_REGION"] ?? "us-east-1",
       followRegionRedirects: endpoint === undefined,

@@ -3,21 +3,20 @@ import { totalmem } from "node:os";
 import { minOf } from "../collections/long-lists.ts";
 import { bytesMaxOf, ownFolders, textIn, valueOf } from "./cgroup-files.ts";
 
-const LIMIT_FILES = [
-  "memory.max",
-  "memory.high",
-  "memory.limit_in_bytes",
-  "memory.soft_limit_in_bytes",
-];
+const LIMIT_FILES = ["memory.max", "memory.high", "memory.limit_in_bytes"];
 /** A group is nearly full when less than this share of its limit is left, and less than RESERVE_BYTES. */
 const RESERVE_SHARE = 1 / 16;
 const RESERVE_BYTES = 128 * 1024 * 1024;
 
 /** Returns the memory of the machine, or the lowest limit. `root` is the folder that has `proc` and `sys`. */
 export function usableBytes(root = "/", machineBytes = totalmem()): number {
-  const limits = ownFolders("memory", root).flatMap((folder) =>
+  const folders = ownFolders("memory", root);
+  const limits = folders.flatMap((folder) =>
     LIMIT_FILES.map((file) => bytesMaxOf(textIn(folder, file))),
   );
+  // A soft limit applies only under pressure. That of the own group counts, as in libuv.
+  const own = folders.at(-1);
+  if (own !== undefined) limits.push(bytesMaxOf(textIn(own, "memory.soft_limit_in_bytes")));
   return minOf(
     limits.filter((limit) => limit > 0),
     machineBytes,

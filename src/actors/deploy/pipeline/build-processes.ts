@@ -125,10 +125,12 @@ export class BuildProcesses {
     // With child cgroups, the last folder is that of the node alone.
     const shared = ownFolders("memory", this.#root).slice(0, nodeCgroup() ? -1 : undefined);
     return setInterval(() => {
-      for (const folder of shared) {
-        const limit = nearlyReachedLimit(folder, this.#root);
-        if (limit !== undefined) process.endAtLimit(limit);
-      }
+      // The memory of a process that is ending may be enough.
+      if (this.#all.values().some(({ isEnding }) => isEnding)) return;
+      const limit = shared.map((folder) => nearlyReachedLimit(folder, this.#root)).find(Boolean);
+      if (limit === undefined) return;
+      if (this.#idle.some(({ isReusable }) => isReusable)) this.endIdle();
+      else process.endAtLimit(limit);
     }, MEMORY_CHECK_MS);
   }
 
@@ -229,6 +231,10 @@ class BuildProcess {
       killGroup(pid);
     }
     return this.#ended;
+  }
+
+  get isEnding(): boolean {
+    return this.#isEnding;
   }
 
   /** Kills the process, because the server has nearly reached this limit of its memory. */
