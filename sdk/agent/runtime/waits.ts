@@ -140,7 +140,7 @@ for (const name of ["race", "any"] as const) {
     try {
       given = [...(values as Iterable<unknown>)];
     } catch (error) {
-      return NativePromise.reject(error as Error);
+      return NativePromise.reject(error);
     }
     if (!given.some(isJoinable)) return first.call(this, given);
     const joined = given.map((one) => (isJoinable(one) ? one[JOIN]() : undefined));

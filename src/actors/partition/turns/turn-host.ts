@@ -41,6 +41,7 @@ export interface TurnHost extends MailHost {
   };
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {
+    readonly holdMs: number;
     turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void;
   };
   readonly ports: TurnPorts;
