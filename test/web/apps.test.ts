@@ -210,6 +210,27 @@ test("gives requests to the handler if the manifest says so, also after the key 
   expect(await answerWith({ requestsTo: "app" })).toEqual([201, ""]);
 });
 
+describe("an agent that asks another actor for its response", () => {
+  const code = `export async function onMessage(message, ctx) {
+    if (ctx.key === "inner") return ctx.reply("", { headers: { "set-cookie": ["a=1", "b=2"] } });
+    if (message.headers["http-path"] === "/late") await ctx.sleep(3_600_000);
+    const { content, headers } = await ctx.ask("default/passing/inner", "");
+    ctx.reply(content, { headers });
+  }`;
+  const http = [{ ...ANY_ROUTE, path: "/late", key: "late", timeoutMs: 100 }, ANY_ROUTE];
+  beforeAll(() => node.deploy("passing", code, { http }).then(() => undefined));
+
+  test("can pass on several cookies", async () => {
+    const cookies = (await node.fetch("passing/any")).headers.getSetCookie();
+    expect(cookies.map((cookie) => cookie.split(";")[0])).toEqual(["a=1", "b=2"]);
+  });
+
+  test("does not ask an EventSource to repeat a request that has timed out", async () => {
+    const response = await node.fetch("passing/late", { headers: { accept: "text/event-stream" } });
+    expect(response.status).toBe(504);
+  });
+});
+
 test("answers with a Response that onMessage returns or passes to reply", async () => {
   const returned = await node.fetch("messages/returned");
   expect([returned.status, await returned.text()]).toEqual([404, "no such page"]);

@@ -110,11 +110,14 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
   return { ...draft, codes, extensions: encoded(extensions) };
 }
 
+/** The joined cookies of the message whose headers were read last. A program may pass them on. */
+export const received: { cookies: string | undefined } = { cookies: undefined };
+
 function headerText(name: string, value: string | readonly string[]): string {
   const values: readonly string[] = Array.isArray(value) ? value : [String(value)];
   if (name.toLowerCase() !== "set-cookie") return values.join(", ");
   // Cookies can have commas, so line breaks separate them.
-  if (values.some((cookie) => /[\n\r]/.test(cookie))) {
+  if (values.some((cookie) => /[\n\r]/.test(cookie) && cookie !== received.cookies)) {
     throw new TypeError(
       "a value of set-cookie must not hold a line break: percent-encode it, and give several cookies as a list",
     );

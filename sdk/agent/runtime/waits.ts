@@ -140,6 +140,7 @@ for (const name of ["race", "any"] as const) {
     try {
       given = [...(values as Iterable<unknown>)];
     } catch (error) {
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- a race rejects with whatever its iterator throws
       return NativePromise.reject(error);
     }
     if (!given.some(isJoinable)) return first.call(this, given);

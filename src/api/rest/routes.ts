@@ -59,8 +59,9 @@ export async function recorded(
     record.succeeded();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
-    if (isEventSource && isPassing(error) && !response.headersSent)
-      postponeEvents(response, record, error);
+    // A request that has timed out stays accepted, and a new connection would be another one.
+    const mayRetry = isPassing(error) && error.code !== "ASK_TIMEOUT";
+    if (isEventSource && mayRetry && !response.headersSent) postponeEvents(response, record, error);
     else refuseRequest(api, response, record, error);
   }
 }

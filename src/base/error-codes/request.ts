@@ -78,7 +78,7 @@ export const REQUEST_ERRORS = define({
     grpc: "FAILED_PRECONDITION",
     http: 410,
     retryable: false,
-    text: "The WebSocket can't be resumed, because its actor has closed it.",
+    text: "The actor has closed the WebSocket, so it can't be resumed, and takes no message or retry.",
     hint: "Open a new one; the browser client does that by itself. sockets.resumeMs of the route is the time to resume.",
   },
   UNAUTHENTICATED: {

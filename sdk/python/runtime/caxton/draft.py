@@ -74,7 +74,7 @@ def _extended(code, kind, *, performative=None, content_type=None, headers=None,
     return code, kind, b"".join(parts)
 
 
-class _Cookies(str):
+class Cookies(str):
     """Cookies that were checked and joined. Cookies can have commas, so line breaks separate them."""
 
     __slots__ = ()
@@ -85,11 +85,11 @@ def header_text(name: object, value: object) -> str:
     values = value if isinstance(value, (list, tuple)) else (value,)
     if str(name).lower() != "set-cookie":
         return ", ".join(map(str, values))
-    if any(sign in str(one) for one in values if not isinstance(one, _Cookies) for sign in "\r\n"):
+    if any(sign in str(one) for one in values if not isinstance(one, Cookies) for sign in "\r\n"):
         raise ValueError(
             "a value of set-cookie must not hold a line break: percent-encode it, and give several cookies as a list"
         )
-    return _Cookies("\n".join(map(str, values)))
+    return Cookies("\n".join(map(str, values)))
 
 
 def _code_of(names, name):

@@ -4,6 +4,7 @@ import json
 
 from . import codes
 from .address import plain
+from .draft import Cookies
 
 _HEADER_BYTES = 32
 
@@ -88,7 +89,7 @@ class Message:
         headers: dict[str, str] = {}
         for value in self._extensions(codes.TAG_HEADER):
             key, _, text = value.decode().partition("\0")
-            headers.setdefault(key, text)
+            headers.setdefault(key, Cookies(text) if key == "set-cookie" else text)
         return headers
 
     @property

@@ -171,7 +171,8 @@ export class ClientIntake {
     if (this.mailboxWaits.keeps(request, refusal)) return;
     if (refusal === undefined) this.admit(request);
     else {
-      this.refusedReceivers.set(receiver, refusal);
+      // The refusal of one socket says nothing of other senders.
+      if (refusal.code !== "SOCKET_EXPIRED") this.refusedReceivers.set(receiver, refusal);
       this.answer({ kind: "refused", requestId, ...refusal });
     }
   }

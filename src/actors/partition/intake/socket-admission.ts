@@ -55,7 +55,14 @@ export function socketRetryRefusal(
 
 function whyDropped(actor: Actor | undefined, envelope: Buffer, event: "message" | "close") {
   const socket = socketIn(actor?.state.get(keyOf(envelope)));
-  if (actor === undefined || socket === undefined) return "its WebSocket is closed";
+  if (actor === undefined) return "its WebSocket is closed";
+  if (socket === undefined) {
+    // Compiled agents need not list their sockets, and have no SDK that drops events.
+    const { guestKind = "core" } = actor.revision;
+    return guestKind === "core" || guestKind === "component"
+      ? undefined
+      : "its WebSocket is closed";
+  }
   const id = findHeader(envelope, 0, SOCKET_HEADER);
   for (const { bytes, offset } of actor.inbox) {
     if (findHeader(bytes, offset, SOCKET_HEADER) === id)
