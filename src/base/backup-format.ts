@@ -84,17 +84,35 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
-/** Reads a whole backup. Returns the head of its first entry, and the number of entries of each kind. */
-export async function verifyBackup(
-  file: string,
-): Promise<{ begin: BackupBegin; counts: Record<BackupHead["kind"], number> }> {
+export interface VerifiedBackup {
+  readonly begin: BackupBegin;
+  readonly counts: Record<BackupHead["kind"], number>;
+  /** Reads the entries that a restore needs. */
+  readonly entries: () => AsyncGenerator<BackupEntry>;
+}
+
+/** Reads a whole backup. */
+export async function verifyBackup(file: string): Promise<VerifiedBackup> {
   const counts = { begin: 0, blob: 0, frame: 0, record: 0, end: 0 };
+  /** The last run of consecutive frames of each partition. */
+  const runs = new Map<number, { first: number; last: number }>();
   let begin: BackupHead | undefined;
   for await (const { head } of readBackupFile(file)) {
     begin ??= head;
     counts[head.kind]++;
+    if (head.kind !== "frame") continue;
+    const { partition, sequence: last } = head;
+    const run = runs.get(partition);
+    runs.set(partition, { first: run?.last === last - 1 ? run.first : last, last });
   }
-  if (begin?.kind === "begin") return { begin, counts };
+  // JetStream deletes trimmed frames later, perhaps while a backup reads them. Those before the gap were trimmed too.
+  async function* entries(): AsyncGenerator<BackupEntry> {
+    for await (const entry of readBackupFile(file)) {
+      const { head } = entry;
+      if (head.kind !== "frame" || head.sequence >= runs.get(head.partition)!.first) yield entry;
+    }
+  }
+  if (begin?.kind === "begin") return { begin, counts, entries };
   throw new CaxtonError("BACKUP_INVALID", `The start of ${file} is missing.`);
 }
 

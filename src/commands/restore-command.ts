@@ -1,7 +1,7 @@
 /** `caxton backup restore`: creates the data of a node or a cluster from a backup or an archive. */
 import { type Command, Option } from "commander";
 import { ArchiveRestore, isoTime, type LaterChanges, openArchive } from "../actors/index.ts";
-import { type BackupEntry, readBackupFile, verifyBackup } from "../base/backup-format.ts";
+import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { printable } from "../base/printable.ts";
@@ -150,11 +150,12 @@ function startAdvice({ to, toDirectory }: RestoreOptions, partitions: number): s
 
 async function fileOrigin(file: string): Promise<Origin> {
   // Checks the whole backup before anything is written.
-  const { partitions, nodeId, atMs } = (await verifyBackup(file)).begin;
+  const { begin, entries } = await verifyBackup(file);
+  const { partitions, nodeId, atMs } = begin;
   return {
     partitions,
     notBeforeMs: atMs,
-    entries: () => readBackupFile(file),
+    entries,
     logBytes: () => 0,
     later: () => Promise.resolve(undefined),
     result: () => ({ name: `node ${nodeId}`, atMs, records: [] }),

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Inspector, openArchive, type PastSource, storedSource } from "../actors/index.ts";
-import { readBackupFile } from "../base/backup-format.ts";
+import { verifyBackup } from "../base/backup-format.ts";
 import type { VerifyArguments, VerifyLine } from "../base/backup-verification.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -71,7 +71,7 @@ async function checkFile(
   const storage = await openEmbeddedStorage({ directory, sizeBytesMax });
   try {
     const request = { partitions, nowMs: 0, restoredToMs: () => 0, edit: () => undefined };
-    await restoreBackup(readBackupFile(path), storage, request);
+    await restoreBackup((await verifyBackup(path)).entries(), storage, request);
     const identity = decodeJson<NodeIdentity>((await storage.records.get(NODE_RECORD))!.value);
     await check(path, storedSource(storage), identity, config);
   } finally {

@@ -78,7 +78,8 @@ test.each(["embedded", "jetstream"])(
     const restored = join(folder, `${engine}-restored`);
     const settings = ["--set", "storage.sizeBytesMax=67108864"];
     const args = ["backup", "restore", file, "--to-directory", restored, ...settings];
-    expect(await caxton(...args)).toMatchObject({ code: EXIT.ok });
+    const { code, output } = await caxton(...args);
+    expect(code, output).toBe(EXIT.ok);
     const [, again] = await start(restored);
     const found = await total(again);
     expect(found).toBeGreaterThanOrEqual(SENDS_BEFORE);

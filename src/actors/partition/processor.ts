@@ -43,7 +43,7 @@ import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { socketRetryRefusal } from "./intake/socket-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
-import { Upgrades } from "./turns/upgrades.ts";
+import { hasWork, Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import { OldWork } from "./old-work.ts";
@@ -169,7 +169,7 @@ export class PartitionProcessor {
       // The previous process may have crashed after the turn that left the handler open, and before it ended the handler.
       this.turns.endStuck(actor);
       if (actor.phase.kind === "backoff") this.backoff.push(actor.phase.retryAtMs, actor);
-      else this.turns.wake(actor);
+      else if (hasWork(actor)) this.turns.wake(actor);
     }
     this.mail.resume();
   }
@@ -289,7 +289,7 @@ export class PartitionProcessor {
     actor.phase = IDLE;
     this.turns.hostFailures.replayed(actor, result);
     if (result.kind === "ok") {
-      this.turns.wake(actor);
+      if (hasWork(actor)) this.turns.wake(actor);
       return;
     }
     if (result.kind === "postponed") return;

@@ -44,6 +44,12 @@ function teamOf({ gate }: ApiContext, { caller }: CallInfo): string {
   return scopes.map(({ namespace = "" }) => namespace).sort()[0]!;
 }
 
+/** A manifest that a node has read from the storage has its keys in another order than one that it has compiled. */
+function withSortedKeys(_: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
 export function agentService(api: ApiContext): Methods<AgentServiceService> {
   const { kernel } = api;
   const deploys = new JobShares();
@@ -81,7 +87,7 @@ export function agentService(api: ApiContext): Methods<AgentServiceService> {
         agent: encodeAgent(agent),
         use: useOf(`${agent.namespace}/${agent.name}`, agent.manifest.quota),
         url: urlOf(api, agent.manifest),
-        compiledManifest: JSON.stringify(agent.manifest),
+        compiledManifest: JSON.stringify(agent.manifest, withSortedKeys),
       };
     },
     deleteAgent: async (request) => {

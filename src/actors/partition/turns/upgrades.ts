@@ -31,6 +31,16 @@ export const UPGRADE_FAILURE: HandlerFailure = {
   reason: "its actor was upgraded to another version of the agent",
 };
 
+/**
+ * Whether an actor must be woken after a replay, when its partition is opened, or when its agent is resumed. Waking one without work would upgrade
+ * it, and a restore would then take it for one that has run the new version.
+ */
+export function hasWork(actor: Actor): boolean {
+  return (
+    actor.next() !== undefined || actor.isBusy || actor.shortRequests > 0 || mustRestore(actor)
+  );
+}
+
 export class Upgrades {
   private readonly host: TurnHost;
   /** Actors that run an older version, by their upgrade deadline. */

@@ -121,6 +121,20 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
     expect(add()).toBe("v2: 40");
   });
 
+  test("a restore after a rollback spares an actor that has slept through the version", () => {
+    const { driver, deploy, add } = twoVersions();
+    const wasm = Buffer.concat([v2, Buffer.from([0, 2, 1, 120])]);
+    const third = driver.announce([{ name: "counter", wasm }])[0]!;
+    deploy(2);
+    add();
+    deploy(third);
+    restart(driver);
+    deploy(2);
+    add();
+    deploy(2, { restore: true });
+    expect(add()).toBe("v2: 30");
+  });
+
   test("a restore does not undo what an actor does under a later pin", () => {
     const { driver, control, deploy, add } = twoVersions();
     add();
