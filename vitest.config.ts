@@ -27,6 +27,7 @@ const SPECIAL = {
   install: ["install"],
   cgroup: ["cgroup"],
   clients: ["clients"],
+  model: ["model"],
   clusterCases: ["cluster-cases"],
 } as const;
 
@@ -156,6 +157,8 @@ export default defineConfig({
         testTimeout: 180_000,
         maxWorkers: 1,
       }),
+      // Shrinking a failure takes many runs.
+      project("model", { include: globs(SPECIAL.model), testTimeout: 3_600_000, maxWorkers: 1 }),
       project("crash", { include: globs(SPECIAL.crash), testTimeout: 300_000, maxWorkers: 1 }),
     ],
   },

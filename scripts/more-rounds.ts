@@ -11,6 +11,7 @@ const TESTS: Readonly<Record<string, { file: string; rounds: number; seed?: numb
   "fuzz:rewriter": { file: "test/fuzz/rewriter/rewriter.test.ts", rounds: 100_000, seed: 1 },
   "handler-model": { file: "test/agents/handlers/handlers.test.ts", rounds: 1000, seed: 1 },
   "history-property": { file: "test/history/variables-property.test.ts", rounds: 50, seed: 1 },
+  model: { file: "test/model/features.test.ts", rounds: 20 },
   "replay-property": { file: "test/agents/replay-property.test.ts", rounds: 10_000, seed: 1 },
   "upgrade-property": { file: "test/agents/variables/property.test.ts", rounds: 300, seed: 1 },
 };

@@ -1,0 +1,84 @@
+/**
+ * The operations of the test of features together, and random sequences of them. Each operation is valid in any state, if only
+ * by doing nothing, so that a sequence can be shrunk by leaving operations out. A new feature adds its operations here and in run.ts.
+ */
+import { SeededRandom } from "../../src/base/random.ts";
+
+/** The actor that has the WebSocket. */
+export const ROOM = "room";
+const KEYS = ["a", "b", "c", ROOM];
+
+/** Settings of a start. The first ones are the defaults. */
+export const LIMITS = {
+  usual: [],
+  "few letters": ["limits.deadLettersMax=1"],
+  small: ["limits.memoryBytesMax=1073741824", "workers.count=1", "limits.liveActorsMax=1"],
+  "many checkpoints": ["snapshots.intervalMs=100"],
+} as const;
+
+export type Operation =
+  /** A flaky item fails after an `await` when the actor gets it for the first time. */
+  | { kind: "send" | "ask" | "stream"; key: string; isFlaky?: boolean }
+  | { kind: "socket"; isFlaky: boolean }
+  /** Sends that overlap, so that the client library makes a batch of them. */
+  | { kind: "batch"; keys: string[] }
+  /** Kills the node while such a batch is in flight, and sends it again with the same ids. */
+  | { kind: "kill"; keys: string[]; limits: keyof typeof LIMITS }
+  /** `back` counts the dead letters from the oldest, and an actor's turns from the newest. */
+  | { kind: "retry"; back: number }
+  | { kind: "revert" | "fork"; key: string; back: number }
+  | { kind: "delete"; key: string }
+  | { kind: "rollback"; restores: boolean }
+  | { kind: "quota"; isSet: boolean }
+  | { kind: "deploy" | "rollout" | "promote" | "abort" | "suspend" | "resume" }
+  | { kind: "backup" | "restore" };
+
+export function operationsOf(seed: number, length: number): Operation[] {
+  const random = new SeededRandom(seed);
+  const below = (count: number): number => random.nextUint32() % count;
+  const pick = <T>(items: readonly T[]): T => items[below(items.length)]!;
+  const key = (): string => pick(KEYS);
+  const keys = (): string[] => Array.from({ length: below(12) }, key);
+  const limits = () => pick(Object.keys(LIMITS) as (keyof typeof LIMITS)[]);
+  const makers: (() => Operation[])[] = [
+    () => [{ kind: "ask", key: key(), isFlaky: below(3) === 0 }],
+    () => [{ kind: "send", key: key(), isFlaky: below(2) === 0 }],
+    () => [{ kind: "batch", keys: keys() }],
+    () => [{ kind: "stream", key: key() }],
+    () => [{ kind: "socket", isFlaky: below(2) === 0 }],
+    () => [{ kind: "retry", back: below(2) }],
+    () => [{ kind: "kill", keys: keys(), limits: limits() }],
+    () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: below(4) }],
+    () => [{ kind: "delete", key: key() }],
+    () => [{ kind: "deploy" }],
+    () => [{ kind: "rollback", restores: below(2) === 0 }],
+    () => [{ kind: pick(["rollout", "promote", "abort"] as const) }],
+    () => [{ kind: "quota", isSet: below(2) === 0 }],
+    () => [{ kind: pick(["backup", "restore"] as const) }],
+    () => [{ kind: "suspend" }, ...some(3), { kind: "resume" }],
+  ];
+  // Each seed leaves features out, so that the others meet more often. Messages always stay.
+  const chosen = makers.filter((_, i) => i < 2 || below(5) < 3);
+  function some(count: number): Operation[] {
+    return Array.from({ length: count }, () => pick(chosen.slice(0, -1))()).flat();
+  }
+  return Array.from({ length }, () => pick(chosen)())
+    .flat()
+    .slice(0, length);
+}
+
+/** Returns a shorter sequence that still fails. Leaves out ever smaller runs of operations. */
+export async function shrunk<T>(
+  failing: readonly T[],
+  fails: (sequence: readonly T[]) => Promise<boolean>,
+): Promise<readonly T[]> {
+  let shortest = failing;
+  for (let size = Math.ceil(failing.length / 2); size >= 1; size = Math.floor(size / 2)) {
+    for (let at = 0; at < shortest.length;) {
+      const tried = shortest.toSpliced(at, size);
+      if (await fails(tried)) shortest = tried;
+      else at += size;
+    }
+  }
+  return shortest;
+}
