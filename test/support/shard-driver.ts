@@ -42,6 +42,8 @@ export interface DrivenAgent {
   readonly spec?: string;
   /** False for an agent that was deployed before traces existed. */
   readonly carriesTrace?: boolean;
+  /** True to treat the code as one whose memory can't be copied. */
+  readonly replayOnly?: boolean;
 }
 
 /** Result of a client's request. A reply includes its text. */
@@ -224,7 +226,7 @@ export class ShardDriver {
     const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: ${metadata}\nspec: {${spec ?? ""}}`;
     const manifest = compileManifest(text, this.deployedLimits);
     const module = wasm instanceof Uint8Array ? rewritten(wasm, manifest) : wasm;
-    const { replayOnly = false } = module;
+    const replayOnly = agent.replayOnly === true || module.replayOnly === true;
     // Agents with the same code and the same limits share a module.
     const code = this.announced.findIndex((other) => other.wasm === wasm);
     const start = createHash("sha256")

@@ -210,17 +210,28 @@ test("gives requests to the handler if the manifest says so, also after the key 
   expect(await answerWith({ requestsTo: "app" })).toEqual([201, ""]);
 });
 
+test("keeps the memory of actors if another key than requestsTo changes", async () => {
+  const code = "const next = ((n) => () => ++n)(0); export const onMessage = () => String(next());";
+  const countWith = async (memoryPagesMax: number) => {
+    await node.deploy("kept", code, { requestsTo: "handler", limits: { memoryPagesMax } });
+    return (await node.client.ask("default/kept/a", "")).text;
+  };
+  expect([await countWith(256), await countWith(512)]).toEqual(["1", "2"]);
+});
+
 describe("an agent that asks another actor for its response", () => {
   const code = `export async function onMessage(message, ctx) {
     if (ctx.key === "inner") return ctx.reply("", { headers: { "set-cookie": ["a=1", "b=2"] } });
+    if (ctx.key === "other") return ctx.reply("", { headers: { "set-cookie": ["c=3", "d=4"] } });
     if (message.headers["http-path"] === "/late") await ctx.sleep(3_600_000);
     const { content, headers } = await ctx.ask("default/passing/inner", "");
+    console.log((await ctx.ask("default/passing/other", "")).headers);
     ctx.reply(content, { headers });
   }`;
   const http = [{ ...ANY_ROUTE, path: "/late", key: "late", timeoutMs: 100 }, ANY_ROUTE];
   beforeAll(() => node.deploy("passing", code, { http }).then(() => undefined));
 
-  test("can pass on several cookies", async () => {
+  test("can pass on several cookies, also after it has read others", async () => {
     const cookies = (await node.fetch("passing/any")).headers.getSetCookie();
     expect(cookies.map((cookie) => cookie.split(";")[0])).toEqual(["a=1", "b=2"]);
   });

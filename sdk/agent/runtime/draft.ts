@@ -110,14 +110,24 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
   return { ...draft, codes, extensions: encoded(extensions) };
 }
 
-/** The joined cookies of the message whose headers were read last. A program may pass them on. */
-export const received: { cookies: string | undefined } = { cookies: undefined };
+const RECEIVED_COOKIES_MAX = 256;
+/** Joined cookies of the messages whose headers were read last, oldest first. A program may pass them on. */
+const receivedCookies = new Set<string>();
+
+export function rememberCookies(joined: string | undefined): void {
+  if (joined?.includes("\n") !== true) return;
+  receivedCookies.delete(joined);
+  receivedCookies.add(joined);
+  if (receivedCookies.size > RECEIVED_COOKIES_MAX) {
+    receivedCookies.delete(receivedCookies.values().next().value!);
+  }
+}
 
 function headerText(name: string, value: string | readonly string[]): string {
   const values: readonly string[] = Array.isArray(value) ? value : [String(value)];
   if (name.toLowerCase() !== "set-cookie") return values.join(", ");
   // Cookies can have commas, so line breaks separate them.
-  if (values.some((cookie) => /[\n\r]/.test(cookie) && cookie !== received.cookies)) {
+  if (values.some((cookie) => /[\n\r]/.test(cookie) && !receivedCookies.has(cookie))) {
     throw new TypeError(
       "a value of set-cookie must not hold a line break: percent-encode it, and give several cookies as a list",
     );

@@ -19,7 +19,7 @@ import {
   TAG_REPLY_WITH,
 } from "../../../src/actors/message/envelope-codes.ts";
 import { BODY_DIGEST_BYTES } from "../../../src/actors/message/large-bodies.ts";
-import { received } from "./draft.ts";
+import { rememberCookies } from "./draft.ts";
 import { host } from "./host.ts";
 
 const HEADER_BYTES = 32;
@@ -161,7 +161,7 @@ export class IncomingMessage implements Message {
       const end = text.indexOf("\0");
       headers[text.slice(0, end)] ??= text.slice(end + 1);
     }
-    received.cookies = headers["set-cookie"] ?? received.cookies;
+    rememberCookies(headers["set-cookie"]);
     return headers;
   }
 

@@ -141,7 +141,7 @@ const (
 	OutdatedReason_OUTDATED_REASON_UPGRADE_FAILED OutdatedReason = 4
 	// The actor is quarantined for another reason.
 	OutdatedReason_OUTDATED_REASON_QUARANTINED OutdatedReason = 5
-	// The agent is suspended; the actor is upgraded when the agent is resumed.
+	// The agent is suspended; the actor is upgraded before its first message after the agent is resumed.
 	OutdatedReason_OUTDATED_REASON_SUSPENDED OutdatedReason = 6
 	// The actor is pinned to this version.
 	OutdatedReason_OUTDATED_REASON_PINNED OutdatedReason = 7

@@ -23,11 +23,12 @@ export function givesRequestsToHandler(revision: AgentRevision): boolean {
   return !hasOnlyApp && requestReceiverOf(revision) === "handler";
 }
 
-/** Whether the code of a revision would ignore the manifest's choice, because its SDK is too old to ask. */
+/** Whether the code of a revision may ignore a changed choice of the manifest, because its SDK is too old to ask. */
 export function ignoresChoice(
-  { features = [] }: AgentRevision,
+  { features = [], manifest }: AgentRevision,
   { requestsTo }: AgentManifest,
 ): boolean {
+  if (requestsTo === manifest.requestsTo) return false;
   const fixed = features.includes(LARGE_BODIES_FEATURE) ? "app" : "handler";
   return requestsTo !== undefined && requestsTo !== fixed && !features.includes(BOTH_FEATURE);
 }

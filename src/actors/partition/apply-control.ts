@@ -29,7 +29,7 @@ import { failHandlers } from "./turns/open-handlers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
 import { countUsage } from "./state/flags/flag-counting.ts";
-import { hasWork } from "./turns/upgrades.ts";
+import { needsWaking } from "./turns/upgrades.ts";
 
 export function applyControl(
   state: PartitionState,
@@ -190,7 +190,7 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
   if (share === undefined) return;
   share.suspended = undefined;
   for (const actor of share.actors) actor.restartTimesMs = [];
-  pushAll(follow.wake, share.actors.values().filter(hasWork));
+  pushAll(follow.wake, share.actors.values().filter(needsWaking));
 }
 
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {

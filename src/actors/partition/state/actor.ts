@@ -39,6 +39,8 @@ export type ActorPhase =
 export const IDLE: ActorPhase = { kind: "idle" };
 export const READY: ActorPhase = { kind: "ready" };
 export const RECOVERING: ActorPhase = { kind: "recovering" };
+/** Like `RECOVERING`, for a sleeping actor that is replayed only for its snapshot. */
+export const WARMING: ActorPhase = { kind: "recovering" };
 
 /**
  * The handling of one message, which is called the root message. The handler stays open after its first turn if it

@@ -32,13 +32,13 @@ export const UPGRADE_FAILURE: HandlerFailure = {
 };
 
 /**
- * Whether an actor must be woken after a replay, when its partition is opened, or when its agent is resumed. Waking one without work would upgrade
- * it, and a restore would then take it for one that has run the new version.
+ * Whether an actor must be woken when its partition is opened, after a replay for a checkpoint, or when its agent is resumed. Waking
+ * one without work would upgrade it, and a restore would then take it for one that has run the new version.
  */
-export function hasWork(actor: Actor): boolean {
-  return (
-    actor.next() !== undefined || actor.isBusy || actor.shortRequests > 0 || mustRestore(actor)
-  );
+export function needsWaking(actor: Actor): boolean {
+  if (actor.next() !== undefined || actor.isBusy || actor.shortRequests > 0) return true;
+  // An actor without snapshots keeps the log from being trimmed, and gets no restore point.
+  return mustRestore(actor) || (actor.revision.replayOnly && !actor.target.replayOnly);
 }
 
 export class Upgrades {

@@ -148,7 +148,7 @@ export const OutdatedReason = {
   UPGRADE_FAILED: "OUTDATED_REASON_UPGRADE_FAILED",
   /** QUARANTINED - The actor is quarantined for another reason. */
   QUARANTINED: "OUTDATED_REASON_QUARANTINED",
-  /** SUSPENDED - The agent is suspended; the actor is upgraded when the agent is resumed. */
+  /** SUSPENDED - The agent is suspended; the actor is upgraded before its first message after the agent is resumed. */
   SUSPENDED: "OUTDATED_REASON_SUSPENDED",
   /** PINNED - The actor is pinned to this version. */
   PINNED: "OUTDATED_REASON_PINNED",

@@ -15,8 +15,8 @@ const [v1, v2] = [module("counter-v1"), module("counter-v2")];
 const AGENT = "default/counter";
 const ONE = `${AGENT}/one`;
 
-function twoVersions(spec = "") {
-  const driver = new ShardDriver([{ name: "counter", wasm: v1 }]);
+function twoVersions(spec = "", replayOnly = false) {
+  const driver = new ShardDriver([{ name: "counter", wasm: v1, replayOnly }]);
   driver.announce([{ name: "counter", wasm: v2, spec }]);
   let generation = 0;
   const control = (change: Control) => {
@@ -43,6 +43,16 @@ const RESTARTS = {
   },
 };
 
+test("a restart upgrades a sleeping actor that keeps the log from being trimmed", () => {
+  const { driver, deploy, add, share } = twoVersions("", true);
+  add();
+  deploy(2);
+  expect(share().outdated).toHaveLength(1);
+  driver.restart();
+  expect(share().outdated).toEqual([]);
+  expect(add()).toBe("v2: 11");
+});
+
 describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
   test("an actor whose upgrade has failed continues on its version, until it is released", () => {
     const { driver, control, deploy, add, share } = twoVersions();
@@ -52,7 +62,9 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
     restart(driver);
     expect(add()).toBe("v1: 15");
     expect(share().outdated).toMatchObject([{ reason: "upgrade-failed", examples: [ONE] }]);
+    restart(driver);
     control({ kind: "release", actor: ONE });
+    expect(share().outdated).toEqual([]);
     expect(add()).toBe("v2: 25");
   });
 
@@ -122,13 +134,16 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
   });
 
   test("a restore after a rollback spares an actor that has slept through the version", () => {
-    const { driver, deploy, add } = twoVersions();
+    const { driver, control, deploy, add } = twoVersions();
     const wasm = Buffer.concat([v2, Buffer.from([0, 2, 1, 120])]);
     const third = driver.announce([{ name: "counter", wasm }])[0]!;
     deploy(2);
     add();
     deploy(third);
     restart(driver);
+    driver.checkpoint();
+    control({ kind: "suspend", agent: AGENT, reason: "" });
+    control({ kind: "resume", agent: AGENT });
     deploy(2);
     add();
     deploy(2, { restore: true });
