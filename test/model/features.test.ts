@@ -1,31 +1,32 @@
-/** Features together: random sequences of operations on a real node, compared with a model. */
+/** Features together: random sequences of operations on a real server, compared with a model. */
 import { expect, test } from "vitest";
 import { roundsOr } from "../support/rounds.ts";
-import { type Operation, operationsOf, shrunk } from "./operations.ts";
-import { runOperations } from "./run.ts";
+import { operationsOf, shrunk } from "./operations.ts";
+import { failureOf } from "./run.ts";
 
 const OPERATIONS = 50;
-const { rounds, seed } = roundsOr({ rounds: 3, seed: 1, timeout: 0 });
+/** One seed in so many runs on three nodes. */
+const CLUSTER_EVERY = 15;
+const WAIT_MS_MAX = 60_000;
+/** Shorter, because many tries fail by waiting. The result is tried again with the long time. */
+const SHRINKING_WAIT_MS_MAX = 8000;
 
-const failureOf = (operations: readonly Operation[]): Promise<unknown> =>
-  runOperations(operations).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
+const { rounds, seed: first } = roundsOr({ rounds: 4, seed: 15, timeout: 0 });
+const seeds = Array.from({ length: rounds }, (_, i) => first + i);
 
-test.for(Array.from({ length: rounds }, (_, i) => seed + i))("seed %i", async (each) => {
-  const operations = operationsOf(each, OPERATIONS);
-  const failure = await failureOf(operations);
+test.for(seeds)("seed %i", async (seed) => {
+  const operations = operationsOf(seed, OPERATIONS);
+  const options = { nodes: seed % CLUSTER_EVERY === 0 ? 3 : 1, waitMsMax: WAIT_MS_MAX };
+  const failure = await failureOf(operations, options);
   if (failure === undefined) return;
-  console.log(`npm run model -- 1 ${each} has failed. Shrinking.`, failure);
-  const shortest = await shrunk(
-    operations,
-    async (tried) => (await failureOf(tried)) !== undefined,
-  );
-  const lines = shortest.map((operation) => JSON.stringify(operation)).join("\n");
-  expect.fail(
-    `${String((await failureOf(shortest)) ?? failure)}\nafter these operations:\n${lines}`,
-  );
+  const failing = operations.slice(0, failure.count);
+  console.log(`npm run model -- 1 ${seed} has failed. Shrinking.`, failure);
+  const quick = { ...options, waitMsMax: SHRINKING_WAIT_MS_MAX };
+  const short = await shrunk(failing, async (tried) => !!(await failureOf(tried, quick)));
+  const again = await failureOf(short, options);
+  const lines = (again ? short : failing).map((operation) => JSON.stringify(operation));
+  const cause = (again ?? failure).error;
+  throw new Error(`the server differs from the model after:\n${lines.join("\n")}`, { cause });
 });
 
 test("shrinks a sequence to the operations that make it fail", async () => {

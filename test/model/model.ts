@@ -1,34 +1,9 @@
 /** Says what each actor of the agent `list` must hold. Plain data, so that a backup of the model is a copy. */
 
-/** The agent keeps its list in a variable and in its key-value state. Reading the latter wakes no actor. */
-export const sourceOf = (version: number): string => `
-const items = [];
-async function add(item, ctx) {
-  const isFirstTry = item.startsWith("flaky") && !items.includes("tried " + item);
-  items.push(isFirstTry ? "tried " + item : item);
-  ctx.state.put("items", JSON.stringify(items));
-  if (!isFirstTry) return;
-  await ctx.sleep(0);
-  throw new Error("version ${version} has failed");
-}
-export async function onMessage(message, ctx) {
-  const item = message.headers["x-item"] ?? message.text;
-  if (item !== "") await add(item, ctx);
-  if (message.headers["x-item"] === undefined) return items;
-  const left = [...items];
-  const pull = async (stream) => {
-    await ctx.sleep(0);
-    if (left.length === 0) stream.close();
-    else stream.enqueue(new TextEncoder().encode(left.splice(0, 10).join("\\n") + "\\n"));
-  };
-  return new Response(new ReadableStream({ pull }));
-}
-export async function onSocketMessage(socket, message, ctx) {
-  await add(message.text, ctx);
-}`;
-
 export interface ModelActor {
   items: string[];
+  /** The list before the messages of the present operation. Undefined if the actor has got none. */
+  before?: string[] | undefined;
   /** Version of the actor's newest turn. */
   version: number;
   /** The list from before the actor's first message on version `by`, when it ran version `from`. */
@@ -51,8 +26,9 @@ export interface Model {
   isSuspended: boolean;
   stable: number;
   canary?: number | undefined;
-  /** The version to which a rollback goes. It equals `stable` after one. */
-  previous: number;
+  /** The version to which a rollback goes. It equals `stable` after one. Undefined until the second deployment. */
+  previous?: number | undefined;
+  hasQuota: boolean;
 }
 
 export function newModel(): Model {
@@ -62,24 +38,35 @@ export function newModel(): Model {
     waiting: [],
     isSuspended: false,
     stable: 1,
-    previous: 1,
+    hasQuota: false,
   };
 }
 
-export function handle(model: Model, { key, item }: Item): void {
+export function actorOf(model: Model, key: string): ModelActor {
   const actor = model.actors.get(key) ?? { items: [], version: 0, past: [] };
   model.actors.set(key, actor);
+  return actor;
+}
+
+/** Accepts a message, and handles it unless the agent is suspended. */
+export function accept(model: Model, { key, item }: Item): void {
+  if (model.isSuspended) return void model.waiting.push({ key, item });
+  const actor = actorOf(model, key);
+  actor.before ??= actor.items;
   const isFirstTry = item.startsWith("flaky") && !actor.items.includes(`tried ${item}`);
   actor.items = [...actor.items, isFirstTry ? `tried ${item}` : item];
   if (isFirstTry) model.deadLetters.push({ key, item });
+  const [next, rest] = item.split(":");
+  if (rest !== undefined) accept(model, { key: next!, item: rest });
 }
 
-/** Called after an actor has handled messages on this version. `before` is its list before them. */
-export function ran(actor: ModelActor, version: number, before: string[]): void {
+/** Called after an actor has had turns on this version. */
+export function ran(actor: ModelActor, version: number): void {
   if (actor.version !== 0 && version > actor.version) {
-    actor.point = { items: before, from: actor.version, by: version };
+    actor.point = { items: actor.before ?? actor.items, from: actor.version, by: version };
   }
   actor.version = version;
+  actor.before = undefined;
 }
 
 /** Called for a deployment. What was taken back before it can no longer be restored. */
@@ -89,14 +76,15 @@ export function deployed(model: Model): void {
   }
 }
 
-/** Restores the actors that ran a version after the stable one. Returns the keys of those that have no earlier state. */
-export function restore(model: Model): string[] {
-  return [...model.actors].flatMap(([key, actor]) => {
+/** Restores the actors that ran a version after the stable one. Returns their keys, and the keys of those without an earlier state. */
+export function restore(model: Model): { restored: string[]; unrestored: string[] } {
+  const keys = { restored: [] as string[], unrestored: [] as string[] };
+  for (const [key, actor] of model.actors) {
     const { point, version } = actor;
-    if (point === undefined || point.from > model.stable || point.by <= model.stable) {
-      return version > model.stable ? key : [];
-    }
-    Object.assign(actor, { items: point.items, version: point.from, point: undefined });
-    return [];
-  });
+    if (point !== undefined && point.from <= model.stable && point.by > model.stable) {
+      Object.assign(actor, { items: point.items, version: point.from, point: undefined });
+      keys.restored.push(key);
+    } else if (version > model.stable) keys.unrestored.push(key);
+  }
+  return keys;
 }

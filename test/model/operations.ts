@@ -3,27 +3,32 @@
  * by doing nothing, so that a sequence can be shrunk by leaving operations out. A new feature adds its operations here and in run.ts.
  */
 import { SeededRandom } from "../../src/base/random.ts";
+import { ROOM } from "./agent.ts";
 
-/** The actor that has the WebSocket. */
-export const ROOM = "room";
 const KEYS = ["a", "b", "c", ROOM];
 
 /** Settings of a start. The first ones are the defaults. */
 export const LIMITS = {
   usual: [],
   "few letters": ["limits.deadLettersMax=1"],
-  small: ["limits.memoryBytesMax=1073741824", "workers.count=1", "limits.liveActorsMax=1"],
+  small: ["limits.memoryBytesMax=1073741824", "limits.liveActorsMax=1"],
+  "two workers": ["workers.count=2"],
   "many checkpoints": ["snapshots.intervalMs=100"],
 } as const;
+export type Limits = keyof typeof LIMITS;
+
+/** Sends that overlap, so that the client library makes a batch of them. The actor `via` passes them on. */
+export interface Batch {
+  readonly keys: string[];
+  readonly via?: string | undefined;
+}
 
 export type Operation =
-  /** A flaky item fails after an `await` when the actor gets it for the first time. */
   | { kind: "send" | "ask" | "stream"; key: string; isFlaky?: boolean }
   | { kind: "socket"; isFlaky: boolean }
-  /** Sends that overlap, so that the client library makes a batch of them. */
-  | { kind: "batch"; keys: string[] }
-  /** Kills the node while such a batch is in flight, and sends it again with the same ids. */
-  | { kind: "kill"; keys: string[]; limits: keyof typeof LIMITS }
+  | ({ kind: "batch" } & Batch)
+  /** Kills a node while a batch is in flight, and sends that again with the same ids. */
+  | ({ kind: "kill"; node: number; limits: Limits } & Batch)
   /** `back` counts the dead letters from the oldest, and an actor's turns from the newest. */
   | { kind: "retry"; back: number }
   | { kind: "revert" | "fork"; key: string; back: number }
@@ -38,16 +43,19 @@ export function operationsOf(seed: number, length: number): Operation[] {
   const below = (count: number): number => random.nextUint32() % count;
   const pick = <T>(items: readonly T[]): T => items[below(items.length)]!;
   const key = (): string => pick(KEYS);
-  const keys = (): string[] => Array.from({ length: below(12) }, key);
-  const limits = () => pick(Object.keys(LIMITS) as (keyof typeof LIMITS)[]);
+  const batch = (): Batch => {
+    const via = below(2) === 0 ? key() : undefined;
+    return { keys: Array.from({ length: below(12) }, key).filter((each) => each !== via), via };
+  };
+  const limits = (): Limits => pick(Object.keys(LIMITS) as Limits[]);
   const makers: (() => Operation[])[] = [
     () => [{ kind: "ask", key: key(), isFlaky: below(3) === 0 }],
     () => [{ kind: "send", key: key(), isFlaky: below(2) === 0 }],
-    () => [{ kind: "batch", keys: keys() }],
+    () => [{ kind: "batch", ...batch() }],
     () => [{ kind: "stream", key: key() }],
     () => [{ kind: "socket", isFlaky: below(2) === 0 }],
     () => [{ kind: "retry", back: below(2) }],
-    () => [{ kind: "kill", keys: keys(), limits: limits() }],
+    () => [{ kind: "kill", ...batch(), node: below(3), limits: limits() }],
     () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: below(4) }],
     () => [{ kind: "delete", key: key() }],
     () => [{ kind: "deploy" }],

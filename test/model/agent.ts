@@ -1,0 +1,56 @@
+/** The agent `list` of the test of features together. Each of its actors keeps the items that it has got. */
+
+export const AGENT = { namespace: "default", name: "list" };
+/** Key of the actor that has the WebSocket. */
+export const ROOM = "room";
+
+const route = { method: "GET", key: "{key}", public: true };
+export const SPEC = {
+  attemptsMax: 1,
+  http: [
+    // The close of a lost socket would be a turn at an unknown time.
+    { ...route, path: "/socket/{key}", websocket: true, sockets: { resumeMs: 3_600_000 } },
+    { ...route, path: "/{key}" },
+  ],
+};
+
+export const addressOf = (key: string): string => `default/list/${key}`;
+export const keyOf = (address: string): string => address.split("/")[2]!;
+/** A fork of the room closes the sockets that it has inherited, at an unknown time. */
+export const hasKnownTurns = (key: string): boolean => !key.startsWith(`${ROOM}-fork`);
+
+/**
+ * The list is in a variable and in the key-value state. Reading the latter wakes no actor. An item `KEY:REST` is passed on to
+ * that actor. A flaky item fails after an `await` when the actor gets it for the first time.
+ */
+export const sourceOf = (version: number): string => `
+const items = [];
+async function add(item, ctx) {
+  const isFirstTry = item.startsWith("flaky") && !items.includes("tried " + item);
+  items.push(isFirstTry ? "tried " + item : item);
+  ctx.state.put("items", JSON.stringify(items));
+  ctx.sockets.broadcast({ item: items.at(-1) });
+  const [key, rest] = item.split(":");
+  if (rest !== undefined) ctx.send("default/list/" + key, rest);
+  if (!isFirstTry) return;
+  await ctx.sleep(0);
+  throw new Error("version ${version} has failed");
+}
+export async function onMessage(message, ctx) {
+  const item = message.headers["x-item"] ?? message.text;
+  if (item !== "") await add(item, ctx);
+  if (message.headers["x-item"] === undefined) return items;
+  const left = [...items];
+  const pull = async (stream) => {
+    await ctx.sleep(0);
+    if (left.length === 0) stream.close();
+    else stream.enqueue(new TextEncoder().encode(left.splice(0, 10).join("\\n") + "\\n"));
+  };
+  return new Response(new ReadableStream({ pull }));
+}
+export function onOpen(socket) {
+  socket.send({ items });
+}
+export async function onSocketMessage(socket, message, ctx) {
+  await add(message.text, ctx);
+}`;

@@ -1,0 +1,88 @@
+/** Compares the server with the model, after each operation. */
+import { expect } from "vitest";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { addressOf, hasKnownTurns, keyOf, ROOM } from "./agent.ts";
+import { type Model, ran } from "./model.ts";
+import type { Nodes } from "./nodes.ts";
+import type { Page } from "./page.ts";
+
+export interface Compared {
+  readonly nodes: Nodes;
+  readonly model: Model;
+  readonly page: Page | undefined;
+  /** Numbers of the versions, by their hashes. */
+  readonly versions: ReadonlyMap<string, number>;
+  /** Whether a node with a lower limit may have evicted dead letters. */
+  readonly mayEvict: boolean;
+  readonly waitMsMax: number;
+}
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+
+export async function lettersOf(client: CaxtonClient): Promise<{ id: string; item: string }[]> {
+  const { deadLetters } = await client.deadLetters.listDeadLetters({ pageSize: 1000 });
+  return deadLetters.map(({ id, message }) => ({ id, item: textOf(message!.content) }));
+}
+
+/** Waits until the server agrees with the model. The model then learns what only the server decides: versions, turns and evictions. */
+export async function compare(compared: Compared): Promise<void> {
+  const { nodes, model, page, waitMsMax } = compared;
+  const lists = [...model.actors].map(([key, { items }]) => [key, items] as const);
+  const hasPage = page !== undefined && !model.isSuspended;
+  await expect
+    .poll(async () => ({ ...(await observe(compared)), page: hasPage && page.shown }), {
+      timeout: waitMsMax,
+    })
+    .toEqual({
+      lists: Object.fromEntries(lists),
+      busy: [],
+      page: hasPage && model.actors.get(ROOM)!.items,
+    });
+  await compareLetters(compared);
+  const keys = model.actors.keys().filter(hasKnownTurns);
+  await Promise.all(keys.map((key) => compareVersion(compared, key)));
+  expect(nodes.errors).toEqual([]);
+}
+
+async function observe({ nodes: { client }, model }: Compared): Promise<object> {
+  const list = async () => (await client.actors.listActors({ pageSize: 1000 })).actors;
+  const waiting = new Set(model.waiting.map(({ key }) => key));
+  // A message that waits has created its actor, which the model gets only when the message is handled.
+  const keys = (await list())
+    .map(({ address }) => keyOf(address))
+    .filter((key) => model.actors.has(key) || !waiting.has(key));
+  const lists = await Promise.all(
+    keys.map(async (key) => {
+      const { entries } = await client.state.listState({
+        address: addressOf(key),
+        prefix: "items",
+      });
+      return [key, entries.flatMap(({ value }) => JSON.parse(textOf(value)) as string[])] as const;
+    }),
+  );
+  // Read last: a handler that has changed its list may still fail.
+  const busy = (await list()).filter(({ status }) => !model.isSuspended && !/IDLE/.test(status));
+  return { lists: Object.fromEntries(lists), busy: busy.map(({ address }) => address) };
+}
+
+async function compareLetters({ nodes, model, mayEvict }: Compared): Promise<void> {
+  const wanted = model.deadLetters.map(({ item }) => item).sort();
+  const found = (await lettersOf(nodes.client)).map(({ item }) => item).sort();
+  expect(found, "dead letters").toEqual(wanted.filter((item) => !mayEvict || found.includes(item)));
+  expect(found.length > 0, "a dead letter is left").toBe(wanted.length > 0);
+  model.deadLetters = model.deadLetters.filter(({ item }) => found.includes(item));
+}
+
+async function compareVersion(compared: Compared, key: string): Promise<void> {
+  const { nodes, model, page, versions } = compared;
+  const own = model.actors.get(key)!;
+  const { actor } = await nodes.client.actors.getActor({ address: addressOf(key) });
+  const version = versions.get(actor!.version)!;
+  // Opening and resuming a socket are turns too.
+  const hadTurns = own.before !== undefined || (key === ROOM && page !== undefined);
+  const newest = hadTurns ? [model.stable, model.canary] : [];
+  const allowed = own.before === undefined ? [own.version, ...newest] : newest;
+  expect(allowed, `version of ${key}`).toContain(version);
+  if (own.before !== undefined) own.past.push({ turn: actor!.turns, items: own.items });
+  ran(own, version);
+}

@@ -1,0 +1,121 @@
+/** The real server of the test of features together: one node on its own disk, or a cluster on JetStream. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { restore } from "../backup/restore-support.ts";
+import { runCommand } from "../support/command-line.ts";
+import { type NatsServer, startNatsServer } from "../support/nats-servers.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { LIMITS, type Limits } from "./operations.ts";
+
+const ERROR_LEVEL = 50;
+
+interface Node {
+  readonly server: ServerProcess;
+  readonly client: CaxtonClient;
+  readonly limits: Limits;
+}
+
+export class Nodes {
+  readonly count: number;
+  readonly #folder = mkdtempSync(join(tmpdir(), "caxton-model-"));
+  readonly #running = new Map<number, Node>();
+  readonly #started: ServerProcess[] = [];
+  #nats: NatsServer | undefined;
+  /** Counts the restores. Each gets new folders, and new streams. */
+  #generation = 0;
+  #backups = 0;
+  #turn = 0;
+
+  constructor(count: number) {
+    this.count = count;
+  }
+
+  /** Each operation calls another node, which must know what the one before has acknowledged. */
+  rotate(): void {
+    this.#turn++;
+  }
+
+  get #node(): Node {
+    return [...this.#running.values()][this.#turn % this.#running.size]!;
+  }
+
+  get client(): CaxtonClient {
+    return this.#node.client;
+  }
+
+  /** Address of the agent's routes, without a scheme. */
+  get routes(): string {
+    return `127.0.0.1:${this.#running.size > 0 ? this.#node.server.restPort : 1}/agents/default/list`;
+  }
+
+  hasAny(limits: Limits): boolean {
+    return this.#running.values().some((node) => node.limits === limits);
+  }
+
+  /** The errors that any node has logged, except those of actors. */
+  get errors(): unknown[] {
+    const lines = this.#started.flatMap((server) => server.log());
+    return lines.filter(({ level, actor }) => Number(level) >= ERROR_LEVEL && actor === undefined);
+  }
+
+  #directoryOf(index: number): string {
+    return join(this.#folder, `data-${this.#generation}-${index}`);
+  }
+
+  get #storageSets(): string[] {
+    if (this.#nats === undefined) return [];
+    const streams = `storage.nats.cluster=model${this.#generation}`;
+    return ["storage.engine=jetstream", `storage.nats.servers=${this.#nats.url}`, streams];
+  }
+
+  async startAll(): Promise<void> {
+    if (this.count > 1) this.#nats ??= await startNatsServer({ storeBytesMax: 64 * 1024 ** 3 });
+    await Promise.all(Array.from({ length: this.count }, (_, i) => this.start(i, "usual")));
+  }
+
+  async start(index: number, limits: Limits): Promise<void> {
+    const cluster = this.count > 1 ? ["cluster.enabled=true", `node.id=n${index}`] : [];
+    const sets = [...this.#storageSets, ...cluster, ...LIMITS[limits]];
+    const server = await startServerProcess({ directory: this.#directoryOf(index), sets });
+    this.#started.push(server);
+    this.#running.set(index, { server, client: connect({ endpoint: server.endpoint }), limits });
+  }
+
+  async kill(index: number): Promise<void> {
+    const { server, client } = this.#running.get(index)!;
+    this.#running.delete(index);
+    await server.kill("SIGKILL");
+    client.close();
+  }
+
+  async #killAll(): Promise<void> {
+    await Promise.all([...this.#running.keys()].map((index) => this.kill(index)));
+  }
+
+  /** Resolves with the file. */
+  async backUp(): Promise<string> {
+    const file = join(this.#folder, `backup-${++this.#backups}`);
+    const env = { CAXTON_ENDPOINT: this.#node.server.endpoint };
+    expect(await runCommand(["backup", "create", file], env)).toMatchObject({ code: 0 });
+    return file;
+  }
+
+  async restore(file: string): Promise<void> {
+    await this.#killAll();
+    this.#generation++;
+    const to = this.count > 1 ? ["--to", "jetstream"] : [];
+    const args = [file, ...to, "--to-directory", this.#directoryOf(0)];
+    const { code, output } = await restore(args, this.#storageSets);
+    expect(code, output).toBe(0);
+    await this.startAll();
+  }
+
+  async dispose(): Promise<void> {
+    await this.#killAll();
+    await this.#nats?.dispose();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,42 @@
+/** A client of the room, as a page would be. It shows the list from the frames that it gets, over all kills and resets. */
+import { connect, type Room } from "../../sdk/browser/caxton.ts";
+import { ROOM } from "./agent.ts";
+import type { Nodes } from "./nodes.ts";
+
+export class Page {
+  readonly room: Room;
+  /** Undefined until the first frame of a socket. */
+  #items: string[] | undefined;
+  #resetsDue = 0;
+  resets = 0;
+
+  constructor(nodes: Nodes) {
+    // A node has another port after each start.
+    class ToAnyNode extends WebSocket {
+      constructor(...[, protocols]: ConstructorParameters<typeof WebSocket>) {
+        super(`ws://${nodes.routes}/socket/${ROOM}`, protocols);
+      }
+    }
+    this.room = connect("ws://127.0.0.1", {
+      WebSocket: ToAnyNode,
+      onmessage: (data) => {
+        const { items, item } = JSON.parse(data as string) as { items?: string[]; item: string };
+        this.#items = items ?? [...this.#items!, item];
+      },
+      onreset: () => {
+        this.#items = undefined;
+        this.resets++;
+      },
+    });
+  }
+
+  /** Called when the actor's state is replaced. `before` is the number of resets before that. */
+  expectReset(before = this.resets): void {
+    this.#resetsDue = before + 1;
+  }
+
+  get shown(): string[] | string {
+    if (this.resets < this.#resetsDue) return "no reset";
+    return this.room.isOpen && this.#items !== undefined ? this.#items : "not connected";
+  }
+}
