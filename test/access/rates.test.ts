@@ -9,7 +9,7 @@ import { status } from "@grpc/grpc-js";
 import { connect as connectNats } from "@nats-io/transport-node";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../../bench/harness/loopback.ts";
+import { reservePort } from "../support/ports.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { OutgoingMessage } from "../../src/gen/caxton/v1/message.ts";
 import { makeCertificate } from "../support/certificates.ts";
@@ -67,7 +67,7 @@ describe("a cluster", () => {
     runCommand(args, { CAXTON_ENDPOINT: cluster.node("a").server.endpoint });
 
   beforeAll(async () => {
-    [port] = (await freePorts(1)) as [number];
+    port = await reservePort();
     const { certFile, keyFile, cert, key } = makeCertificate(folder, "redis");
     tls = { ca: cert, cert, key };
     redis = new RedisServer([
@@ -270,7 +270,7 @@ describe("one node", () => {
   const caxton = (...args: string[]) => caxtonAs(OPERATOR, ...args);
 
   beforeAll(async () => {
-    const [port] = await freePorts(1);
+    const port = await reservePort();
     writeFileSync(config, "rates: {}");
     server = await startServerProcess({
       args: ["--config", config],

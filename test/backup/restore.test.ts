@@ -16,7 +16,7 @@ import { type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.t
 import { backupSchema } from "../../src/base/config/config-backup.ts";
 import { egressSchema } from "../../src/base/config/config-egress.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
-import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../support/ports.ts";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
@@ -121,7 +121,7 @@ test("refuses wrong times, keys, archives and targets, and touches nothing", asy
   mkdirSync(join(folder, "used"));
   writeFileSync(join(folder, "used/notes"), "mine");
   const silent = [
-    `backup.s3.endpoint=http://127.0.0.1:${await freePort()}`,
+    `backup.s3.endpoint=http://127.0.0.1:${await reservePort()}`,
     "backup.s3.timeoutMs=500",
   ];
   const login = ["backup.s3.accessKeyId=test", `backup.s3.secretAccessKeyFile=${keyFile}`];

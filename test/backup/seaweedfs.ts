@@ -2,10 +2,10 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { reservePorts } from "../support/ports.ts";
 import { until } from "../support/until.ts";
 
 const SCRIPT = join(import.meta.dirname, "../../scripts/seaweedfs.sh");
@@ -29,7 +29,7 @@ export async function startSeaweedFs(): Promise<SeaweedFs> {
   const identities = [{ name: "tests", credentials, actions: ["Admin"] }];
   writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities }));
   writeFileSync(join(folder, "secret"), `${LOGIN.secretAccessKey}\n`);
-  const ports = await freePorts(PORTS.length);
+  const ports = await reservePorts(PORTS.length);
   const port = ports[PORTS.indexOf("s3.port")]!;
   const args = [
     ...["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"],
@@ -72,12 +72,4 @@ export async function startSeaweedFs(): Promise<SeaweedFs> {
       rmSync(folder, { recursive: true, force: true });
     },
   };
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
 }

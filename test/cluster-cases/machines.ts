@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../support/ports.ts";
 import { commandOf, temporaryFolder } from "../integration/nats/support.ts";
 import type { TestNode } from "../support/cluster.ts";
 import { LAUNCHER, type ServerOptions, startServerProcess } from "../support/server.ts";
@@ -31,7 +31,7 @@ export class Machines {
   /** Gives the machines addresses from `network`.`first` on, and new ports. Running nodes keep the old ones. */
   async setAddresses(first: number, network = "127.0.0"): Promise<void> {
     this.#hosts = this.ids.map((_, i) => `${network}.${first + i}`);
-    [this.#clusterPort, this.natsPort] = [await freePort(), await freePort()];
+    [this.#clusterPort, this.natsPort] = [await reservePort(), await reservePort()];
   }
 
   hostOf(id: string): string {

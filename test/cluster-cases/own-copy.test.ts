@@ -3,7 +3,7 @@ import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect as connectClient } from "../../sdk/client-ts/index.ts";
 import { clusterKeys } from "../../src/storage/jetstream/nats-server/cluster-keys.ts";
-import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../support/ports.ts";
 import { NODE_USER } from "../../src/storage/jetstream/nats-server/managed-config.ts";
 import { removeFolders } from "../integration/nats/support.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
@@ -51,7 +51,7 @@ test("a restarted node is not ready until its copy is complete", async () => {
   const [restarted, other] = await streamOnTwo();
   await machines.stop("SIGTERM", other);
   await machines.stop("SIGTERM", restarted);
-  const [grpc, http] = [await freePort(), await freePort()];
+  const [grpc, http] = [await reservePort(), await reservePort()];
   const sets = [`api.grpc.port=${grpc}`, `api.http.port=${http}`, "log.level=info"];
   const waits = Promise.withResolvers<string>();
   const logged = (line: string): void => {

@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../support/ports.ts";
 import { oneLine, shown, stepsOf, Terminal } from "../support/terminal.ts";
 
 /** A document has several agents to compile, each a few seconds on a busy machine. */
@@ -22,7 +22,7 @@ let terminal: Terminal;
 beforeEach(async () => {
   home = mkdtempSync(join(tmpdir(), "caxton-reader-"));
   // 8081 is the port of the model in docs/streaming.md.
-  terminal = new Terminal(home, { 8081: String(await freePort()) });
+  terminal = new Terminal(home, { 8081: String(await reservePort()) });
 });
 
 afterEach(async () => {

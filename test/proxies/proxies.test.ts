@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
-import { freePort } from "../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../support/ports.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -51,7 +51,7 @@ afterAll(async () => {
 async function startHaproxy(path: string): Promise<Proxy> {
   const pem = join(folder, "haproxy.pem");
   writeFileSync(pem, certificate.cert + certificate.key);
-  const ports = { grpcPort: await freePort(), restPort: await freePort() };
+  const ports = { grpcPort: await reservePort(), restPort: await reservePort() };
   const config = configure("haproxy/haproxy.cfg", ports, [
     ["/etc/haproxy/caxton.pem", pem],
     ["  user haproxy\n  group haproxy\n", ""],
@@ -61,7 +61,7 @@ async function startHaproxy(path: string): Promise<Proxy> {
 }
 
 async function startNginx(path: string): Promise<Proxy> {
-  const ports = { grpcPort: await freePort(), restPort: await freePort() };
+  const ports = { grpcPort: await reservePort(), restPort: await reservePort() };
   const config = configure("nginx/caxton.conf", ports, [
     ["/etc/nginx/caxton.pem", certificate.certFile],
     ["/etc/nginx/caxton.key", certificate.keyFile],

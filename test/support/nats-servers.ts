@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
-import { freePorts, natsAccepts } from "../../bench/harness/loopback.ts";
+import { natsAccepts } from "../../bench/harness/loopback.ts";
+import { reservePorts } from "./ports.ts";
 
 export interface NatsServerOptions {
   /**
@@ -31,7 +32,6 @@ export interface NatsServerOptions {
   readonly password?: string;
 }
 
-const START_TRIES = 5;
 const READY_MS_MAX = 20_000;
 const POLL_MS = 20;
 const PAUSE_MS_MAX = 1000;
@@ -161,22 +161,18 @@ export async function startNatsCluster(options: NatsServerOptions = {}): Promise
   return { servers, urls: servers.map((server) => server.url), dispose };
 }
 
-/** Starts the servers. If a port has been taken in the meantime, tries again with other ports. */
 async function startServers(
   names: readonly string[],
   options: NatsServerOptions,
 ): Promise<NatsServer[]> {
-  for (let tries = 1; ; tries++) {
-    const servers = await makeServers(names, options);
-    try {
-      await Promise.all(servers.map((server) => server.start()));
-      if (options.jetstream !== false) await waitForJetStream(servers, options);
-      return servers;
-    } catch (error) {
-      await Promise.all(servers.map((server) => server.dispose()));
-      const isTaken = error instanceof Error && error.message.includes("address already in use");
-      if (!isTaken || tries === START_TRIES) throw error;
-    }
+  const servers = await makeServers(names, options);
+  try {
+    await Promise.all(servers.map((server) => server.start()));
+    if (options.jetstream !== false) await waitForJetStream(servers, options);
+    return servers;
+  } catch (error) {
+    await Promise.all(servers.map((server) => server.dispose()));
+    throw error;
   }
 }
 
@@ -184,7 +180,7 @@ async function makeServers(
   names: readonly string[],
   options: NatsServerOptions,
 ): Promise<NatsServer[]> {
-  const ports = await freePorts(names.length * 2);
+  const ports = await reservePorts(names.length * 2);
   const routePorts = ports.splice(names.length);
   const routes = await Promise.all(names.map((_, i) => clusterLines(routePorts, i, options)));
   return names.map((name, i) => {

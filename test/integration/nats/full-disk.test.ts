@@ -1,7 +1,7 @@
 /** The disk under a nats-server is full: nothing is accepted, nothing acknowledged is lost, and all goes on with room. */
 import { connect as connectPlain, headers, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../../support/ports.ts";
 import { refusal } from "../../support/wire.ts";
 import { ADDER, expectSum, keepAdding } from "./adding.ts";
 import { deploy, startNode } from "./node-process.ts";
@@ -28,7 +28,7 @@ test("a node with a nats-server of its own refuses before anything fails, and go
 }) => {
   const disk = await smallDisk(160);
   if (disk === undefined) return skip();
-  const port = await freePort();
+  const port = await reservePort();
   const { directory, via } = disk;
   const node = await startNode(undefined, { directory, via, sets: [`storage.nats.port=${port}`] });
   await deploy(node, "adder");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connect as connectPlain, headers } from "@nats-io/transport-node";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { EXIT } from "../../../src/base/exit-codes.ts";
-import { freePort } from "../../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../../support/ports.ts";
 import { startNatsServer } from "../../support/nats-servers.ts";
 import {
   runServerToItsEnd,
@@ -99,7 +99,7 @@ test("clients of its nats-server reach agents, and see nothing of what the node 
   const first = await start({ directory });
   await first.wire.deploy(manifest("adder"), fixtureModule("adder"));
   await first.server.kill("SIGTERM");
-  const port = await freePort();
+  const port = await reservePort();
   const client = connectPlain({ servers: `127.0.0.1:${port}`, waitOnFirstConnect: true });
   const seen: string[] = [];
   const listening = client.then(async (connection) => {

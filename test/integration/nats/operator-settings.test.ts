@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { jetstream } from "@nats-io/jetstream";
 import { connect, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../../../bench/harness/loopback.ts";
+import { reservePort } from "../../support/ports.ts";
 import { fixtureModule, manifest } from "../../support/wire.ts";
 import { startNats, startNode } from "./node-process.ts";
 import { removeFolders, temporaryFolder } from "./support.ts";
@@ -63,7 +63,7 @@ test("works with required sizes, low limits for consumers, and TLS before the gr
 });
 
 test("reaches the streams of another domain through a leaf node", async () => {
-  const [port] = await freePorts(1);
+  const port = await reservePort();
   const store = `store_dir: "${temporaryFolder()}", max_file_store: ${STORE_BYTES}`;
   const hub = await startNats({
     jetstream: false,

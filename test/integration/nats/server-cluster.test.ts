@@ -17,7 +17,7 @@ import { joinCluster } from "../../../src/storage/jetstream/membership/join-clus
 import { openClusterCertificate } from "../../../src/storage/jetstream/nats-server/cluster-certificate.ts";
 import { membershipOf } from "../../../src/storage/jetstream/nats-server/cluster-membership.ts";
 import { findNatsServer } from "../../../src/storage/jetstream/nats-server/find-nats-server.ts";
-import { freePort } from "../../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../../support/ports.ts";
 import { ManagedNatsServer } from "../../../src/storage/jetstream/nats-server/managed-server.ts";
 import { type Certificate, makeCertificate } from "../../support/certificates.ts";
 import {
@@ -50,7 +50,7 @@ interface Machine {
 
 /** With a certificate, all connections of the machines use TLS. */
 async function threeMachines(certificate?: Certificate): Promise<Record<Host, Machine>> {
-  const [port, clientPort] = [await freePort(), await freePort()];
+  const [port, clientPort] = [await reservePort(), await reservePort()];
   const machineOf = (host: Host): Machine => {
     const directory = temporaryFolder();
     const sets = [

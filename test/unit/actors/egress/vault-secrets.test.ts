@@ -12,7 +12,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { Secrets } from "../../../../src/actors/egress/secrets/secrets.ts";
 import { VaultSecrets } from "../../../../src/actors/egress/secrets/vault-secrets.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
-import { freePort } from "../../../../src/storage/jetstream/nats-server/free-port.ts";
+import { reservePort } from "../../../support/ports.ts";
 
 const DIRECT = { ca: undefined, proxy: "", noProxy: "", proxyLogin: undefined };
 const ROOT = "root-token";
@@ -74,7 +74,7 @@ async function startStandIn(): Promise<Server> {
 }
 
 async function startReal(program: string): Promise<Server> {
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${await reservePort()}`;
   const args = ["server", "-dev", "-dev-no-store-token", `-dev-root-token-id=${ROOT}`];
   const child = spawn(program, [...args, `-dev-listen-address=${address}`], { stdio: "ignore" });
   const url = `http://${address}`;
