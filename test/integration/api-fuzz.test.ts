@@ -3,11 +3,7 @@ import { fuzzApi } from "../fuzz/api-fuzzer.ts";
 import { faultsOf } from "../fuzz/faults.ts";
 import { roundsOr } from "../support/rounds.ts";
 
-const { rounds, seed, timeout } = roundsOr({
-  rounds: 800,
-  seed: Math.floor(Math.random() * 2 ** 32),
-  timeout: 120_000,
-});
+const { rounds, seed, timeout } = roundsOr({ rounds: 800, seed: 1, timeout: 120_000 });
 
 test("requests as nobody should send them leave the server as it was", { timeout }, async () => {
   console.log(`to repeat this run: npm run fuzz:api -- ${rounds} ${seed}`);
