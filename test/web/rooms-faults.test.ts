@@ -11,7 +11,10 @@ import { askRoom, deployRoom, Guest, Member, socketRoute } from "./room-agent.ts
 
 const ACTOR = "default/room/a";
 const PARTITIONS = 4;
-const PINGS = "api.socketPingMs=1000";
+const UNANSWERED_MAX = 24;
+const PINGS = "api.socketPingMs=3000";
+/** The browser client needs 7.5 s to notice a silent connection with these pings, and pauses up to 5 s between attempts. */
+const SOCKETS = { sockets: { resumeMs: 20_000 } };
 
 const urlOf = (port: number | string, path = "room/rooms/a"): string =>
   `ws://127.0.0.1:${port}/agents/default/${path}`;
@@ -43,7 +46,7 @@ async function closesOf(client: CaxtonClient, actor = ACTOR): Promise<string[]> 
 
 test("one node keeps its sockets over a kill and a stop, and closes those that don't come back once", async () => {
   const first = await start([PINGS, "cluster.versionMax=4"]);
-  const spec = { http: [socketRoute("rooms", { sockets: { resumeMs: 7000 } })] };
+  const spec = { http: [socketRoute("rooms", SOCKETS)] };
   // Nodes of the previous release could neither serve such a route, nor replay such a send.
   await expect(deployRoom(clientOf(first), "room", spec)).rejects.toMatchObject({
     code: "CLUSTER_VERSION_TOO_OLD",
@@ -112,9 +115,7 @@ test("three nodes lose and repeat no message while the room's node is killed and
   const cluster = await TestCluster.start(["a", "b", "c"], [PINGS]);
   onTestFinished(() => cluster.dispose());
   const admin = clientOf(cluster.node("a").server);
-  await deployRoom(admin, "room", {
-    http: [socketRoute("rooms", { sockets: { resumeMs: 4000 } })],
-  });
+  await deployRoom(admin, "room", { http: [socketRoute("rooms", SOCKETS)] });
   const { partitions } = (await admin.cluster.getCluster({})).cluster!;
   const { owner } = partitions[partitionOfReceiver(ACTOR, PARTITIONS)]!;
   const [second, third] = [...cluster.nodes.keys()].filter((id) => id !== owner) as [
@@ -139,10 +140,14 @@ test("three nodes lose and repeat no message while the room's node is killed and
 
   const sent = members.map((): string[] => []);
   const acknowledged: Promise<boolean>[] = [];
+  let unanswered = 0;
   const speaking = setInterval(() => {
+    // A busy machine would fall behind further and further.
+    if (unanswered >= UNANSWERED_MAX) return;
     for (const [i, texts] of sent.entries()) {
       texts.push(`say ${i} ${texts.length}`);
-      acknowledged.push(members[i]!.room.send(texts.at(-1)));
+      unanswered++;
+      acknowledged.push(members[i]!.room.send(texts.at(-1)).finally(() => unanswered--));
     }
   }, 40);
   onTestFinished(() => clearInterval(speaking));

@@ -1,8 +1,10 @@
 /** Responses of real servers on this machine: their encodings and their parts. */
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Worker } from "node:worker_threads";
 import {
   brotliCompressSync,
   deflateRawSync,
@@ -10,7 +12,7 @@ import {
   gzipSync,
   zstdCompressSync,
 } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { until } from "../../../support/until.ts";
 import { call, ended, serve, startGateway, startUsualGateway } from "./gateway.ts";
 
@@ -37,6 +39,17 @@ test.each<[string | string[], Buffer]>([
   ]);
   expect((await call(`HEAD ${origin}/`)).body).toBe("");
 });
+
+/** Has a thread of its own, as the gateway has, so that its pings go on while the thread of the tests is busy. */
+const PINGING_SERVER = `
+  const { parentPort } = require("node:worker_threads");
+  const server = require("node:http").createServer(({ url }, response) => {
+    response.flushHeaders();
+    if (url !== "/pings") return;
+    const pings = setInterval(() => response.write(":\\n"), 100);
+    parentPort.once("message", (last) => (clearInterval(pings), response.end(last)));
+  });
+  server.listen(0, "127.0.0.1", () => parentPort.postMessage(server.address().port));`;
 
 describe("a response in parts", () => {
   const takesParts = "caxton-parts: yes\r\n\r\n";
@@ -85,26 +98,25 @@ describe("a response in parts", () => {
     await until(() => closed.includes("/unread"));
   });
 
-  // The pings come from this process, so a machine that stalls it for the timeout breaks the response.
-  test(
-    "is piped for longer than egress.timeoutMs, and lets other calls begin while it has only pings",
-    { retry: 1 },
-    async () => {
-      const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 1, timeoutMs: 2500 };
-      const through = startGateway(settings);
-      const { origin } = await serve((response, { request }) => {
-        if (request.url === "/other") return void response.end("done");
-        const pings = setInterval(() => response.write(":\n"), 100);
-        open.push(response.on("close", () => clearInterval(pings)));
-        response.flushHeaders();
-      });
-      const { head } = await call(`GET ${origin}/`, { through }, takesParts);
-      const piped = call(`GET ${restIn(head)}`, { through }, "caxton-parts: piped\r\n\r\n");
-      expect(await call(`GET ${origin}/other`, { through })).toMatchObject({ body: "done" });
-      open.at(-1)!.end("last");
-      expect((await piped).body).toMatch(/^(:\n)+last$/);
-    },
-  );
+  test("is piped for longer than egress.timeoutMs, and lets other calls begin while it has only pings", async () => {
+    const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 1, timeoutMs: 5000 };
+    const through = startGateway(settings);
+    const server = new Worker(PINGING_SERVER, { eval: true });
+    onTestFinished(async () => {
+      await server.terminate();
+    });
+    const origin = `http://127.0.0.1:${String(await once(server, "message"))}`;
+    const pipe = async (path: string): Promise<{ readonly ended: ReturnType<typeof call> }> => {
+      const { head } = await call(`GET ${origin}/${path}`, { through }, takesParts);
+      return { ended: call(`GET ${restIn(head)}`, { through }, "caxton-parts: piped\r\n\r\n") };
+    };
+    const pinged = await pipe("pings");
+    // Begins later, so its end shows that the first one has lasted for longer than the timeout.
+    const silent = await pipe("silent");
+    await expect(silent.ended).rejects.toThrow("egress.timeoutMs");
+    server.postMessage("last");
+    expect((await pinged.ended).body).toMatch(/^(:\n)+last$/);
+  });
 
   test("lets other calls begin while its server only pings, up to a limit of such responses", async () => {
     const settings = { allowedAddresses: "127.0.0.1", callsPerAgentMax: 2, idleResponsesMax: 1 };
