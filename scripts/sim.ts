@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { type Branch, Coverage } from "../test/sim/coverage.ts";
 import { EXIT_CORRECTNESS } from "../test/sim/failure.ts";
+import { reach, SCENARIOS } from "../test/sim/scenarios.ts";
 import { simulate } from "../test/sim/simulate.ts";
 
 /** Number of seeds from which a run must have reached every branch. */
@@ -53,6 +54,8 @@ for (let seed = first; seed < first + seeds; seed++) {
   }
   if ((seed - first + 1) % 1000 === 0) process.stderr.write(`${seed - first + 1} seeds\n`);
 }
+
+if (seeds >= COVERAGE_SEEDS_MIN) for (const scenario of SCENARIOS) await reach(scenario, coverage);
 
 console.log(coverage.table());
 const seconds = ((performance.now() - startMs) / 1000).toFixed(1);

@@ -1,25 +1,19 @@
 import { describe, expect, test } from "vitest";
 import { Coverage } from "./coverage.ts";
-import { simulate } from "./simulate.ts";
+import { reach, SCENARIOS } from "./scenarios.ts";
+import { type SimResult, simulate } from "./simulate.ts";
 
 function seedsFrom(first: number, last: number): number[] {
   return Array.from({ length: last - first + 1 }, (_, i) => first + i);
 }
 
 /**
- * A few seeds in which every fault and every branch comes up. `npm run sim` runs any number of seeds. Some mutants in
- * test/mutants use the names of these portions.
+ * A few seeds of each kind of run that swarm.ts draws. `npm run sim` runs any number of seeds. Some mutants in test/mutants
+ * use the names of these portions.
  */
 const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds 1061 to 1074", seedsFrom(1061, 1074)],
   ["seeds 1075 to 1088", seedsFrom(1075, 1088)],
-  [
-    "seeds with rare branches",
-    [
-      1093, 1107, 1133, 1139, 1156, 1165, 1170, 1176, 1207, 1222, 1277, 1293, 1317, 1353, 1362,
-      1418, 1441,
-    ],
-  ],
   ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
   ["seeds with namespaces", [1120, 1524, 1722]],
   ["seeds with deletions", [904, 913, 926, 938, 951]],
@@ -27,22 +21,36 @@ const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds with reverts", [103, 201, 299, 1699]],
 ];
 
-const coverage = new Coverage();
+const MORE_SEEDS = seedsFrom(1, 200);
+
+const results = new Map<number, SimResult>();
+
+/** Runs a seed, unless an earlier test has. Returns what has come up. */
+async function check(seed: number): Promise<Coverage> {
+  const result = results.get(seed) ?? (await simulate(seed));
+  results.set(seed, result);
+  expect(result.failure?.message, `npm run sim -- --seeds 1 --seed ${seed}`).toBeUndefined();
+  return result.coverage;
+}
 
 describe("every promise holds, whatever fails", () => {
   for (const [name, seeds] of PORTIONS) {
     test(name, async () => {
-      for (const seed of seeds) {
-        const result = await simulate(seed);
-        coverage.add(result.coverage);
-        expect(result.failure?.message, `npm run sim -- --seeds 1 --seed ${seed}`).toBeUndefined();
-      }
+      for (const seed of seeds) await check(seed);
     });
   }
 
-  test("every fault and every branch came up", () => {
-    expect(coverage.missing()).toEqual([]);
-  });
+  for (const scenario of SCENARIOS) test(scenario.name, () => reach(scenario, new Coverage()));
+
+  test("every fault and every branch without a scenario comes up", async () => {
+    const coverage = new Coverage();
+    const forced = new Set<string>(SCENARIOS.flatMap(({ branches }) => branches));
+    const missing = (): string[] => coverage.missing().filter((branch) => !forced.has(branch));
+    for (const seed of [...PORTIONS.flatMap(([, seeds]) => seeds), ...MORE_SEEDS]) {
+      if (missing().length > 0) coverage.add(await check(seed));
+    }
+    expect(missing(), "Add a scenario for these to test/sim/scenarios.ts").toEqual([]);
+  }, 600_000);
 });
 
 test.each([

@@ -38,7 +38,7 @@ const MOVING: readonly Fault[] = [
 /** Share of the runs that have a cluster. Such a run takes about twice as long as that of a single node. */
 const CLUSTER_SHARE = 0.2;
 const RELEASES_SHARE = 0.25;
-const ALONE = {
+export const ALONE = {
   nodes: 1,
   mode: "distributed",
   standbys: 0,
