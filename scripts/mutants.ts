@@ -33,13 +33,14 @@ const NOT_COPIED = new Set([
   "lib",
 ]);
 /**
- * Maximum duration of a test run. A mutant whose test hangs counts as caught. It is listed separately, because the test
- * may also hang on a slow machine.
+ * A test hangs if it takes HANG_MS more than HANG_FACTOR times what its file takes without the mutant. The mutant then counts as
+ * caught. It is listed separately, because the machine may have become slow.
  */
 const HANG_MS = 60_000;
+const HANG_FACTOR = 2;
 /** Maximum duration of the run that looks for tests that fail in the unchanged code, for each project. */
-const BASELINE_MS = 900_000;
-const HANGS: ReadonlyMap<string, string> = new Map();
+const BASELINE_MS = 3_600_000;
+const HANGS: Results = new Map();
 
 interface Mutant {
   readonly name: string;
@@ -49,8 +50,13 @@ interface Mutant {
   readonly test: string;
 }
 
+/** By the full name of each test. */
+type Results = ReadonlyMap<string, { readonly status: string; readonly fileMs: number }>;
+
 interface TestReport {
   readonly testResults: readonly {
+    readonly startTime: number;
+    readonly endTime: number;
     readonly assertionResults: readonly { readonly fullName: string; readonly status: string }[];
   }[];
 }
@@ -68,8 +74,9 @@ const mutants = readdirSync(join(ROOT, PATCHES))
   .filter((name) => name.endsWith(".patch"))
   .map((name) => readMutant(basename(name, ".patch")))
   .filter(({ name }) => wanted.length === 0 || wanted.includes(name));
-if (mutants.length === 0) {
-  console.error(`no mutant of ${PATCHES} is called ${wanted.join(", ")}`);
+const unknown = wanted.filter((name) => !mutants.some((mutant) => mutant.name === name));
+if (unknown.length > 0) {
+  console.error(`no mutant of ${PATCHES} is called ${unknown.join(", ")}`);
   process.exit(2);
 }
 
@@ -90,7 +97,8 @@ process.env["CAXTON_NATS_SERVER"] ??= natsServerPath();
 const passing = await passingTests(mutants);
 const outcomes: Outcome[] = [];
 for (const mutant of mutants) {
-  const outcome = passing.has(mutant.test) ? await tryMutant(mutant) : "TEST FAILS WITHOUT IT";
+  const fileMs = passing.get(mutant.test);
+  const outcome = fileMs === undefined ? "TEST FAILS WITHOUT IT" : await tryMutant(mutant, fileMs);
   outcomes.push(outcome);
   console.log(`${mutant.name.padEnd(24)} ${outcome.padEnd(22)} ${mutant.guard}`);
   if (outcome !== "caught") console.log(`  ${mutant.file}: ${mutant.test}`);
@@ -111,40 +119,39 @@ function readMutant(name: string): Mutant {
   return { name, guard: guard!, project: project!, file: file!, test: test! };
 }
 
-/** Returns the names of the tests that pass in the unchanged code. */
-async function passingTests(of: readonly Mutant[]): Promise<Set<string>> {
-  const passed = new Set<string>();
+/** Returns the names of the tests that pass in the unchanged code, with the durations of their files. */
+async function passingTests(of: readonly Mutant[]): Promise<Map<string, number>> {
+  const passed = new Map<string, number>();
   // One project at a time: vitest refuses some combinations.
   for (const [project, members] of Map.groupBy(of, (mutant) => mutant.project)) {
     const files = new Set(members.map(({ file }) => file));
-    const statuses = await runTests(project, [...files], BASELINE_MS);
-    for (const [name, status] of statuses) if (status === "passed") passed.add(name);
+    for (const [name, { status, fileMs }] of await runTests(project, [...files], BASELINE_MS)) {
+      if (status === "passed") passed.set(name, fileMs);
+    }
   }
   return passed;
 }
 
-async function tryMutant({ name, project, file, test }: Mutant): Promise<Outcome> {
+async function tryMutant({ name, project, file, test }: Mutant, fileMs: number): Promise<Outcome> {
   const patch = join(ROOT, PATCHES, `${name}.patch`);
   if ((await run("git", ["apply", patch])) !== 0) return "PATCH DOES NOT APPLY";
   const pattern = `^${test.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")}$`;
-  const statuses = await runTests(project, [file, "-t", pattern], HANG_MS);
+  const results = await runTests(project, [file, "-t", pattern], HANG_MS + HANG_FACTOR * fileMs);
   if ((await run("git", ["apply", "--reverse", patch])) !== 0) {
     throw new Error(`${name}.patch can't be taken back`);
   }
-  if (statuses === HANGS) return "hangs";
-  const status = statuses.get(test);
+  if (results === HANGS) return "hangs";
+  const status = results.get(test)?.status;
   if (status === "passed") return "SURVIVED";
   return status === "failed" ? "caught" : "TEST DOES NOT RUN";
 }
 
-/**
- * Runs tests. Returns the status of every test by the test's full name. Returns an empty map if vitest wrote no report.
- */
+/** Runs tests. Returns no results if vitest wrote no report. */
 async function runTests(
   project: string,
   args: readonly string[],
   limitMs: number,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<Results> {
   const report = join(copy, "mutants-report.json");
   rmSync(report, { force: true });
   const output = ["--reporter=json", `--outputFile=${report}`];
@@ -152,8 +159,13 @@ async function runTests(
   if (code === undefined) return HANGS;
   if (!existsSync(report)) return new Map();
   const { testResults } = JSON.parse(readFileSync(report, "utf8")) as TestReport;
-  const tests = testResults.flatMap(({ assertionResults }) => assertionResults);
-  return new Map(tests.map(({ fullName, status }) => [fullName, status]));
+  return new Map(
+    testResults.flatMap(({ assertionResults, startTime, endTime }) =>
+      assertionResults.map(
+        ({ fullName, status }) => [fullName, { status, fileMs: endTime - startTime }] as const,
+      ),
+    ),
+  );
 }
 
 /** Runs a command. Resolves with its exit code, or with undefined if the command was killed after `limitMs`. */
