@@ -31,8 +31,14 @@ const SPECIAL = {
   clusterCases: ["cluster-cases"],
 } as const;
 
-/** The files that scripts/suites.ts leaves out of this run. The option `--exclude` does not reach projects. */
-const OMITTED = process.env["SUITES_OMITTED"]?.split(":") ?? [];
+/**
+ * These run with the cluster cases, and not among the five workers of `integration`. They expect partitions and the leadership
+ * to stay where they are, and a node that gets no processor for a second counts as dead.
+ */
+const STEADY_CLUSTERS = [
+  "test/integration/cluster/{interrupted-deploy,operations,reconnect,recover}.test.ts",
+  "test/integration/nats/server-cluster.test.ts",
+];
 
 const globs = (folders: readonly string[]) => folders.map((name) => `test/${name}/**/*.test.ts`);
 
@@ -49,7 +55,7 @@ const project = (
   test: {
     name,
     include: [...options.include],
-    exclude: [...(options.exclude ?? []), ...OMITTED],
+    exclude: [...(options.exclude ?? [])],
     testTimeout: options.testTimeout,
     hookTimeout: options.testTimeout,
     teardownTimeout: 10_000,
@@ -92,6 +98,7 @@ export default defineConfig({
       }),
       project("integration", {
         include: globs(SPECIAL.integration),
+        exclude: STEADY_CLUSTERS,
         testTimeout: 120_000,
         // Most of these wait: for servers that start, that are killed, and that notice it.
         maxWorkers: 5,
@@ -153,9 +160,10 @@ export default defineConfig({
       project("clients", { include: globs(SPECIAL.clients), testTimeout: 600_000, maxWorkers: 1 }),
       project("proxies", { include: globs(SPECIAL.proxies), testTimeout: 120_000, maxWorkers: 1 }),
       project("cluster-cases", {
-        include: globs(SPECIAL.clusterCases),
+        include: [...globs(SPECIAL.clusterCases), ...STEADY_CLUSTERS],
         testTimeout: 180_000,
-        maxWorkers: 1,
+        // They wait for elections about half of the time.
+        maxWorkers: 2,
       }),
       // Shrinking a failure takes many runs.
       project("model", { include: globs(SPECIAL.model), testTimeout: 3_600_000, maxWorkers: 1 }),

@@ -1,11 +1,11 @@
 /**
  * Disturbs a cluster under load and checks what clients were answered. With --report, also writes the result to a file:
  * as JSON if its name ends with .json, otherwise as a page in Markdown.
- * Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N] [--nats-servers 1|3|own] [--report FILE]
+ * Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N] [--nats-servers 1|3|own] [--no-skips] [--report FILE]
  * With several seeds, each gets an equal part of the time. It spends one half on a cluster with separate nats-servers, whose
  * processes and connections fail, and the other half on three machines with their own servers, which lose links, power and
  * disks. The second half needs root. --nats-servers chooses one of them. The logs of a seed that is not clean are
- * kept in .cache/chaos.
+ * kept in .cache/chaos. With --no-skips, a machine that lacks root or Go fails the run.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -35,6 +35,7 @@ const { values } = parseArgs({
     seed: { type: "string", default: String(Math.floor(Math.random() * 2 ** 32)) },
     nodes: { type: "string", default: "3" },
     "nats-servers": { type: "string" },
+    "no-skips": { type: "boolean" },
     report: { type: "string" },
   },
 });
@@ -53,7 +54,7 @@ const areUsable =
   [undefined, "1", "3", "own"].includes(natsServers);
 if (!areUsable) {
   console.error(
-    "Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N, at least 2] [--nats-servers 1|3|own] [--report FILE]",
+    "Usage: node scripts/chaos.ts [--minutes N] [--seeds N] [--seed S] [--nodes N, at least 2] [--nats-servers 1|3|own] [--no-skips] [--report FILE]",
   );
   process.exit(2);
 }
@@ -84,12 +85,17 @@ if (values.report !== undefined) {
 // A seed that has failed may have left a process that never gets ready. That process ends with this one.
 process.stdout.write("", () => process.exit(isClean(total) ? 0 : 1));
 
+function skip(text: string): void {
+  console.log(text);
+  if (values["no-skips"] === true) process.exit(1);
+}
+
 /** Returns false if Porcupine can't run here. */
 function preparePorcupine(): boolean {
   try {
     buildPorcupine();
   } catch (error) {
-    console.log(`PORCUPINE IS SKIPPED, because Go is missing or can't build it: ${String(error)}`);
+    skip(`PORCUPINE IS SKIPPED, because Go is missing or can't build it: ${String(error)}`);
     return false;
   }
   provePorcupine();
@@ -107,7 +113,7 @@ async function chooseHalves(): Promise<((seed: number) => Promise<ClusterReport>
   if (natsServers !== undefined) return [runProcesses];
   const problem = await machinesProblem();
   if (problem === undefined) return [runProcesses, runMachines];
-  console.log(`CUT LINKS, POWER LOSS AND LOST DISKS ARE SKIPPED: ${problem}`);
+  skip(`CUT LINKS, POWER LOSS AND LOST DISKS ARE SKIPPED: ${problem}`);
   return [runProcesses];
 }
 

@@ -1,20 +1,15 @@
 /**
- * The test files that `npm test` and CI leave out to stay within their times, by suite. `npm run test:slow` runs them.
- * A file belongs here if it takes long, and if files that stay try the usual cases of the same feature.
+ * The test files that CI leaves to `.ci/nightly`, by suite. `npm run test:slow` runs them. A file belongs here if it takes
+ * long, and if files that stay try the same feature and its failures. No file that docs/guarantees.md cites does.
  */
 export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   integration: [
-    "test/integration/bad-input/after-a-crash.test.ts",
-    "test/integration/bad-input/storage-full.test.ts",
     "test/integration/nats/account-limits.test.ts",
     "test/integration/nats/gateway-events.test.ts",
     "test/integration/nats/gateway-kill.test.ts",
     "test/integration/nats/gateway-order.test.ts",
     "test/integration/nats/gateway-topics.test.ts",
-    "test/integration/nats/moved-leaders.test.ts",
-    "test/integration/nats/node.test.ts",
     "test/integration/nats/operator-settings.test.ts",
-    "test/integration/nats/server-cluster.test.ts",
     "test/integration/storage-copy.test.ts",
   ],
   python: [
@@ -25,13 +20,13 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
     "test/python/templates.test.ts",
   ],
   access: ["test/access/nats-cluster.test.ts"],
-  web: ["test/web/rooms-faults.test.ts"],
-  history: [
-    "test/backup/archive-kills.test.ts",
-    "test/backup/history-from-archive.test.ts",
-    "test/backup/restore-drill.test.ts",
-    "test/history/revert-kills.test.ts",
+  "cluster-cases": [
+    "test/cluster-cases/demo.test.ts",
+    "test/cluster-cases/full-disk.test.ts",
+    "test/cluster-cases/own-copy.test.ts",
+    "test/cluster-cases/recipe.test.ts",
   ],
+  history: ["test/backup/history-from-archive.test.ts"],
   upgrade: [
     "test/upgrade/deployments.test.ts",
     "test/upgrade/migration.test.ts",

@@ -1,11 +1,10 @@
 /**
  * Runs the project's checks on two cores and counts them.
- * Usage: node scripts/suites.ts test | verify | ci | slow | <suite>...
+ * Usage: node scripts/suites.ts NAME..., with the suites and groups of scripts/suite-lists.ts
  * A suite that uses one core runs beside another one, and its output is printed when it has ended.
  * Every suite has a budget. A suite that exceeds it is marked in the summary; one that exceeds it four times over is
  * killed and fails. The last line is "N passed, N failed": a static check counts as one, a vitest suite as its tests.
- * The files of scripts/slow-tests.ts run only with `slow`.
- * A skipped test fails unless test/skipped-tests.txt lists it.
+ * A skipped test fails unless test/skipped-tests.txt lists it. A suite in which no test has passed fails too.
  * If the variable SUITES_TALLY names a file, the summary also has the suites of earlier runs with the same file.
  */
 import { spawn, spawnSync } from "node:child_process";
@@ -24,29 +23,10 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { OTHER_FORMATS, RELEASES } from "../test/upgrade/versions.ts";
 import type { Count } from "./count-reporter.ts";
-import { SLOW_TESTS } from "./slow-tests.ts";
-
-interface Suite {
-  readonly name: string;
-  readonly budgetS: number;
-  readonly cores: 1 | 2;
-  /** A script of node_modules/.bin or of the repository, with its arguments. */
-  readonly command: readonly string[];
-  /**
-   * True if its temporary files may be in memory, so that its tests don't wait for the disk. The other suites show that
-   * the log can be written to a disk, and what a kill in the middle of such a write does.
-   */
-  readonly inMemory?: boolean;
-  /** True to use the oldest nats-server that Caxton accepts. */
-  readonly hasOldestNats?: boolean;
-  /** A command that must succeed first. */
-  readonly prepare?: readonly string[];
-  /** True if it needs earlier commits of the repository. */
-  readonly needsHistory?: boolean;
-}
+import { filesOf, GROUPS, type Suite, SUITES } from "./suite-lists.ts";
 
 const NOTHING: Count = { passed: 0, failed: 0, skipped: 0, failures: [] };
-const NAME_CHARS = 16;
+const NAME_CHARS = 20;
 
 /** How much slower than the budgets assume a machine may be. */
 const HANG_FACTOR = 4;
@@ -63,212 +43,14 @@ const ROOT = join(import.meta.dirname, "..");
 /** Folders into which scripts/prepare-installations.sh installs programs. */
 const TOOLS = ["kubelet", "coredns"].map((name) => join(ROOT, ".cache/tools", name, "bin"));
 
-const vitest = (project: string) => ["vitest", "run", "--project", project];
-const isVitest = ({ command }: Suite) => command[0] === "vitest";
+const startsServers = (suite: Suite): boolean => "tests" in suite || suite.startsServers === true;
 
-/** The longest first, so that both cores end at about the same time. */
-const STATIC: readonly Suite[] = [
-  // Finds type errors too.
-  { name: "lint", budgetS: 25, cores: 1, command: ["oxlint", "--threads=1"] },
-  { name: "format", budgetS: 5, cores: 1, command: ["oxfmt", "--check", "--threads=1"] },
-  {
-    name: "imports",
-    budgetS: 10,
-    cores: 1,
-    command: [
-      "depcruise",
-      "--config",
-      ".dependency-cruiser.cjs",
-      "src",
-      "cli",
-      "console",
-      "sdk/agent/testing",
-      "sdk/client-ts",
-      "sdk/embedded",
-      "bench",
-      "examples",
-    ],
-  },
-  { name: "dead-code", budgetS: 10, cores: 1, command: ["knip"] },
-  { name: "proto", budgetS: 5, cores: 1, command: ["buf", "lint", "proto"] },
-  {
-    name: "generated",
-    budgetS: 10,
-    cores: 1,
-    command: ["node", "scripts/generate.ts", "--check"],
-  },
-];
-
-/** Nearly all of it is one file, so a second core would idle. */
-const SIM: Suite = { name: "sim", budgetS: 145, cores: 1, command: vitest("sim") };
-const UNIT: Suite = {
-  name: "unit",
-  budgetS: 90,
-  cores: 2,
-  command: vitest("unit"),
-  inMemory: true,
-};
-
-const VERIFY = [SIM, ...STATIC, UNIT];
-
-const ALL: readonly Suite[] = [
-  { name: "crash", budgetS: 155, cores: 1, command: vitest("crash") },
-  { name: "agents", budgetS: 175, cores: 1, command: vitest("agents"), inMemory: true },
-  SIM,
-  // Waits for the disk most of the time.
-  { name: "contract", budgetS: 60, cores: 1, command: vitest("contract") },
-  ...STATIC,
-  UNIT,
-  {
-    name: "integration",
-    budgetS: 340,
-    cores: 2,
-    command: vitest("integration"),
-    inMemory: true,
-  },
-];
-
-const breaking = (commit: string): string =>
-  `git rev-parse --verify ${commit} >/dev/null && git archive ${commit} buf.yaml proto | buf breaking --against '-#format=tar'`;
-
-/** The suites that `.ci/run` runs after `npm test`. `python` is first, because it is the longest, and `install` waits for its interpreter. */
-const CI: readonly Suite[] = [
-  // Builds the interpreter, with its packages in Rust, which takes most of the budget, unless the machine has it from an earlier run.
-  {
-    name: "python",
-    budgetS: 1000,
-    cores: 1,
-    prepare: ["sh", "scripts/cached-python.sh"],
-    command: vitest("python"),
-  },
-  { name: "releases", budgetS: 120, cores: 1, command: vitest("releases"), inMemory: true },
-  { name: "access", budgetS: 240, cores: 1, command: vitest("access"), inMemory: true },
-  {
-    name: "web",
-    budgetS: 360,
-    cores: 1,
-    prepare: ["sh", "scripts/chromium.sh"],
-    command: vitest("web"),
-    inMemory: true,
-  },
-  {
-    name: "console",
-    budgetS: 180,
-    cores: 1,
-    prepare: ["sh", "scripts/chromium.sh"],
-    command: vitest("console"),
-    inMemory: true,
-  },
-  {
-    name: "history",
-    budgetS: 300,
-    cores: 1,
-    prepare: ["sh", "scripts/seaweedfs.sh"],
-    command: vitest("history"),
-    inMemory: true,
-  },
-  // Installs earlier versions, and waits for servers much of the time.
-  { name: "upgrade", budgetS: 540, cores: 1, command: vitest("upgrade"), needsHistory: true },
-  // Builds nats-server, and compresses the release.
-  {
-    name: "install",
-    budgetS: 600,
-    cores: 1,
-    prepare: [
-      "sh",
-      "-c",
-      `node scripts/release.ts --out .cache/dist --platform ${process.platform}-${process.arch} --only folder archive npm checksums`,
-    ],
-    command: [
-      ...vitest("install"),
-      "install/archive.test",
-      "install/npm.test",
-      "install/embedded.test",
-    ],
-  },
-  { name: "shell-lint", budgetS: 30, cores: 1, command: ["sh", "scripts/check-shell.sh"] },
-  { name: "python-lint", budgetS: 60, cores: 1, command: ["sh", "scripts/check-python.sh"] },
-  // On a new machine, both download the tools of each language first.
-  { name: "clients", budgetS: 240, cores: 1, command: vitest("clients") },
-  {
-    name: "clients-lint",
-    budgetS: 150,
-    cores: 1,
-    command: ["sh", "-c", 'for check in sdk/client-*/check.sh; do sh "$check" || exit; done'],
-  },
-  { name: "types", budgetS: 90, cores: 1, command: ["sh", "-c", "tsc && tsc --project console"] },
-  {
-    name: "breaking",
-    budgetS: 10,
-    cores: 1,
-    command: [
-      "sh",
-      "-c",
-      [...RELEASES.map(breaking), "node scripts/check-compatibility.ts"].join(" && "),
-    ],
-    needsHistory: true,
-  },
-];
-
-/** What CI has no time for: the slow files of its suites, and all tests of NATS again with the oldest nats-server. */
-const SLOW: readonly Suite[] = [
-  ...[...ALL, ...CI]
-    .filter(({ name }) => name in SLOW_TESTS)
-    .map((suite) => ({
-      ...suite,
-      name: `${suite.name}-slow`,
-      command: [...suite.command, ...SLOW_TESTS[suite.name]!],
-    })),
-  // Builds its nats-server with Go, which takes a third of the budget on a new machine.
-  {
-    name: "oldest-nats",
-    budgetS: 240,
-    cores: 2,
-    command: vitest("oldest-nats"),
-    inMemory: true,
-    hasOldestNats: true,
-  },
-];
-
-/** Run by name only. */
-const SPECIAL: readonly Suite[] = [
-  {
-    name: "install-all",
-    budgetS: 1500,
-    cores: 2,
-    prepare: ["sh", "scripts/prepare-installations.sh"],
-    command: vitest("install"),
-  },
-  // Boots an emulated machine.
-  {
-    name: "cgroup",
-    budgetS: 600,
-    cores: 1,
-    prepare: ["sh", "scripts/prepare-guest.sh"],
-    command: vitest("cgroup"),
-  },
-  // Tests the benchmarks, not the product.
-  { name: "bench", budgetS: 240, cores: 2, command: vitest("bench") },
-  // Downloads HAProxy and nginx if the machine has none.
-  { name: "proxies", budgetS: 90, cores: 2, command: vitest("proxies") },
-  // Waits for several elections of NATS servers.
-  { name: "cluster-cases", budgetS: 700, cores: 2, command: vitest("cluster-cases") },
-];
-
-function choose(names: readonly string[]): readonly Suite[] {
-  if (names.length === 1 && names[0] === "test") return ALL;
-  if (names.length === 1 && names[0] === "verify") return VERIFY;
-  if (names.length === 1 && names[0] === "ci") return CI;
-  if (names.length === 1 && names[0] === "slow") return SLOW;
-  return names.map((name) => {
-    const suites = [...ALL, ...CI, ...SLOW, ...SPECIAL];
-    const suite = suites.find((candidate) => candidate.name === name);
-    if (!suite) {
-      console.error(`no suite '${name}'; there are: ${suites.map((each) => each.name).join(", ")}`);
-      process.exit(2);
-    }
-    return suite;
-  });
+function choose(name: string): readonly Suite[] {
+  const chosen = GROUPS.get(name) ?? SUITES.filter((suite) => suite.name === name);
+  if (chosen.length > 0) return chosen;
+  const known = [...GROUPS.keys(), ...SUITES.map((suite) => suite.name)];
+  console.error(`no suite '${name}'; there are: ${known.join(", ")}`);
+  process.exit(2);
 }
 
 /** For tests on real servers, which are never skipped. The script says why when there is none. */
@@ -322,19 +104,17 @@ function folderInMemory(): string | undefined {
 /** Resolves with the exit code, or with undefined when the suite was killed for its budget. */
 async function run(
   suite: Suite,
-  extraArguments: readonly string[],
+  [program, ...words]: readonly string[],
   options: { readonly natsServer: string | undefined; readonly output: number | "inherit" },
 ): Promise<number | undefined> {
-  const [program, ...programArguments] = suite.command;
   // A process group of its own, so that the processes the suite started end with it.
-  const child = spawn(program!, [...programArguments, ...extraArguments], {
+  const child = spawn(program!, words, {
     cwd: ROOT,
     detached: true,
     stdio: ["ignore", options.output, options.output],
     env: {
       ...process.env,
       PATH: [join(ROOT, "node_modules/.bin"), process.env["PATH"] ?? "", ...TOOLS].join(":"),
-      SUITES_OMITTED: SLOW_TESTS[suite.name]?.join(":"),
       ...(options.natsServer !== undefined && { CAXTON_NATS_SERVER: options.natsServer }),
       ...(suite.inMemory === true && memory !== undefined && { TMPDIR: memory }),
     },
@@ -357,42 +137,39 @@ function readReport(file: string): Count {
 }
 
 async function runCounted(suite: Suite, output: number | "inherit"): Promise<Count> {
+  const failure = (why: string): Count => ({
+    ...NOTHING,
+    failed: 1,
+    failures: [`${suite.name}: ${why}`],
+  });
   const finding = suite.hasOldestNats === true ? findNatsServer("oldest") : natsServer;
-  const server = isVitest(suite) ? await finding : undefined;
-  if (isVitest(suite)) await compiled;
-  if (isVitest(suite) && server === undefined) {
-    return { ...NOTHING, failed: 1, failures: [`${suite.name}: no nats-server`] };
+  const options = { natsServer: startsServers(suite) ? await finding : undefined, output };
+  if (startsServers(suite)) await compiled;
+  if (startsServers(suite) && options.natsServer === undefined) return failure("no nats-server");
+  if (suite.prepare !== undefined && (await run(suite, suite.prepare, options)) !== 0) {
+    return failure(`'${suite.prepare.join(" ")}' failed`);
   }
-  if (suite.prepare !== undefined) {
-    const prepared = await run({ ...suite, command: suite.prepare }, [], {
-      natsServer: server,
-      output,
-    });
-    const failure = `${suite.name}: '${suite.prepare.join(" ")}' failed`;
-    if (prepared !== 0) return { ...NOTHING, failed: 1, failures: [failure] };
+  const why = (code?: number): string =>
+    code === undefined ? "killed, it hangs" : `exit code ${code}`;
+  if (!("tests" in suite)) {
+    const code = await run(suite, suite.command, options);
+    if (code === 0) return { ...NOTHING, passed: 1 };
+    return failure(`${why(code)}: ${suite.command.join(" ")}`);
   }
   const report = join(scratch, `${suite.name}.json`);
-  const code = await run(
-    suite,
-    isVitest(suite)
-      ? ["--reporter=default", "--reporter=./scripts/count-reporter.ts", `--outputFile=${report}`]
-      : [],
-    { natsServer: server, output },
-  );
-  const count = isVitest(suite) ? readReport(report) : NOTHING;
-  if (code === 0) return isVitest(suite) ? count : { ...count, passed: 1 };
-  const why = code === undefined ? "killed, it hangs" : `exit code ${code}`;
-  // A suite may fail without a failed test: a file that does not load, an unhandled rejection.
-  return {
-    ...count,
-    failed: Math.max(1, count.failed),
-    failures: count.failures.length > 0 ? count.failures : [`${suite.name}: ${why}`],
-  };
+  const vitest = ["vitest", "run", "--project", suite.tests.project, `--outputFile=${report}`];
+  vitest.push("--reporter=default", "--reporter=./scripts/count-reporter.ts");
+  const code = await run(suite, [...vitest, ...filesOf(suite.tests)], options);
+  const count = readReport(report);
+  if (count.failed > 0 || (code === 0 && count.passed > 0)) return count;
+  const { passed, skipped } = count;
+  return { ...failure(code === 0 ? "no test has run" : why(code)), passed, skipped };
 }
 
 /** Runs a suite, shows its output and returns its line of the summary. */
 async function runShown(suite: Suite): Promise<{ readonly count: Count; readonly row: string }> {
-  const heading = `\n== ${suite.name} (budget ${suite.budgetS} s)\n`;
+  const command = "command" in suite ? `: ${suite.command.join(" ")}` : "";
+  const heading = `\n== ${suite.name} (budget ${suite.budgetS} s)${command}\n`;
   const isShared = suite.cores < CORES && suites.length > 1;
   const outputFile = join(scratch, `${suite.name}.txt`);
   const output = isShared ? openSync(outputFile, "w") : "inherit";
@@ -433,7 +210,8 @@ async function runAll(): Promise<Results> {
   return Promise.all(results);
 }
 
-const suites = choose(process.argv.slice(2));
+const names = process.argv.slice(2);
+const suites = [...new Set((names.length > 0 ? names : [""]).flatMap(choose))];
 if (suites.some(({ needsHistory }) => needsHistory === true)) fetchHistory();
 const scratch = mkdtempSync(join(tmpdir(), "caxton-suites-"));
 const memory = suites.some(({ inMemory }) => inMemory) ? folderInMemory() : undefined;
@@ -444,10 +222,9 @@ process.once("exit", () => {
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
 /** Looked for, and fetched if need be, while the static checks run. */
-const natsServer = suites.some(isVitest) ? findNatsServer() : undefined;
-// The same folder as in vitest.config.ts.
-process.env["NODE_COMPILE_CACHE"] ??= join(ROOT, ".cache/node-compile");
-const compiled = suites.some(isVitest) ? prepareStarts() : undefined;
+const natsServer = suites.some(startsServers) ? findNatsServer() : undefined;
+// Stores into NODE_COMPILE_CACHE, which vitest.config.ts has set.
+const compiled = suites.some(startsServers) ? prepareStarts() : undefined;
 
 const tally = process.env["SUITES_TALLY"];
 // Tests may run this script too.
