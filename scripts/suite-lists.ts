@@ -147,7 +147,7 @@ const breaking = (commit: string): string =>
 const CI: readonly Suite[] = [
   // Builds the interpreter, with its packages in Rust, which takes most of the budget, unless the machine has it from an earlier run.
   { name: "python", budgetS: 1000, cores: 1, prepare: PYTHON, tests: usual("python") },
-  { name: "cluster-cases", budgetS: 700, cores: 1, tests: usual("cluster-cases") },
+  { name: "cluster-cases", budgetS: 900, cores: 1, tests: usual("cluster-cases") },
   {
     name: "history",
     budgetS: 700,
@@ -185,6 +185,7 @@ const CI: readonly Suite[] = [
     inMemory: true,
   },
   { name: "access", budgetS: 270, cores: 1, tests: usual("access"), inMemory: true },
+  { name: "model", budgetS: 240, cores: 1, tests: usual("model") },
   {
     name: "clients-lint",
     budgetS: 190,
@@ -247,7 +248,7 @@ const SLOW: readonly Suite[] = [
   },
 ];
 
-/** The tests of scripts/more-rounds.ts, with their rounds. */
+/** Tests of scripts/more-rounds.ts, with their rounds. */
 const MORE_ROUNDS = {
   "fuzz:api": 200_000,
   "fuzz:rewriter": 100_000,
@@ -287,6 +288,7 @@ const NIGHTLY: readonly Suite[] = [
     ...script("mutants"),
     needsHistory: true,
   },
+  { name: "model-long", budgetS: 14_400, cores: 1, ...script("more-rounds", `model 300 ${SEED}`) },
   { name: "sim-long", budgetS: 3000, cores: 1, ...script("sim", `--seeds 2000 --seed ${SEED}`) },
   ...["embedded", "jetstream"].map((storage): Suite => ({
     name: `crash-${storage}`,
