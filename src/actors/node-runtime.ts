@@ -108,6 +108,7 @@ export class NodeRuntime {
     const events = (this.events = new EventFeed({
       storage,
       logger: log,
+      tasks,
       ...TIME,
       ...identity,
       expectedConsumer,
@@ -145,6 +146,7 @@ export class NodeRuntime {
     const host: PartitionHost = {
       ...ports,
       own,
+      tasks,
       partitions: pool,
       watchMessages: (watcher) => this.feed.watch(watcher),
       trouble: () => health.trouble,

@@ -69,13 +69,13 @@ export class Tasks {
     this.#time = time;
   }
 
-  /** Runs `work` again and again, with `intervalMs` before each run. Returns a function that ends that. */
+  /** Runs `work` again and again, with `intervalMs` before each run. Returns a function that ends that, and awaits a run in flight. */
   every(
     name: string,
     intervalMs: number,
     work: () => Promise<void> | void,
     { singleton = false }: TaskPolicy = {},
-  ): () => void {
+  ): () => Promise<void> {
     const timer: { cancel?: () => void } = {};
     const wait = (): void => {
       if (this.#isStopped || !this.#timers.has(timer)) return;
@@ -86,9 +86,10 @@ export class Tasks {
     };
     this.#timers.add(timer);
     wait();
-    return () => {
+    return async () => {
       this.#timers.delete(timer);
       timer.cancel?.();
+      await this.#running.get(name)?.end;
     };
   }
 

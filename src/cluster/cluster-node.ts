@@ -15,7 +15,7 @@
  */
 import type { BetweenPartitions, Cluster, PartitionHost } from "../actors/index.ts";
 import { checkClusterVersion } from "../base/cluster-version.ts";
-import { asCaxtonError, CaxtonError, ensureError, hasCode, usedId } from "../base/errors.ts";
+import { asCaxtonError, CaxtonError, hasCode, usedId } from "../base/errors.ts";
 import { SeededRandom } from "../base/random.ts";
 import { pause } from "../base/scheduler.ts";
 import { createAnswer } from "./answers.ts";
@@ -48,6 +48,8 @@ const STOP_MS_MAX = 10_000;
 /** Number of ticks after which a starting node logs that there is no leader. */
 const LEADERLESS_TICKS = 100;
 const SWEEP_MS = 3_600_000;
+/** Shorter than the time after which a task's failure is forgotten, so that a lasting one warns. */
+const SWEEP_RETRY_MS = 100_000;
 /**
  * Interval in which a standby reads what the owner of a partition has written. It is shorter than the time after which a
  * node counts as dead, so that a standby has usually read everything when it takes over.
@@ -329,11 +331,7 @@ export class ClusterNode implements Cluster {
     this.#host.partitions.probe();
     this.#messages.expire();
     void leadership.adjustVoters(this.#members.electorate(nowMs));
-    if (leadership.isLeader) {
-      this.#cleanUp(nowMs).catch((error: unknown) => {
-        this.#options.log.info({ err: ensureError(error) }, "delayed the clean-up of the storage");
-      });
-    }
+    if (leadership.isLeader) this.#cleanUp(nowMs);
     const isDiskFull = (await this.#options.storage.bytesFree()) === 0;
     if (isDiskFull !== this.#report.isDiskFull) {
       this.#report.isDiskFull = isDiskFull;
@@ -342,12 +340,17 @@ export class ClusterNode implements Cluster {
     this.#handOver(leadership);
   }
 
-  async #cleanUp(nowMs: number): Promise<void> {
+  #cleanUp(nowMs: number): void {
+    const { tasks } = this.#host;
+    const { count } = this.#options.config.partitions;
     // Checked each time, because each node that has fetched the data writes the record, also after the others have opened.
-    await this.#takeovers.endAcceptedLoss(this.#options.config.partitions.count);
+    void tasks.run("ending a recovery", () => this.#takeovers.endAcceptedLoss(count));
     if (nowMs < this.#sweepAtMs) return;
-    this.#sweepAtMs = nowMs + SWEEP_MS;
-    await this.#host.sweepBlobs();
+    this.#sweepAtMs = nowMs + SWEEP_RETRY_MS;
+    void tasks.run("removing unreferenced blobs", async () => {
+      await this.#host.sweepBlobs();
+      this.#sweepAtMs = nowMs + SWEEP_MS;
+    });
   }
 
   /** Fails the requests to nodes that have died, so that they are repeated at the next owner. */

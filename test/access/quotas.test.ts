@@ -113,7 +113,8 @@ async function expectHeldToQuota(nodes: readonly Node[], agent: string, fuelPerS
 
 describe("a node", () => {
   let node: Node;
-  const SETS = ["workers.count=2"];
+  // A checkpoint or an unloading would add snapshots to the stored bytes, which the agent can't delete.
+  const SETS = ["workers.count=2", "snapshots.intervalMs=3600000", "snapshots.idleMs=3600000"];
   const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: node.server.endpoint });
   let first: ServerProcess;
 

@@ -19,8 +19,6 @@ let kernel: RunningKernel;
 let checkpoints = 0;
 /** Frame numbers below which the log was trimmed. */
 let trims: number[] = [];
-/** The warnings and errors that the node has logged. */
-let logged: string[] = [];
 
 async function start(
   checkpointMs = 100,
@@ -51,7 +49,7 @@ async function start(
   kernel = await startKernel({
     storage,
     config,
-    log: pino({ level: "warn" }, { write: (line: string) => logged.push(line) }),
+    log: pino({ enabled: false }),
     watcher,
     expectedConsumer,
   });
@@ -72,7 +70,6 @@ beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "caxton-events-"));
   checkpoints = 0;
   trims = [];
-  logged = [];
 });
 
 afterEach(async () => {
@@ -171,19 +168,19 @@ test.each([
   },
 );
 
-test("a position that can't be saved again and again is logged once", async () => {
+test("a position that can't be saved is saved as soon as the storage has space", async () => {
   await startWithAgent();
   const put = storage.records.put.bind(storage.records);
   let refused = 0;
   storage.records.put = (key, ...rest) => {
-    if (!key.startsWith("events/")) return put(key, ...rest);
+    if (!key.startsWith("events/") || refused >= 3) return put(key, ...rest);
     refused++;
     return Promise.reject(new CaxtonError("STORAGE_FULL"));
   };
   const end = kernel.events.consume("one", { deliver: () => Promise.resolve() });
   await emit("a");
-  await until(() => refused >= 3);
-  expect(logged.filter((line) => line.includes("could not save the event cursor"))).toHaveLength(1);
+  await expect.poll(() => storage.records.list("events/one/")).not.toEqual([]);
+  expect(refused).toBe(3);
   await end();
 });
 

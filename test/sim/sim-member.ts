@@ -9,6 +9,7 @@ import type { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
 import type { Config } from "../../src/base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
+import { Tasks } from "../../src/base/tasks.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-options.ts";
 import { ClusterNode } from "../../src/cluster/index.ts";
 import type { Records } from "../../src/storage/port.ts";
@@ -132,6 +133,7 @@ export class SimMember {
         },
       },
       partitions: pool,
+      tasks: new Tasks(this.ports.log, this.ports),
       trouble: () => undefined,
       watchMessages: notUsed,
       kernel: notUsed,

@@ -14,6 +14,7 @@
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
 import { eventsOf } from "./emitted-events.ts";
 import type { EventConsumer, EventOperations } from "../contract/events.ts";
@@ -28,6 +29,7 @@ export interface EventFeedOptions {
   readonly storage: Pick<Storage, "log" | "records">;
   readonly logger: Logger;
   readonly scheduler: Scheduler;
+  readonly tasks: Pick<Tasks, "every">;
   readonly incarnation: number;
   readonly restoresAtS?: readonly number[] | undefined;
   /** Name of a consumer that is expected to connect. The log keeps events for this consumer until it connects. */
@@ -38,7 +40,6 @@ interface ActiveConsumer {
   readonly name: string;
   readonly consumer: EventConsumer;
   readonly partitions: Map<number, Delivery>;
-  cancelSave: () => void;
   isStopped: boolean;
 }
 
@@ -56,8 +57,6 @@ export class EventFeed implements EventOperations {
   private readonly options: EventFeedOptions;
   private active: ActiveConsumer | undefined;
   private readonly open = new Set<number>();
-  /** True after a failed save of a cursor, until one succeeds. Only the first failure is logged. */
-  private isSaveFailing = false;
   private isPaused = false;
 
   constructor(options: EventFeedOptions) {
@@ -72,13 +71,15 @@ export class EventFeed implements EventOperations {
       name,
       consumer,
       partitions: new Map(),
-      cancelSave: () => undefined,
       isStopped: false,
     };
     this.active = active;
     for (const partition of this.open) this.begin(active, partition);
-    this.saveLater(active);
-    return () => this.stop(active);
+    const { tasks } = this.options;
+    const endSaves = tasks.every("saving the event cursors", SAVE_MS, () => this.saveAll(active));
+    return async () => {
+      await Promise.all([endSaves(), this.stop(active)]);
+    };
   }
 
   /** Keeps the events in the log while the server is paused. A pause begins before any partition is open. */
@@ -185,19 +186,18 @@ export class EventFeed implements EventOperations {
     delivery.isStopped = true;
     await delivery.started;
     await delivery.events?.stop();
-    await this.save(active, partition, delivery);
+    // After a failure, the events since the saved cursor are delivered again.
+    await this.save(active, partition, delivery).catch(() => undefined);
     if (active.partitions.get(partition) === delivery) active.partitions.delete(partition);
   }
 
-  private saveLater(active: ActiveConsumer): void {
-    active.cancelSave = this.options.scheduler.after(SAVE_MS, () => {
-      const saved = [...active.partitions].map(([partition, delivery]) =>
-        this.save(active, partition, delivery),
-      );
-      void Promise.all(saved).then(() => {
-        if (!active.isStopped) this.saveLater(active);
-      });
-    });
+  private async saveAll(active: ActiveConsumer): Promise<void> {
+    const saves = [...active.partitions].map(([each, delivery]) =>
+      this.save(active, each, delivery),
+    );
+    // Waits for all, so that a failure of one lets no later save overtake another.
+    await Promise.allSettled(saves);
+    await Promise.all(saves);
   }
 
   /** Reads a partition's cursor. Repeats the read until it succeeds. */
@@ -230,7 +230,6 @@ export class EventFeed implements EventOperations {
   private async stop(active: ActiveConsumer): Promise<void> {
     active.isStopped = true;
     if (this.active === active) this.active = undefined;
-    active.cancelSave();
     await Promise.all([...active.partitions.keys()].map((each) => this.end(active, each)));
   }
 
@@ -241,16 +240,8 @@ export class EventFeed implements EventOperations {
   ): Promise<void> {
     const frame = delivery.events?.cursor ?? delivery.savedCursor;
     if (frame === delivery.savedCursor) return;
-    try {
-      await cursorOf(name, partition).write(this.options.storage, { frame }, null);
-      delivery.savedCursor = frame;
-      this.isSaveFailing = false;
-    } catch (error) {
-      if (!this.isSaveFailing) {
-        this.options.logger.warn({ err: ensureError(error) }, "could not save the event cursor");
-      }
-      this.isSaveFailing = true;
-    }
+    await cursorOf(name, partition).write(this.options.storage, { frame }, null);
+    delivery.savedCursor = frame;
   }
 }
 

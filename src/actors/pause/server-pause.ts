@@ -44,7 +44,7 @@ export class ServerPause {
     await this.refresh();
     if (this.restore === undefined) return;
     const end = tasks.every("reading the pause", CHECK_MS, () => {
-      if (this.#ports.clock.wallMs() > doubtUntilMs(this.restore!)) end();
+      if (this.#ports.clock.wallMs() > doubtUntilMs(this.restore!)) void end();
       return this.refresh();
     });
   }

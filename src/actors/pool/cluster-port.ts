@@ -3,6 +3,7 @@
  * partitions the node owns, and passes calls and messages between the nodes.
  */
 import type { CaxtonError } from "../../base/errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
 import type { FrameWatcher, PartitionFrames } from "./calls/message-feed.ts";
 import type { OutputsQuery } from "../outputs/recent-outputs.ts";
@@ -89,6 +90,7 @@ export interface HostedPartitions {
 export interface PartitionHost {
   readonly own: PartitionCalls;
   readonly partitions: HostedPartitions;
+  readonly tasks: Pick<Tasks, "run">;
   /** Says why the partitions of this node accept no messages. Undefined if they do. */
   trouble(): string | undefined;
   /** Calls the watcher for the frames of this node, until the returned function is called. */

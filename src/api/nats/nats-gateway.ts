@@ -112,7 +112,10 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   );
   const stream = sendStreamOf(jsm, subjects);
   const { sendStuckMs: stuckMs } = sizes;
-  const topicConsumer = new TopicConsumer({ ...ports, jsm, topics }, subjects.topicStream);
+  const topicConsumer = new TopicConsumer(
+    { ...ports, jsm, topics, tasks: kernel.tasks },
+    subjects.topicStream,
+  );
   const unwatch = kernel.messages.watchPartitions((open) => {
     topicConsumer.setActive(open.has(0));
   });

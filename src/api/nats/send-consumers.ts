@@ -9,7 +9,7 @@
  */
 import type { IngressListener } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
-import { type CaxtonError, ensureError } from "../../base/errors.ts";
+import type { CaxtonError } from "../../base/errors.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 
@@ -30,10 +30,9 @@ export class SendConsumers implements IngressListener {
   private readonly ports: SendConsumersPorts;
   private readonly ingress: SendConsumerPorts["ingress"];
   private readonly consumers: readonly SendConsumer[];
-  private readonly trimTimer: NodeJS.Timeout;
+  private readonly endTrims: () => Promise<void>;
   private readonly unwatch: () => void;
   private open: ReadonlySet<number> = new Set();
-  private trimming: Promise<void> | undefined;
   private needsTrim = true;
   private trimmedUpTo = 0;
   private oldest = { n: 0, sinceMs: 0 };
@@ -54,9 +53,8 @@ export class SendConsumers implements IngressListener {
       for (const [i, consumer] of this.consumers.entries())
         consumer.setPartitions(own.get(i) ?? []);
     });
-    this.trimTimer = setInterval(() => {
-      this.trimming ??= this.trim().finally(() => (this.trimming = undefined));
-    }, TRIM_EVERY_MS);
+    const { tasks } = api.kernel;
+    this.endTrims = tasks.every("trimming the send stream", TRIM_EVERY_MS, () => this.trim());
   }
 
   start(): void {
@@ -68,10 +66,8 @@ export class SendConsumers implements IngressListener {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.trimTimer);
     this.unwatch();
-    await Promise.all(this.consumers.map((consumer) => consumer.stop()));
-    await this.trimming;
+    await Promise.all([this.endTrims(), ...this.consumers.map((consumer) => consumer.stop())]);
   }
 
   settled(partition: number, settled: readonly number[], accepted: number): void {
@@ -100,7 +96,7 @@ export class SendConsumers implements IngressListener {
     if (isAlone && !this.needsTrim && this.oldest.n === 0) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
-    const { stream, log, warnings } = this.ports;
+    const { stream } = this.ports;
     try {
       const { first, last, isHalfFull } = await stream.state();
       if (this.open.has(0)) {
@@ -114,9 +110,7 @@ export class SendConsumers implements IngressListener {
       this.abandonIfStuck(isHalfFull, first, last);
     } catch (error) {
       this.needsTrim = true;
-      if (warnings.isDue(performance.now())) {
-        log.warn({ err: ensureError(error) }, "the send stream can't be trimmed now");
-      }
+      throw error;
     }
   }
 

@@ -116,7 +116,7 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
     return this.isReset || this.isStopped;
   }
 
-  protected warn(error: unknown): void {
+  private warn(error: unknown): void {
     const { log, warnings } = this.ports;
     if (!warnings.isDue(performance.now())) return;
     log.warn({ consumer: this.name, err: ensureError(error) }, "NATS messages can't be read now");

@@ -18,6 +18,7 @@ import {
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
@@ -27,12 +28,14 @@ import type { Topics } from "./topics.ts";
 export interface TopicConsumerPorts extends ConsumerPorts {
   readonly jsm: JetStreamManager;
   readonly topics: Topics;
+  readonly tasks: Pick<Tasks, "every" | "run">;
 }
 
 const IN_FLIGHT_MAX = 2000;
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 const ACK_WAIT_MS = 30_000;
 const SAVE_EVERY_MS = 1000;
+const SAVING = "saving the progress of topics";
 
 export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   private readonly lanes: DeliveryLanes<{ message: JsMsg; served: Set<string> }>;
@@ -49,8 +52,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   /** Messages in flight that an agent could not accept. */
   private readonly waiting = new Set<number>();
   private saved: Record<string, string> | undefined;
-  private saving: Promise<void> | undefined;
-  private readonly timers: readonly NodeJS.Timeout[];
+  private readonly endTasks: readonly (() => Promise<void>)[];
 
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
@@ -62,17 +64,16 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const keepAlive = (): void => {
       for (const message of this.inFlight.values()) message.working();
     };
-    const save = (): void => {
-      this.saving ??= this.save().finally(() => (this.saving = undefined));
-    };
-    this.timers = [setInterval(keepAlive, ACK_WAIT_MS / 3), setInterval(save, SAVE_EVERY_MS)];
+    this.endTasks = [
+      ports.tasks.every("holding topic messages", ACK_WAIT_MS / 3, keepAlive),
+      ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
+    ];
   }
 
   /** Stops reading. Resolves when the deliveries in flight have ended. Other messages stay in the stream. */
   override async stop(): Promise<void> {
-    for (const timer of this.timers) clearInterval(timer);
-    await Promise.all([this.lanes.stop(), super.stop(), this.saving]);
-    await this.save();
+    await Promise.all([...this.endTasks.map((end) => end()), this.lanes.stop(), super.stop()]);
+    await this.ports.tasks.run(SAVING, () => this.save());
   }
 
   /** Starts or pauses reading. In a cluster, one node reads the stream for all. */
@@ -171,12 +172,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     if (this.waiting.size === 0 || !this.isActive || consumer === undefined) return;
     const metadata = this.progress.metadata();
     if (isDeepStrictEqual(metadata, this.saved)) return;
-    try {
-      await this.ports.jsm.consumers.update(streamName, consumer, { metadata });
-      this.saved = metadata;
-    } catch (error) {
-      this.warn(error);
-    }
+    await this.ports.jsm.consumers.update(streamName, consumer, { metadata });
+    this.saved = metadata;
   }
 }
 

@@ -8,6 +8,7 @@ import type { PartitionHost, Role } from "../../../src/actors/index.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";
+import { Tasks } from "../../../src/base/tasks.ts";
 import { ClusterNode, type ClusterView } from "../../../src/cluster/index.ts";
 import type { Records } from "../../../src/storage/port.ts";
 import { recordsInMemory } from "../../support/records-in-memory.ts";
@@ -92,6 +93,7 @@ export class SmallCluster {
         probe: () => undefined,
       },
       own: { query: async () => id } as unknown as PartitionHost["own"],
+      tasks: new Tasks(pino({ enabled: false })),
       trouble: () => started.trouble,
       sweepBlobs: async () => undefined,
       failed: () => (flags.hasFailed = true),

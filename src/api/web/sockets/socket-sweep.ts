@@ -46,7 +46,7 @@ export class SocketSweep {
     const end = kernel.tasks.every("checking sockets", intervalMs, () => this.#check());
     const unwatch = kernel.messages.watchPartitions((open) => (this.#owned = open));
     return () => {
-      end();
+      void end();
       unwatch();
     };
   }
