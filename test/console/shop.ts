@@ -24,7 +24,7 @@ export async function onMessage(message, ctx) {
   if (remind) setTimeout(() => ctx.send("shop/mail/reminders", "reminder"), 3_600_000);
   if (wait) {
     ctx.write("first part; ");
-    await ctx.ask("shop/gate/" + wait, "wait");
+    await ctx.ask("shop/gate/" + wait, "wait", { timeoutMs: 600_000 });
     return "first part; second part";
   }
   if (checkout) {

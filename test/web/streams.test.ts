@@ -79,7 +79,8 @@ const deploy = (wire: Wire, version = "1") =>
 const urlOf = (node: ServerProcess, path: string) =>
   `http://127.0.0.1:${node.restPort}/agents/default/feed/${path}`;
 const event = (text: string) => `data: ${text}\n\n`;
-const withoutIds = (text: string) => text.replaceAll(/^id: .*\n/gm, "");
+/** Also leaves out the heartbeats, which come when the machine is slow. */
+const withoutIds = (text: string) => text.replaceAll(/^(id: .*|:\n)\n/gm, "");
 const lastId = (text: string) => [...text.matchAll(/^id: (.*)\n\n/gm)].at(-1)![1]!;
 
 async function order(node: ServerProcess, key: string, ...texts: string[]): Promise<void> {
