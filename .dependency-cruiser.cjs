@@ -14,7 +14,7 @@ const layers = (parent, folders) =>
 const inner = (parent, folder, folders) =>
   folders.filter((other) => other.startsWith(`${folder}/`)).map((other) => `^${parent}/${other}/`);
 
-const TOP = ["base", "gen", "storage", "actors", "cluster", "api"];
+const TOP = ["gen", "base", "storage", "actors", "cluster", "api"];
 
 const ACTORS = [
   "message",
@@ -113,10 +113,10 @@ module.exports = {
       to: { path: "^src/storage/(embedded|jetstream)/" },
     },
     {
-      name: "base-imports-only-itself",
+      name: "base-imports-only-generated-code",
       severity: "error",
       from: { path: "^src/base/" },
-      to: { path: "^src/", pathNot: "^src/base/" },
+      to: { path: "^src/", pathNot: "^src/(base|gen)/" },
     },
     {
       name: "src-stands-alone",

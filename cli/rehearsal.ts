@@ -4,7 +4,6 @@ import { findingLines } from "../src/base/rehearsal-text.ts";
 import type { RehearseAgentRequest } from "../src/gen/caxton/v1/history.ts";
 import type { RehearsalReport } from "../src/gen/caxton/v1/rehearsal.ts";
 import { many, timeText } from "./output.ts";
-import { enumName } from "./plain.ts";
 import { progressNotes } from "./progress.ts";
 
 /** Shows the progress, and returns the last report. */
@@ -27,10 +26,7 @@ function comparedText({ turnsCompared, actors }: RehearsalReport): string {
 /** Returns the findings and then the counts. The lines are not escaped. */
 export function rehearsalLines(report: RehearsalReport): string[] {
   const { newFailures, fixedFailures, differentTurns, ends, findings } = report;
-  const shown = findings.flatMap((finding) => {
-    const kind = enumName(finding.kind).replace("_", "-");
-    return findingLines({ ...finding, kind });
-  });
+  const shown = findings.flatMap(findingLines);
   const hidden = newFailures + fixedFailures + differentTurns + ends - findings.length;
   if (hidden > 0) {
     const why = findings.length > 0 ? "" : ": that needs the permission contents.read";

@@ -70,7 +70,7 @@ export type { AgentName, RolloutCommand, StayingActors } from "./contract/releas
 export { TEXT_FIELDS } from "./message/envelope-codes.ts";
 export type { Message } from "./message/message.ts";
 export type { AgentCounts, Distribution } from "./contract/counts.ts";
-export type { FlagComparison, FlagInfo, FlagName, FlagReport } from "./contract/flags.ts";
+export type { FlagName, FlagReport } from "./contract/flags.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
 export {
   LENGTH_HEADER,
@@ -170,11 +170,10 @@ export { planFit, type StoresFit } from "./restore/fit-stores.ts";
 export { type StoresLayout, survivingEntries, survivingTimeMs } from "./restore/surviving-data.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { openArchive } from "./archive/archive.ts";
-export type { PauseState } from "./contract/pause.ts";
 export { Inspector } from "./inspector/inspector.ts";
 export type { PastSource } from "./past/source.ts";
 export { storedSource } from "./past/stored-source.ts";
 export { REHEARSAL_LIMITS } from "./agent/upgrade-settings.ts";
-export type { RehearsalReport, RehearsalRequest } from "./contract/rehearsal.ts";
+export type { RehearsalRequest } from "./contract/rehearsal.ts";
 export { rehearsalWarnings } from "./deploy/rehearsal-gate.ts";
 export { testRecording } from "./past/rehearsal/recording-test.ts";

@@ -1,34 +1,23 @@
 /** Describes the findings of a rehearsal, for the CLI, for tests and for errors. The caller escapes the lines. */
-
-interface ShownChange {
-  readonly name: string;
-  readonly before?: string | undefined;
-  readonly after?: string | undefined;
-}
-
-export interface ShownFinding {
-  /** `new-failure`, `fixed`, `different` or `ended`. */
-  readonly kind: string;
-  readonly address: string;
-  readonly turn: number;
-  readonly input: string;
-  readonly text: string;
-  readonly changes: readonly ShownChange[];
-}
+import {
+  type EffectChange,
+  type RehearsalFinding,
+  RehearsalFindingKind,
+} from "../gen/caxton/v1/rehearsal.ts";
 
 const TITLES: Readonly<Record<string, string>> = {
-  "new-failure": "fails",
-  fixed: "no longer fails",
-  different: "other effects",
-  ended: "the comparison ends",
+  [RehearsalFindingKind.NEW_FAILURE]: "fails",
+  [RehearsalFindingKind.FIXED]: "no longer fails",
+  [RehearsalFindingKind.DIFFERENT]: "other effects",
+  [RehearsalFindingKind.ENDED]: "the comparison ends",
 };
 
-export function findingTitle({ kind, text }: ShownFinding): string {
+export function findingTitle({ kind, text }: RehearsalFinding): string {
   return `${TITLES[kind] ?? kind}${text === "" ? "" : `: ${text.trimEnd()}`}`;
 }
 
 /** Marks the effects of the log with `-`, and those of the new code with `+`. */
-export function changeLines(changes: readonly ShownChange[]): string[] {
+export function changeLines(changes: readonly EffectChange[]): string[] {
   const side = (mark: string, name: string, text: string | undefined): string[] => {
     if (text === undefined) return [];
     const [first, ...rest] = text.split("\n");
@@ -40,7 +29,7 @@ export function changeLines(changes: readonly ShownChange[]): string[] {
   ]);
 }
 
-export function findingLines(finding: ShownFinding): string[] {
+export function findingLines(finding: RehearsalFinding): string[] {
   const { address, turn, input, changes } = finding;
   const [title, ...trace] = findingTitle(finding).split("\n");
   const details = [...trace, ...(input === "" ? [] : [`input: ${input}`]), ...changeLines(changes)];

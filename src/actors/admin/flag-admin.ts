@@ -1,5 +1,6 @@
 /** The API's operations on flags. The flags that operators set are part of the agent's record. */
 import { CaxtonError, type Finding, shorten } from "../../base/errors.ts";
+import type { Flag } from "../../gen/caxton/v1/flag.ts";
 import {
   firstByName,
   flagNameFindings,
@@ -9,13 +10,7 @@ import {
   totalFindings,
   variantFindings,
 } from "../agent/flags.ts";
-import type {
-  FlagChange,
-  FlagInfo,
-  FlagName,
-  FlagOperations,
-  FlagReport,
-} from "../contract/flags.ts";
+import type { FlagChange, FlagName, FlagOperations, FlagReport } from "../contract/flags.ts";
 import type { AgentFilter } from "../contract/kernel.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
@@ -39,7 +34,7 @@ export class FlagAdmin implements FlagOperations {
     this.#ports = ports;
   }
 
-  async list({ namespace, agent }: AgentFilter): Promise<FlagInfo[]> {
+  async list({ namespace, agent }: AgentFilter): Promise<Flag[]> {
     await this.#ports.announcer.refresh();
     return this.#ports.registry
       .all()
@@ -49,7 +44,7 @@ export class FlagAdmin implements FlagOperations {
       .flatMap((record) => this.#flagsOf(record).sort((a, b) => (a.name < b.name ? -1 : 1)));
   }
 
-  set({ namespace, agent, name }: FlagName, change: FlagChange): Promise<FlagInfo> {
+  set({ namespace, agent, name }: FlagName, change: FlagChange): Promise<Flag> {
     const { registry, controller } = this.#ports;
     return controller.alone(async () => {
       const record = registry.get(namespace, agent);
@@ -72,11 +67,11 @@ export class FlagAdmin implements FlagOperations {
     });
   }
 
-  remove(flag: FlagName): Promise<FlagInfo | undefined> {
+  remove(flag: FlagName): Promise<Flag | undefined> {
     const { registry, controller } = this.#ports;
     return controller.alone(async () => {
       const record = registry.get(flag.namespace, flag.agent);
-      if (!this.#get(record, flag.name).isSet) {
+      if (!this.#get(record, flag.name).set) {
         const text = `${textOf(flag)} is not set: only the manifest has it. Remove it from spec.flags.`;
         throw new CaxtonError("FLAG_NOT_FOUND", text);
       }
@@ -116,18 +111,22 @@ export class FlagAdmin implements FlagOperations {
     );
   }
 
-  #flagsOf(record: AgentRecord): FlagInfo[] {
+  #flagsOf(record: AgentRecord): Flag[] {
     const overrides = record.flags?.rules ?? [];
     const declared = this.#declared(record);
     const inManifest = new Set(declared.map(({ name }) => name));
     return firstByName(overrides, declared).map(({ name, split, keys }) => ({
-      ...{ namespace: record.namespace, agent: record.name, name, split, keys },
-      isSet: overrides.some((rule) => rule.name === name),
-      isInManifest: inManifest.has(name),
+      namespace: record.namespace,
+      agent: record.name,
+      name,
+      split: [...split],
+      keys: Object.fromEntries(keys),
+      set: overrides.some((rule) => rule.name === name),
+      inManifest: inManifest.has(name),
     }));
   }
 
-  #get(record: AgentRecord, name: string): FlagInfo {
+  #get(record: AgentRecord, name: string): Flag {
     const flag = this.#flagsOf(record).find((one) => one.name === name);
     if (flag !== undefined) return flag;
     const text = `${fullName(record)} has no flag "${shorten(name, SHOWN_LENGTH_MAX)}".`;

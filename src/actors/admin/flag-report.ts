@@ -4,7 +4,8 @@
  * The unit of the test is the actor, because the messages of one actor are not independent. Actors are compared within their
  * cohort: after a change of the weights, one variant has more of the old actors, which have had more time.
  */
-import type { FlagComparison, FlagReport, VariantReport } from "../contract/flags.ts";
+import { type FlagComparison, FlagVerdict, type VariantReport } from "../../gen/caxton/v1/flag.ts";
+import type { FlagReport } from "../contract/flags.ts";
 import {
   type FlagCounts,
   MEASURES,
@@ -17,7 +18,7 @@ import type { AgentShareInfo } from "../partition/queries.ts";
 const ACTORS_MIN = 30;
 const SIGNIFICANCE = 0.05;
 
-type Measure = Pick<FlagComparison, "measure" | "isOutcome">;
+type Measure = Pick<FlagComparison, "measure" | "outcome">;
 
 /** One measure over some actors. */
 interface Sample {
@@ -38,9 +39,9 @@ function flagReport(counts: readonly FlagCounts[]): FlagReport {
     ...totalsOf(counts, variant, outcomes),
   }));
   const measures: Measure[] = [
-    ...outcomes.map((measure) => ({ measure, isOutcome: true })),
+    ...outcomes.map((measure) => ({ measure, outcome: true })),
     ...MEASURES.filter((measure) => variants.some((variant) => variant[measure] > 0)).map(
-      (measure) => ({ measure, isOutcome: false }),
+      (measure) => ({ measure, outcome: false }),
     ),
   ];
   const drawn = new Set(
@@ -91,7 +92,7 @@ function totalsOf(
 function samplesOf(
   counts: readonly FlagCounts[],
   variant: string,
-  { measure, isOutcome }: Measure,
+  { measure, outcome: isOutcome }: Measure,
 ): Map<string, Sample> {
   const samples = new Map<string, Sample>();
   for (const { groups, outcomes } of counts) {
@@ -170,8 +171,9 @@ function judge(comparisons: readonly Omit<FlagComparison, "verdict">[]): FlagCom
   });
   return comparisons.map((comparison) => {
     const pValue = adjusted[tested.indexOf(comparison)];
-    if (pValue === undefined) return { ...comparison, pValue: 1, verdict: "too-little-data" };
-    const verdict = pValue < SIGNIFICANCE ? "significant" : "could-be-chance";
+    if (pValue === undefined)
+      return { ...comparison, pValue: 1, verdict: FlagVerdict.TOO_LITTLE_DATA };
+    const verdict = pValue < SIGNIFICANCE ? FlagVerdict.SIGNIFICANT : FlagVerdict.COULD_BE_CHANCE;
     return { ...comparison, pValue, verdict };
   });
 }

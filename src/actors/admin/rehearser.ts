@@ -1,8 +1,8 @@
 /** The main thread's side of rehearsals and recordings. */
+import type { ExportActorResponse } from "../../gen/caxton/v1/history.ts";
+import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type {
-  RecordingPart,
   RehearsalOperations,
-  RehearsalReport,
   RehearsalRequest,
   RehearsalSample,
   TurnRange,
@@ -37,7 +37,7 @@ export class Rehearser implements RehearsalOperations {
     return last;
   }
 
-  record(range: TurnRange, signal: AbortSignal): AsyncIterable<RecordingPart> {
+  record(range: TurnRange, signal: AbortSignal): AsyncIterable<ExportActorResponse> {
     return this.#inspector.run("record", range, signal);
   }
 
@@ -55,6 +55,6 @@ export class Rehearser implements RehearsalOperations {
     } catch (error) {
       if (!time.aborted) throw error;
     }
-    if (!last.isDone) yield { ...last, isDone: true, isOutOfTime: true };
+    if (!last.done) yield { ...last, done: true, outOfTime: true };
   }
 }

@@ -1,6 +1,6 @@
 /** Says what can be restored from an archive, and how large it is. */
 import { CaxtonError } from "../../base/errors.ts";
-import type { ArchiveFailure, TimelineStatus } from "../contract/archive.ts";
+import type { BackupFailure, BackupTimeline } from "../../gen/caxton/v1/backup.ts";
 import type { Archive } from "./archive.ts";
 import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
@@ -8,7 +8,7 @@ import { TimelineIndex } from "./timeline-index.ts";
 /** Number of hours whose batches are listed. A month has millions of batches. */
 const SAMPLED_HOURS_MAX = 24;
 
-export async function describeArchive(archive: Archive): Promise<TimelineStatus[]> {
+export async function describeArchive(archive: Archive): Promise<BackupTimeline[]> {
   return mapAhead(await archive.timelines(), async (timeline) => {
     const { id, createdAtMs, parent } = timeline;
     const index = new TimelineIndex(archive.objects, timeline);
@@ -33,7 +33,7 @@ export async function describeArchive(archive: Archive): Promise<TimelineStatus[
   });
 }
 
-function problemOf({ code, message }: CaxtonError): ArchiveFailure {
+function problemOf({ code, message }: CaxtonError): BackupFailure {
   return { code, message, atMs: 0, resolved: false };
 }
 

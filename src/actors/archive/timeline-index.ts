@@ -4,7 +4,7 @@
  */
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { type CaxtonError, hasCode } from "../../base/errors.ts";
-import type { ArchiveGap } from "../contract/archive.ts";
+import type { BackupGap } from "../../gen/caxton/v1/backup.ts";
 import type { ArchiveObjects, OpenObject } from "./archive-objects.ts";
 import {
   baseFolder,
@@ -30,7 +30,7 @@ const LISTED_NAMES_MAX = 100_000;
 export interface ArchiveSpan {
   readonly fromMs: number;
   readonly toMs: number;
-  readonly gaps: readonly ArchiveGap[];
+  readonly gaps: BackupGap[];
 }
 
 export class TimelineIndex {
@@ -209,8 +209,8 @@ function raise(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void 
 }
 
 /** Returns the gaps before these bases, oldest first. Joins those that overlap. */
-function gapsOf(bases: readonly ListedBase[]): ArchiveGap[] {
-  const gaps: { fromMs: number; toMs: number; partitions: number[] }[] = [];
+function gapsOf(bases: readonly ListedBase[]): BackupGap[] {
+  const gaps: BackupGap[] = [];
   const afterGaps = bases.filter(({ gapMs }) => gapMs > 0).toSorted((a, b) => a.gapMs - b.gapMs);
   for (const { gapMs, atMs, track } of afterGaps) {
     const last = gaps.at(-1);

@@ -1,4 +1,5 @@
 /** The pause of a restored server, and the work that waits for its end. */
+import type { PauseReport } from "../../gen/caxton/v1/backup.ts";
 
 export interface Pause {
   readonly atMs: number;
@@ -37,16 +38,6 @@ export interface WaitingWork {
 
 export const CALLS_LISTED_MAX = 100;
 
-export interface PauseState extends WaitingWork {
-  readonly pause: Pause | undefined;
-  /** Agents whose rollouts wait for the end of the pause. */
-  readonly rollouts: readonly string[];
-  /** Time to which the data was restored. */
-  readonly cutMs: number | undefined;
-  /** Time until which calls of old work get OUTCOME_UNKNOWN. Undefined during the pause, and after that time. */
-  readonly doubtUntilMs: number | undefined;
-}
-
 /** One page of the actors and agents that were erased after the restored time. Addresses are escaped. */
 export interface LaterErasures {
   readonly names: readonly string[];
@@ -54,10 +45,8 @@ export interface LaterErasures {
 }
 
 export interface PauseOperations {
-  /** Lists none after a resumption. */
-  laterErasures(page: number): Promise<LaterErasures>;
-  /** Lists no work unless the server is paused. */
-  report(): Promise<PauseState>;
+  /** Lists no work unless the server is paused, and no erasures without a page or after a resumption. */
+  report(erasuresPage?: number): Promise<PauseReport>;
   /** Ends the pause on all nodes. A later call changes only the treatment of old work. */
-  resume(request: ResumeRequest): Promise<PauseState>;
+  resume(request: ResumeRequest): Promise<PauseReport>;
 }

@@ -1,4 +1,5 @@
 /** The operations on the versions of agents: rollbacks, rollouts and pins. */
+import type { AgentVersion, Rollout } from "../../gen/caxton/v1/release.ts";
 import type { ActorInfo, OutdatedReason } from "./kernel.ts";
 
 export interface AgentName {
@@ -9,45 +10,16 @@ export interface AgentName {
 /** A `retired` version is no longer kept for a rollback, but some actors still run it. */
 export type VersionRole = "current" | "canary" | "earlier" | "rolled-back" | "retired";
 
-export interface VersionInfo {
-  readonly version: string;
+export interface VersionInfo extends AgentVersion {
   readonly role: VersionRole;
-  /** When the version got its role of current version or canary. 0 for a retired one. */
-  readonly deployedAtMs: number;
-  /** Number of actors whose memory belongs to the version. */
-  readonly actors: number;
-  readonly pinnedActors: number;
-  /** Why the version was rolled back. Empty for other roles. */
-  readonly reason: string;
 }
 
 export type RolloutState = "running" | "paused" | "promoted" | "rolled-back" | "aborted";
 
 export type RolloutEvent = "started" | "advanced" | "resumed" | Exclude<RolloutState, "running">;
 
-/** What a version has done in the present step of a rollout. */
-export interface VersionUsage {
-  readonly messages: number;
-  readonly failures: number;
-  readonly fuel: number;
-}
-
-export interface RolloutInfo extends AgentName {
+export interface RolloutInfo extends Rollout {
   readonly state: RolloutState;
-  readonly version: string;
-  readonly previousVersion: string;
-  /** Number of the present or last step, from 1. */
-  readonly step: number;
-  readonly steps: number;
-  readonly percent: number;
-  readonly startedAtMs: number;
-  /** Earliest end of the present step. 0 if the rollout has ended. */
-  readonly holdUntilMs: number;
-  /** Why the rollout waits, or why it has ended. */
-  readonly reason: string;
-  /** Undefined if the rollout has ended. */
-  readonly stable: VersionUsage | undefined;
-  readonly canary: VersionUsage | undefined;
 }
 
 export interface RollbackRequest extends AgentName {

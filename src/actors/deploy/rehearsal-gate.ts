@@ -1,15 +1,15 @@
 /** Decides whether the result of `spec.upgrade.rehearse` stops a deployment. */
 import { CaxtonError, type Finding } from "../../base/errors.ts";
 import { changeLines, findingTitle } from "../../base/rehearsal-text.ts";
+import { RehearsalFindingKind, type RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
-import type { RehearsalReport } from "../contract/rehearsal.ts";
 import { fullName } from "./agent-records.ts";
 import { actorCount } from "./rehearsal-verdict.ts";
 
 /** Says when a rehearsal has let a deployment pass on less evidence than the manifest asks for. */
 export function rehearsalWarnings(report: RehearsalReport | undefined): Finding[] {
   const at = "spec.upgrade.rehearse";
-  if (report?.isOutOfTime === true) {
+  if (report?.outOfTime === true) {
     const message = `has compared only ${report.turnsCompared} turns, because its time was over`;
     return [{ at, message, hint: "Lower actorsMax or turnsMax, or raise limits.rehearsalMsMax." }];
   }
@@ -24,7 +24,11 @@ export function requirePassed(report: RehearsalReport, manifest: AgentManifest):
   const isStrict = manifest.upgrade.rehearse?.stopOn === "differences";
   if (newFailures === 0 && (!isStrict || differentTurns === 0)) return;
   const findings = report.findings
-    .filter(({ kind }) => kind === "new-failure" || (isStrict && kind === "different"))
+    .filter(
+      ({ kind }) =>
+        kind === RehearsalFindingKind.NEW_FAILURE ||
+        (isStrict && kind === RehearsalFindingKind.DIFFERENT),
+    )
     .map((finding): Finding => ({
       at: `${finding.address}, turn ${finding.turn}`,
       message: [findingTitle(finding), ...changeLines(finding.changes)].join("\n"),

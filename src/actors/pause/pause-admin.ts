@@ -1,11 +1,10 @@
 /** Tells the operator what waits for the end of the pause, on all nodes, and ends it. */
 import type { Clock } from "../../base/clock.ts";
+import type { PauseReport } from "../../gen/caxton/v1/backup.ts";
 import { Calendar } from "../agent/calendar.ts";
 import {
   CALLS_LISTED_MAX,
-  type LaterErasures,
   type PauseOperations,
-  type PauseState,
   type ResumeRequest,
   type WaitingAgent,
   type WaitingWork,
@@ -13,6 +12,7 @@ import {
 import { fullName } from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import { isRolling } from "../deploy/record-changes.ts";
+import { plainAddress } from "../message/address.ts";
 import { doubtUntilMs } from "../message/old-work.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -36,25 +36,29 @@ export class PauseAdmin implements PauseOperations {
     [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
   }
 
-  async report(): Promise<PauseState> {
+  async report(erasuresPage?: number): Promise<PauseReport> {
+    const erasures =
+      erasuresPage === undefined ? undefined : await this.#pause.laterErasures(erasuresPage);
     await this.#pause.refresh();
     const { pause, restore } = this.#pause;
     const untilMs = restore?.resumed === undefined ? 0 : doubtUntilMs(restore);
+    const { agents, callsInDoubt } = pause === undefined ? NOTHING : await this.#waiting();
     return {
-      ...(pause === undefined ? NOTHING : await this.#waiting()),
+      paused: pause !== undefined,
+      pausedAtMs: pause?.atMs ?? 0,
+      reason: pause?.reason ?? "",
+      restoredToMs: restore?.cutMs ?? 0,
+      doubtUntilMs: untilMs > this.#clock.wallMs() ? untilMs : 0,
+      agents: [...agents],
+      callsInDoubt: callsInDoubt.map((call) => ({ ...call, actor: plainAddress(call.actor) })),
       rollouts:
         pause === undefined ? [] : this.#registry.all().filter(isRolling).map(fullName).sort(),
-      pause,
-      cutMs: restore?.cutMs,
-      doubtUntilMs: untilMs > this.#clock.wallMs() ? untilMs : undefined,
+      laterErasures: erasures?.names.map(plainAddress) ?? [],
+      moreErasures: erasures?.hasMore ?? false,
     };
   }
 
-  laterErasures(page: number): Promise<LaterErasures> {
-    return this.#pause.laterErasures(page);
-  }
-
-  async resume(request: ResumeRequest): Promise<PauseState> {
+  async resume(request: ResumeRequest): Promise<PauseReport> {
     await this.#pause.resume(request);
     return this.report();
   }

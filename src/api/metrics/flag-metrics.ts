@@ -1,5 +1,6 @@
 /** Metrics of the variants of flags. They are gauges, because the counts move to another node with their partitions. */
 import { Gauge, type Registry } from "prom-client";
+import { FlagVerdict } from "../../gen/caxton/v1/flag.ts";
 import type { AgentCounts, FlagReport } from "../../actors/index.ts";
 
 /** Maximum number of flags in the metrics of a node. */
@@ -47,9 +48,9 @@ const METRICS: readonly FlagMetric[] = [
     labels: ["measure"],
     read: ({ comparisons }) =>
       comparisons
-        .filter(({ verdict }) => verdict !== "too-little-data")
-        .map(({ variant, measure, isOutcome, pValue }) => [
-          { variant, measure: isOutcome ? `outcome:${measure}` : measure },
+        .filter(({ verdict }) => verdict !== FlagVerdict.TOO_LITTLE_DATA)
+        .map(({ variant, measure, outcome, pValue }) => [
+          { variant, measure: outcome ? `outcome:${measure}` : measure },
           pValue,
         ]),
   },

@@ -24,7 +24,6 @@ import { checkedSource } from "./deploy-source.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";
 import { readUse } from "./quota-use.ts";
-import { encodeReport } from "./rehearsal-methods.ts";
 import { agentFilter, checkAgentName } from "./validate.ts";
 
 interface AgentName {
@@ -147,7 +146,7 @@ async function deploy(
     differences: [...(result.differences ?? [])],
     stages: result.stages.map(encodeStage),
     upgrade: result.upgrade && UpgradePreview.fromPartial(result.upgrade as UpgradePreview),
-    rehearsal: result.rehearsal && encodeReport(result.rehearsal),
+    rehearsal: result.rehearsal,
     ...result.impact,
   };
 }

@@ -4,25 +4,16 @@ import {
   compileManifest,
   escapeAddress,
   REHEARSAL_LIMITS,
-  type RehearsalReport as Report,
   type RehearsalRequest,
 } from "../../actors/index.ts";
 import type { Finding } from "../../base/errors.ts";
 import type { HistoryServiceService, RehearseAgentRequest } from "../../gen/caxton/v1/history.ts";
-import { RehearsalFindingKind, type RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type { ApiContext } from "../request.ts";
 import { checkedSource } from "./deploy-source.ts";
 import type { Methods } from "./method.ts";
 import { decodePoint } from "./past-point.ts";
 import { checkRequired, refuse } from "./validate.ts";
 import { workStream } from "./work-stream.ts";
-
-const KINDS = {
-  "new-failure": RehearsalFindingKind.NEW_FAILURE,
-  fixed: RehearsalFindingKind.FIXED,
-  different: RehearsalFindingKind.DIFFERENT,
-  ended: RehearsalFindingKind.ENDED,
-} as const;
 
 export function rehearsalMethods(
   api: ApiContext,
@@ -39,7 +30,7 @@ export function rehearsalMethods(
       // Begins only here, so that a bad request is refused before its stream opens.
       return (async function* () {
         for await (const report of rehearsals.run({ deployment, scope }, signal)) {
-          yield { report: encodeReport(report) };
+          yield { report: report.done ? report : { ...report, findings: [] } };
         }
       })();
     }),
@@ -91,14 +82,4 @@ function scopeOf(
   const sample = { actorsMax: limitOf("actorsMax"), turnsMax: limitOf("turnsMax") };
   refuse(findings);
   return sample;
-}
-
-export function encodeReport(report: Report): RehearsalReport {
-  const { isDone, isOutOfTime, findings, ...counts } = report;
-  const shown = (isDone ? findings : []).map((finding) => ({
-    ...finding,
-    kind: KINDS[finding.kind],
-    changes: [...finding.changes],
-  }));
-  return { ...counts, done: isDone, outOfTime: isOutOfTime, findings: shown };
 }

@@ -1,7 +1,7 @@
 /** The work of the archive's thread: compression, encryption and all requests to the bucket. Arguments are plain data. */
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { hasCode } from "../../../base/errors.ts";
-import type { TimelineStatus } from "../../contract/archive.ts";
+import type { BackupTimeline } from "../../../gen/caxton/v1/backup.ts";
 import { type Archive, openArchive } from "../archive.ts";
 import type { ArchiveLocation } from "../bucket.ts";
 import { describeArchive } from "../describe-archive.ts";
@@ -137,7 +137,7 @@ export class ArchiveWriter {
     await expireArchive(await this.#open(), { ...run, faultPoint: this.#faultPoint });
   }
 
-  async describe(): Promise<TimelineStatus[]> {
+  async describe(): Promise<BackupTimeline[]> {
     return describeArchive(await this.#open());
   }
 

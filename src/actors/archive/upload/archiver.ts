@@ -12,13 +12,9 @@ import type { Logger } from "../../../base/log/log.ts";
 import { systemScheduler } from "../../../base/scheduler.ts";
 import type { ArchiveLocation } from "../bucket.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
+import type { BackupFailure, GetBackupStatusResponse } from "../../../gen/caxton/v1/backup.ts";
 import type { Blobs, NodeIdentity, Storage } from "../../../storage/index.ts";
-import type {
-  ArchiveFailure,
-  ArchiveOperations,
-  ArchiveProgress,
-  ArchiveStatus,
-} from "../../contract/archive.ts";
+import type { ArchiveOperations, ArchiveProgress } from "../../contract/archive.ts";
 import type { PostedFrame } from "../../worker/worker-protocol.ts";
 import { ArchiveThread } from "./archive-thread.ts";
 import { FrameBlocks } from "./frame-blocks.ts";
@@ -59,7 +55,7 @@ export class Archiver implements ArchiveOperations {
   readonly #failing = new Map<Step, string>();
   /** Deletions of blobs that a base in progress needs. */
   readonly #postponed = new Map<string, () => Promise<void>>();
-  #lastError: (Omit<ArchiveFailure, "resolved"> & { readonly step: Step }) | undefined;
+  #lastError: (Omit<BackupFailure, "resolved"> & { readonly step: Step }) | undefined;
   #session: UploadSession | undefined;
   #watch: RecordWatch | undefined;
   #cancelTick = (): void => undefined;
@@ -144,9 +140,9 @@ export class Archiver implements ArchiveOperations {
     return { ...this.#ports.counts, endAgeMs, isFailing: this.#failing.size > 0 };
   }
 
-  async status(): Promise<ArchiveStatus> {
+  async status(): Promise<GetBackupStatusResponse> {
     const { thread, config, nowMs } = this.#ports;
-    let unreadable: ArchiveFailure | undefined;
+    let unreadable: BackupFailure | undefined;
     const read = async () => {
       const described = await withTimeout(STATUS_MS_MAX, thread.call("describe", []));
       if (described !== undefined) return described;
@@ -300,7 +296,7 @@ export class Archiver implements ArchiveOperations {
   }
 }
 
-function codeAndMessage(error: unknown): Pick<ArchiveFailure, "code" | "message"> {
+function codeAndMessage(error: unknown): Pick<BackupFailure, "code" | "message"> {
   const code = error instanceof CaxtonError ? error.code : "INTERNAL";
   return { code, message: ensureError(error).message };
 }

@@ -1,10 +1,7 @@
 /** The job that writes a part of an actor's history as a test. */
 import { CaxtonError } from "../../../base/errors.ts";
-import {
-  RECORDING_BYTES_MAX,
-  type RecordingPart,
-  type TurnRange,
-} from "../../contract/rehearsal.ts";
+import type { ExportActorResponse } from "../../../gen/caxton/v1/history.ts";
+import { RECORDING_BYTES_MAX, type TurnRange } from "../../contract/rehearsal.ts";
 import { plainAddress } from "../../message/address.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
@@ -20,7 +17,7 @@ const TURNS_MAX = 10_000;
 const PART_LENGTH = 256 * 1024;
 const PROGRESS_TURNS = 200;
 
-export async function* record(past: Past, range: TurnRange): AsyncGenerator<RecordingPart> {
+export async function* record(past: Past, range: TurnRange): AsyncGenerator<ExportActorResponse> {
   const stage = new Stage({ ...past.ports.limits, eventKey: past.ports.eventKey });
   const { cursor, events } = await openRange(past, range, NEWEST_TURNS);
   const scenes: RecordedScene[] = [];

@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../../../base/clock.ts";
 import { CaxtonError, ERRORS } from "../../../base/errors.ts";
+import type { RehearsalReport } from "../../../gen/caxton/v1/rehearsal.ts";
 import { type AgentRevision, hasSameMemory } from "../../agent/agent-revision.ts";
-import type { RehearsalReport, RehearsalSample, TurnRange } from "../../contract/rehearsal.ts";
+import type { RehearsalSample, TurnRange } from "../../contract/rehearsal.ts";
 import type { Trial } from "../../deploy/trial-code.ts";
 import type { Past } from "../past.ts";
 import { ActorRehearsal, type RehearsalPorts } from "./actor-rehearsal.ts";

@@ -1,9 +1,9 @@
 /** Counts the results of a rehearsal, and keeps its first findings. */
-import type {
-  RehearsalCounts,
-  RehearsalFinding,
-  RehearsalReport,
-} from "../../contract/rehearsal.ts";
+import {
+  type RehearsalFinding,
+  RehearsalFindingKind,
+  type RehearsalReport,
+} from "../../../gen/caxton/v1/rehearsal.ts";
 import { plainAddress } from "../../message/address.ts";
 import { inputText } from "./turn-outcome.ts";
 import type { TurnVerdict } from "./verdict.ts";
@@ -12,10 +12,10 @@ import type { TurnVerdict } from "./verdict.ts";
 const FINDINGS_MAX = 10;
 
 const COUNTS = {
-  "new-failure": "newFailures",
-  fixed: "fixedFailures",
-  different: "differentTurns",
-  ended: "ends",
+  [RehearsalFindingKind.NEW_FAILURE]: "newFailures",
+  [RehearsalFindingKind.FIXED]: "fixedFailures",
+  [RehearsalFindingKind.DIFFERENT]: "differentTurns",
+  [RehearsalFindingKind.ENDED]: "ends",
 } as const;
 
 export interface TurnPlace {
@@ -26,7 +26,7 @@ export interface TurnPlace {
 }
 
 export class Tally {
-  readonly counts: RehearsalCounts = {
+  readonly counts: Omit<RehearsalReport, "done" | "outOfTime" | "reachMs" | "findings"> = {
     ...{ actors: 0, turnsCompared: 0, turnsNotCompared: 0, actorsWithoutMemory: 0 },
     ...{ newFailures: 0, fixedFailures: 0, differentTurns: 0, ends: 0, restarts: 0 },
     ...{ fuelBefore: 0, fuelAfter: 0 },
@@ -41,11 +41,11 @@ export class Tally {
   }
 
   ended(place: TurnPlace, text: string): void {
-    this.add(place, { kind: "ended", text, changes: [] });
+    this.add(place, { kind: RehearsalFindingKind.ENDED, text, changes: [] });
   }
 
-  report(isDone: boolean): RehearsalReport {
+  report(done: boolean): RehearsalReport {
     const { counts, reachMs } = this;
-    return { ...counts, reachMs, isDone, isOutOfTime: false, findings: [...this.findings] };
+    return { ...counts, reachMs, done, outOfTime: false, findings: [...this.findings] };
   }
 }

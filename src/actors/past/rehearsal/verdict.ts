@@ -1,6 +1,11 @@
 /** Compares what a turn has done with what it should do, and describes the difference. */
 import { shortenMiddle } from "../../../base/errors.ts";
-import type { EffectChange, EffectText, RehearsalFinding } from "../../contract/rehearsal.ts";
+import {
+  type EffectChange,
+  type RehearsalFinding,
+  RehearsalFindingKind,
+} from "../../../gen/caxton/v1/rehearsal.ts";
+import type { EffectText } from "../../contract/rehearsal.ts";
 import { isServerError, STATUS_HEADER } from "../../message/web-headers.ts";
 import type { OutcomeFailure, TurnOutcome } from "./turn-outcome.ts";
 
@@ -12,26 +17,38 @@ const REASON_LENGTH_MAX = 1000;
 const CONTEXT_LENGTH = 100;
 
 export type Behaviour = Pick<TurnOutcome, "failure"> & { readonly effects: readonly EffectText[] };
-export type TurnVerdict = Pick<RehearsalFinding, "kind" | "text" | "changes">;
+export type TurnVerdict = Pick<RehearsalFinding, "text" | "changes"> & {
+  readonly kind: Exclude<RehearsalFindingKind, RehearsalFindingKind.UNSPECIFIED | "UNRECOGNIZED">;
+};
 
 /** Returns undefined if both are the same. Two failures with the same code are the same, because stack traces move. */
 export function verdictOf(before: Behaviour, after: Behaviour): TurnVerdict | undefined {
   const [old, now] = [before.failure, after.failure];
   if (old !== undefined && now === undefined) {
     const changes = changesOf(before.effects, after.effects);
-    return { kind: "fixed", text: failureText(old), changes };
+    return { kind: RehearsalFindingKind.FIXED, text: failureText(old), changes };
   }
   if (now !== undefined && now.code !== old?.code) {
     // A refusal in place of a crash is the author's decision.
     const isRefusal = old !== undefined && now.code === "AGENT_REFUSED";
-    return { kind: isRefusal ? "different" : "new-failure", text: failureText(now), changes: [] };
+    return {
+      kind: isRefusal ? RehearsalFindingKind.DIFFERENT : RehearsalFindingKind.NEW_FAILURE,
+      text: failureText(now),
+      changes: [],
+    };
   }
   const changes = changesOf(before.effects, after.effects);
   const status = serverErrorOf(after);
   if (status !== undefined && old === undefined && serverErrorOf(before) === undefined) {
-    return { kind: "new-failure", text: `the response has the status ${status}`, changes };
+    return {
+      kind: RehearsalFindingKind.NEW_FAILURE,
+      text: `the response has the status ${status}`,
+      changes,
+    };
   }
-  return changes.length === 0 ? undefined : { kind: "different", text: "", changes };
+  return changes.length === 0
+    ? undefined
+    : { kind: RehearsalFindingKind.DIFFERENT, text: "", changes };
 }
 
 /** Reads the texts of the effects, because a recording has nothing else. Their headers end at the first empty line. */

@@ -4,6 +4,7 @@ import { flagReports } from "../../../../src/actors/admin/flag-report.ts";
 import type { FlagRule } from "../../../../src/actors/agent/flags.ts";
 import { FlagTest } from "../../../../src/actors/partition/state/flags/flag-test.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
+import { FlagVerdict } from "../../../../src/gen/caxton/v1/flag.ts";
 
 const rule = (a: number, keys: FlagRule["keys"] = []): FlagRule => ({
   name: "prompt",
@@ -51,7 +52,9 @@ test("adds up partitions, and gives the p-value of the test of two proportions",
     { name: "a", actors: 1000, outcomes: [{ name: "ordered", count: 100 }] },
     { name: "b", actors: 1000, outcomes: [{ name: "ordered", count: 130 }] },
   ]);
-  expect(comparisons).toMatchObject([{ baseline: "a", variant: "b", verdict: "significant" }]);
+  expect(comparisons).toMatchObject([
+    { baseline: "a", variant: "b", verdict: FlagVerdict.SIGNIFICANT },
+  ]);
   expect(comparisons[0]!.baselineMean).toBeCloseTo(0.1);
   expect(comparisons[0]!.mean).toBeCloseTo(0.13);
   // z = 0.03 / sqrt(0.115 * 0.885 * 0.002) = 2.103
@@ -62,16 +65,22 @@ test("says that 29 actors are too few, however many messages they have", () => {
   const flag = FlagTest.begin(rule(50));
   add(flag, "a", 1000, () => [10, false]);
   add(flag, "b", 29, () => [100_000, true]);
-  expect(verdicts(flag)).toEqual({ ordered: "too-little-data", messages: "too-little-data" });
+  expect(verdicts(flag)).toEqual({
+    ordered: FlagVerdict.TOO_LITTLE_DATA,
+    messages: FlagVerdict.TOO_LITTLE_DATA,
+  });
   add(flag, "b", 1, () => [100_000, true]);
-  expect(verdicts(flag)).toEqual({ ordered: "significant", messages: "significant" });
+  expect(verdicts(flag)).toEqual({
+    ordered: FlagVerdict.SIGNIFICANT,
+    messages: FlagVerdict.SIGNIFICANT,
+  });
 });
 
 test("does not take one busy actor for a difference", () => {
   const flag = FlagTest.begin(rule(90));
   add(flag, "a", 900, () => [3, false]);
   add(flag, "b", 50, (i) => [i === 0 ? 1_000_000 : 3, false]);
-  expect(verdicts(flag)["messages"]).toBe("could-be-chance");
+  expect(verdicts(flag)["messages"]).toBe(FlagVerdict.COULD_BE_CHANCE);
 });
 
 test("compares actors only with those that came under the same weights", () => {
@@ -85,7 +94,7 @@ test("compares actors only with those that came under the same weights", () => {
   const { variants, comparisons } = reportOf(flag);
   expect(variants.map(({ outcomes }) => outcomes[0]!.actors)).toEqual([460, 140]);
   expect(comparisons[0]!.mean).toBeCloseTo(comparisons[0]!.baselineMean);
-  expect(comparisons[0]!.verdict).toBe("could-be-chance");
+  expect(comparisons[0]!.verdict).toBe(FlagVerdict.COULD_BE_CHANCE);
 });
 
 test("keeps the result from the time when a variant lost its weight", () => {
@@ -119,7 +128,7 @@ test.each([
     const flag = FlagTest.begin(rule(50));
     add(flag, "a", a, behave);
     add(flag, "b", b, behave);
-    return Object.values(verdicts(flag)).includes("significant");
+    return Object.values(verdicts(flag)).includes(FlagVerdict.SIGNIFICANT);
   });
   expect(wrong.filter(Boolean).length).toBeLessThanOrEqual(50);
 });
