@@ -67,8 +67,12 @@ export class Nodes {
 
   get #storageSets(): string[] {
     if (this.#nats === undefined) return [];
-    const streams = `storage.nats.cluster=model${this.#generation}`;
-    return ["storage.engine=jetstream", `storage.nats.servers=${this.#nats.url}`, streams];
+    return [
+      "storage.engine=jetstream",
+      `storage.nats.servers=${this.#nats.url}`,
+      `storage.nats.cluster=model${this.#generation}`,
+      "cluster.enabled=true",
+    ];
   }
 
   async startAll(): Promise<void> {
@@ -77,8 +81,7 @@ export class Nodes {
   }
 
   async start(index: number, limits: Limits): Promise<void> {
-    const cluster = this.count > 1 ? ["cluster.enabled=true", `node.id=n${index}`] : [];
-    const sets = [...this.#storageSets, ...cluster, ...LIMITS[limits]];
+    const sets = [...this.#storageSets, `node.id=n${index}`, ...LIMITS[limits]];
     const server = await startServerProcess({ directory: this.#directoryOf(index), sets });
     this.#started.push(server);
     this.#running.set(index, { server, client: connect({ endpoint: server.endpoint }), limits });
