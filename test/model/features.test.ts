@@ -1,7 +1,7 @@
 /** Features together: random sequences of operations on a real server, compared with a model. */
 import { expect, test } from "vitest";
 import { roundsOr } from "../support/rounds.ts";
-import { operationsOf, shrunk } from "./operations.ts";
+import { type Operation, operationsOf, shrunk } from "./operations.ts";
 import { failureOf } from "./run.ts";
 
 const OPERATIONS = 50;
@@ -27,6 +27,22 @@ test.for(seeds)("seed %i", async (seed) => {
   const lines = (again ? short : failing).map((operation) => JSON.stringify(operation));
   const cause = (again ?? failure).error;
   throw new Error(`the server differs from the model after:\n${lines.join("\n")}`, { cause });
+});
+
+/** Shrunk sequences that have found bugs. */
+const FOUND: Record<string, Operation[]> = {
+  "a revert leaves an actor on its version": [
+    { kind: "ask", key: "a" },
+    { kind: "deploy" },
+    { kind: "revert", key: "a", back: 0 },
+    { kind: "rollback", restores: false },
+    { kind: "ask", key: "a" },
+    { kind: "rollback", restores: true },
+  ],
+};
+
+test.for(Object.entries(FOUND))("%s", async ([, operations]) => {
+  expect(await failureOf(operations, { nodes: 1, waitMsMax: WAIT_MS_MAX })).toBeUndefined();
 });
 
 test("shrinks a sequence to the operations that make it fail", async () => {
