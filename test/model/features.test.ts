@@ -39,6 +39,12 @@ const FOUND: Record<string, Operation[]> = {
     { kind: "ask", key: "a" },
     { kind: "rollback", restores: true },
   ],
+  "the dry run of a deployment leaves a cold actor on its version": [
+    { kind: "ask", key: "a" },
+    { kind: "deploy" },
+    { kind: "kill", keys: [], node: 0, limits: "usual" },
+    { kind: "deploy" },
+  ],
 };
 
 test.for(Object.entries(FOUND))("%s", async ([, operations]) => {

@@ -32,7 +32,7 @@ export const UPGRADE_FAILURE: HandlerFailure = {
 };
 
 /**
- * Whether an actor must be woken when its partition is opened, after a replay for a checkpoint or a revert, or when its agent is
+ * Whether an actor must be woken when its partition is opened, after a revert or a replay in the background, or when its agent is
  * resumed. Waking one without work would upgrade it, and a restore would then take it for one that has run the new version.
  */
 export function needsWaking(actor: Actor): boolean {
