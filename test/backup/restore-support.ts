@@ -1,5 +1,6 @@
 /** Runs the commands that work on stored data without a node. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { withoutProgress } from "../support/command-line.ts";
 import { ENCRYPTION_KEY, LAUNCHER } from "../support/server.ts";
 
 export interface Finished {
@@ -26,7 +27,7 @@ export function startOffline(
     stream.on("data", (text: Buffer) => (output += text.toString()));
   }
   const finished = new Promise<Finished>((resolve) => {
-    child.once("close", (code) => resolve({ code, output }));
+    child.once("close", (code) => resolve({ code, output: withoutProgress(output) }));
   });
   return { child, finished };
 }

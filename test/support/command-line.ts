@@ -51,8 +51,12 @@ async function run(
     stdout.stop();
     stderr.stop();
   }
-  // Only slow runs print lines of progress.
-  return { code, stdout: stdout.text(), stderr: stderr.text().replace(/^progress: .*\n/gm, "") };
+  return { code, stdout: stdout.text(), stderr: withoutProgress(stderr.text()) };
+}
+
+/** Only slow runs print lines of progress. */
+export function withoutProgress(text: string): string {
+  return text.replace(/^progress: .*\n/gm, "");
 }
 
 /** Keeps what is written to a stream, instead of writing it. */
