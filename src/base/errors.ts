@@ -167,6 +167,12 @@ export function asCaxtonError(thrown: unknown): CaxtonError {
   return new CaxtonError("INTERNAL", undefined, { cause: ensureError(thrown) });
 }
 
+/** Whether an ask has ended without the agent's verdict. If its message was accepted, it may still be handled. */
+export function isInconclusive(error: CaxtonError): boolean {
+  const { grpc } = ERRORS[error.code];
+  return isPassing(error) || grpc === "UNAVAILABLE" || grpc === "INTERNAL" || grpc === "DATA_LOSS";
+}
+
 /** Whether the client of a WebSocket or of server-sent events should connect again after this error. */
 export function isPassing({ code }: CaxtonError): boolean {
   return ERRORS[code].retryable || ERRORS[code].isPassing === true;

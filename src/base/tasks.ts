@@ -16,7 +16,7 @@ import { withTimeout } from "./with-timeout.ts";
 
 /** Time for which a task may fail without a warning. Takeovers and elections are shorter. */
 const FAILING_MS_MAX = 30_000;
-/** Time after which a failure is forgotten if the task has not run again, for example because its partition has moved. */
+/** Time after which a failure is forgotten if the task has not run again when due, for example because its partition has moved. */
 const FORGET_MS = 120_000;
 const REASON_LENGTH_MAX = 300;
 const RUN_MS_MAX = 600_000;
@@ -62,6 +62,8 @@ export class Tasks {
   readonly #failures = new Map<string, Failure>();
   /** Cancels the next run of each periodic task. */
   readonly #timers = new Set<{ cancel?: () => void }>();
+  /** Intervals of the periodic tasks, by name. */
+  readonly #intervalsMs = new Map<string, number>();
   #isStopped = false;
 
   constructor(log: TaskLog, time: TaskTime = BACKGROUND) {
@@ -85,6 +87,7 @@ export class Tasks {
       });
     };
     this.#timers.add(timer);
+    this.#intervalsMs.set(name, intervalMs);
     wait();
     return async () => {
       this.#timers.delete(timer);
@@ -161,7 +164,8 @@ export class Tasks {
   /** A task whose run is in flight keeps its failure, because each attempt may take long to fail. */
   #forget(nowMs: number): void {
     for (const [name, { lastMs }] of this.#failures) {
-      if (nowMs - lastMs > FORGET_MS && !this.#running.has(name)) this.#failures.delete(name);
+      const dueMs = lastMs + (this.#intervalsMs.get(name) ?? 0);
+      if (nowMs - dueMs > FORGET_MS && !this.#running.has(name)) this.#failures.delete(name);
     }
   }
 }

@@ -344,7 +344,7 @@ export class ClusterNode implements Cluster {
     const { tasks } = this.#host;
     const { count } = this.#options.config.partitions;
     // Checked each time, because each node that has fetched the data writes the record, also after the others have opened.
-    void tasks.run("ending a recovery", () => this.#takeovers.endAcceptedLoss(count));
+    void tasks.run("ending the acceptance of a loss", () => this.#takeovers.endAcceptedLoss(count));
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + SWEEP_RETRY_MS;
     void tasks.run("removing unreferenced blobs", async () => {

@@ -164,6 +164,7 @@ async function openParts(
   const { connection, addresses, space, whenReady, removeServer } = servers;
   const storage = await whenReady(() =>
     openJetStreamStorage({
+      log: options.log,
       connection,
       cluster: nats.cluster,
       apiPrefix: apiPrefixOf(nats),

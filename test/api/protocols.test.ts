@@ -239,6 +239,29 @@ test("a repeated A2A message finds its task at once while the task is working", 
   await expect(next("unknown")).rejects.toThrow("no such task");
 });
 
+test("work that waits for a suspended agent is not reported as failed, nor as safe to repeat", async () => {
+  const [a2a, mcp] = await Promise.all([connectA2a(), connect("auto")]);
+  const caxton = connectCaxton({ endpoint: node.endpoint });
+  const shop = { namespace: "default", name: "shop" };
+  const { id } = (await a2a.sendMessage(order("gus", "nothing", true))) as { id: string };
+  const begun = Promise.withResolvers<unknown>();
+  const call = { name: "shop_order", arguments: { customer: "hal", item: "nothing" } };
+  const calling = mcp.callTool(call, { onprogress: begun.resolve });
+  await begun.promise;
+  await caxton.agents.suspendAgent(shop);
+  try {
+    await expect(a2a.getTask({ id, tenant: "" })).rejects.toThrow(/suspended/);
+    expect(await calling).toMatchObject({
+      content: [{ text: expect.stringContaining("may still run") }],
+      _meta: { "caxton/error": { code: "AGENT_SUSPENDED", noEffect: false } },
+    });
+  } finally {
+    await caxton.agents.resumeAgent(shop);
+    caxton.close();
+    await mcp.close();
+  }
+});
+
 test("a route sends a file name with an accent, and its deployment warns of a limit without effect", async () => {
   const url = `http://127.0.0.1:${node.restPort}/agents/default/shop/file`;
   const response = await fetch(url, { method: "POST", body: "file" });

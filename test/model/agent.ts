@@ -29,6 +29,7 @@ async function add(item, ctx) {
   const isFirstTry = item.startsWith("flaky") && !items.includes("tried " + item);
   items.push(isFirstTry ? "tried " + item : item);
   ctx.state.put("items", JSON.stringify(items));
+  ctx.state.put("version", "${version}");
   ctx.sockets.broadcast({ item: items.at(-1) });
   const [key, rest] = item.split(":");
   if (rest !== undefined) ctx.send("default/list/" + key, rest);

@@ -1,6 +1,8 @@
 /** Compares the server with the model, after each operation. */
+import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { until } from "../support/until.ts";
 import { addressOf, hasKnownTurns, keyOf, ROOM } from "./agent.ts";
 import { type Model, ran } from "./model.ts";
 import type { Nodes } from "./nodes.ts";
@@ -24,20 +26,30 @@ export async function lettersOf(client: CaxtonClient): Promise<{ id: string; ite
   return deadLetters.map(({ id, message }) => ({ id, item: textOf(message!.content) }));
 }
 
+/** Unlike `expect.poll`, fails at once if `read` does. */
+export async function expectSoon(
+  read: () => Promise<unknown>,
+  wanted: unknown,
+  waitMsMax: number,
+): Promise<void> {
+  const endMs = performance.now() + waitMsMax;
+  let found: unknown;
+  await until(
+    async () => isDeepStrictEqual((found = await read()), wanted) || performance.now() > endMs,
+  );
+  expect(found).toEqual(wanted);
+}
+
 /** Waits until the server agrees with the model. The model then learns what only the server decides: versions, turns and evictions. */
 export async function compare(compared: Compared): Promise<void> {
   const { nodes, model, page, waitMsMax } = compared;
   const lists = [...model.actors].map(([key, { items }]) => [key, items] as const);
   const hasPage = page !== undefined && !model.isSuspended;
-  await expect
-    .poll(async () => ({ ...(await observe(compared)), page: hasPage && page.shown }), {
-      timeout: waitMsMax,
-    })
-    .toEqual({
-      lists: Object.fromEntries(lists),
-      busy: [],
-      page: hasPage && model.actors.get(ROOM)!.items,
-    });
+  await expectSoon(
+    async () => ({ ...(await observe(compared)), page: hasPage && page.shown }),
+    { lists: Object.fromEntries(lists), busy: [], page: hasPage && model.actors.get(ROOM)!.items },
+    waitMsMax,
+  );
   await compareLetters(compared);
   const keys = model.actors.keys().filter(hasKnownTurns);
   await Promise.all(keys.map((key) => compareVersion(compared, key)));
@@ -80,9 +92,21 @@ async function compareVersion(compared: Compared, key: string): Promise<void> {
   const version = versions.get(actor!.version)!;
   // Opening and resuming a socket are turns too.
   const hadTurns = own.before !== undefined || (key === ROOM && page !== undefined);
-  const newest = hadTurns ? [model.stable, model.canary] : [];
+  // An actor that has joined a rollout stays in it.
+  const newest = !hadTurns
+    ? []
+    : own.version === model.canary
+      ? [model.canary]
+      : [model.stable, model.canary];
   const allowed = own.before === undefined ? [own.version, ...newest] : newest;
   expect(allowed, `version of ${key}`).toContain(version);
-  if (own.before !== undefined) own.past.push({ turn: actor!.turns, items: own.items });
+  if (own.before !== undefined) {
+    const { entry } = await nodes.client.state.getState({
+      address: addressOf(key),
+      key: "version",
+    });
+    expect(Number(textOf(entry!.value)), `version of the code that ${key} has run`).toBe(version);
+    own.past.push({ turn: actor!.turns, items: own.items });
+  }
   ran(own, version);
 }

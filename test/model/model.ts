@@ -77,7 +77,7 @@ export function deployed(model: Model): void {
 }
 
 /** Restores the actors that ran a version after the stable one. Returns their keys, and the keys of those without an earlier state. */
-export function restore(model: Model): { restored: string[]; unrestored: string[] } {
+export function restoreActors(model: Model): { restored: string[]; unrestored: string[] } {
   const keys = { restored: [] as string[], unrestored: [] as string[] };
   for (const [key, actor] of model.actors) {
     const { point, version } = actor;

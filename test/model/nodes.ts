@@ -8,6 +8,7 @@ import { restore } from "../backup/restore-support.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type NatsServer, startNatsServer } from "../support/nats-servers.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { until } from "../support/until.ts";
 import { LIMITS, type Limits } from "./operations.ts";
 
 const ERROR_LEVEL = 50;
@@ -27,7 +28,7 @@ export class Nodes {
   /** Counts the restores. Each gets new folders, and new streams. */
   #generation = 0;
   #backups = 0;
-  #turn = 0;
+  #called = 0;
 
   constructor(count: number) {
     this.count = count;
@@ -35,11 +36,11 @@ export class Nodes {
 
   /** Each operation calls another node, which must know what the one before has acknowledged. */
   rotate(): void {
-    this.#turn++;
+    this.#called++;
   }
 
   get #node(): Node {
-    return [...this.#running.values()][this.#turn % this.#running.size]!;
+    return [...this.#running.values()][this.#called % this.#running.size]!;
   }
 
   get client(): CaxtonClient {
@@ -85,6 +86,16 @@ export class Nodes {
     const server = await startServerProcess({ directory: this.#directoryOf(index), sets });
     this.#started.push(server);
     this.#running.set(index, { server, client: connect({ endpoint: server.endpoint }), limits });
+  }
+
+  /** Resolves when each node has its partitions. Other operations overlap with the moves. */
+  async settled(): Promise<void> {
+    if (this.count === 1) return;
+    await until(async () => {
+      const { partitions } = (await this.client.cluster.getCluster({})).cluster!;
+      const isStill = partitions.every(({ open, nextOwner }) => open && nextOwner === "");
+      return isStill && new Set(partitions.map(({ owner }) => owner)).size === this.count;
+    });
   }
 
   async kill(index: number): Promise<void> {

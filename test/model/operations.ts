@@ -7,10 +7,10 @@ import { ROOM } from "./agent.ts";
 
 const KEYS = ["a", "b", "c", ROOM];
 
-/** Settings of a start. The first ones are the defaults. */
+/** Settings that limit a node. The first ones are the defaults. */
 export const LIMITS = {
   usual: [],
-  "few letters": ["limits.deadLettersMax=1"],
+  "few dead letters": ["limits.deadLettersMax=1"],
   small: ["limits.memoryBytesMax=1073741824", "limits.liveActorsMax=1"],
   "two workers": ["workers.count=2"],
   "many checkpoints": ["snapshots.intervalMs=100"],
@@ -29,8 +29,9 @@ export type Operation =
   | ({ kind: "batch" } & Batch)
   /** Kills a node while a batch is in flight, and sends that again with the same ids. */
   | ({ kind: "kill"; node: number; limits: Limits } & Batch)
-  /** `back` counts the dead letters from the oldest, and an actor's turns from the newest. */
-  | { kind: "retry"; back: number }
+  /** `index` counts the dead letters from the oldest. */
+  | { kind: "retry"; index: number }
+  /** `back` counts the operations that gave the actor messages, from the newest. */
   | { kind: "revert" | "fork"; key: string; back: number }
   | { kind: "delete"; key: string }
   | { kind: "rollback"; restores: boolean }
@@ -40,33 +41,35 @@ export type Operation =
 
 export function operationsOf(seed: number, length: number): Operation[] {
   const random = new SeededRandom(seed);
-  const below = (count: number): number => random.nextUint32() % count;
-  const pick = <T>(items: readonly T[]): T => items[below(items.length)]!;
+  const pick = <T>(items: readonly T[]): T => items[random.below(items.length)]!;
   const key = (): string => pick(KEYS);
   const batch = (): Batch => {
-    const via = below(2) === 0 ? key() : undefined;
-    return { keys: Array.from({ length: below(12) }, key).filter((each) => each !== via), via };
+    const via = random.below(2) === 0 ? key() : undefined;
+    return {
+      keys: Array.from({ length: random.below(12) }, key).filter((each) => each !== via),
+      via,
+    };
   };
   const limits = (): Limits => pick(Object.keys(LIMITS) as Limits[]);
   const makers: (() => Operation[])[] = [
-    () => [{ kind: "ask", key: key(), isFlaky: below(3) === 0 }],
-    () => [{ kind: "send", key: key(), isFlaky: below(2) === 0 }],
+    () => [{ kind: "ask", key: key(), isFlaky: random.below(3) === 0 }],
+    () => [{ kind: "send", key: key(), isFlaky: random.below(2) === 0 }],
     () => [{ kind: "batch", ...batch() }],
     () => [{ kind: "stream", key: key() }],
-    () => [{ kind: "socket", isFlaky: below(2) === 0 }],
-    () => [{ kind: "retry", back: below(2) }],
-    () => [{ kind: "kill", ...batch(), node: below(3), limits: limits() }],
-    () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: below(4) }],
+    () => [{ kind: "socket", isFlaky: random.below(2) === 0 }],
+    () => [{ kind: "retry", index: random.below(2) }],
+    () => [{ kind: "kill", ...batch(), node: random.below(3), limits: limits() }],
+    () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: random.below(4) }],
     () => [{ kind: "delete", key: key() }],
     () => [{ kind: "deploy" }],
-    () => [{ kind: "rollback", restores: below(2) === 0 }],
+    () => [{ kind: "rollback", restores: random.below(2) === 0 }],
     () => [{ kind: pick(["rollout", "promote", "abort"] as const) }],
-    () => [{ kind: "quota", isSet: below(2) === 0 }],
+    () => [{ kind: "quota", isSet: random.below(2) === 0 }],
     () => [{ kind: pick(["backup", "restore"] as const) }],
     () => [{ kind: "suspend" }, ...some(3), { kind: "resume" }],
   ];
   // Each seed leaves features out, so that the others meet more often. Messages always stay.
-  const chosen = makers.filter((_, i) => i < 2 || below(5) < 3);
+  const chosen = makers.filter((_, i) => i < 2 || random.below(5) < 3);
   function some(count: number): Operation[] {
     return Array.from({ length: count }, () => pick(chosen.slice(0, -1))()).flat();
   }
@@ -77,9 +80,9 @@ export function operationsOf(seed: number, length: number): Operation[] {
 
 /** Returns a shorter sequence that still fails. Leaves out ever smaller runs of operations. */
 export async function shrunk<T>(
-  failing: readonly T[],
-  fails: (sequence: readonly T[]) => Promise<boolean>,
-): Promise<readonly T[]> {
+  failing: T[],
+  fails: (sequence: T[]) => Promise<boolean>,
+): Promise<T[]> {
   let shortest = failing;
   for (let size = Math.ceil(failing.length / 2); size >= 1; size = Math.floor(size / 2)) {
     for (let at = 0; at < shortest.length;) {

@@ -8,7 +8,7 @@ export class Page {
   /** Undefined until the first frame of a socket. */
   #items: string[] | undefined;
   #resetsDue = 0;
-  resets = 0;
+  #resets = 0;
 
   constructor(nodes: Nodes) {
     // A node has another port after each start.
@@ -25,18 +25,22 @@ export class Page {
       },
       onreset: () => {
         this.#items = undefined;
-        this.resets++;
+        this.#resets++;
       },
     });
   }
 
-  /** Called when the actor's state is replaced. `before` is the number of resets before that. */
-  expectReset(before = this.resets): void {
-    this.#resetsDue = before + 1;
+  /** The number of resets after the actor's state is replaced. A page without a socket gets none. */
+  get nextReset(): number {
+    return this.#resets + (this.room.id === undefined ? 0 : 1);
+  }
+
+  expectReset(due = this.nextReset): void {
+    this.#resetsDue = due;
   }
 
   get shown(): string[] | string {
-    if (this.resets < this.#resetsDue) return "no reset";
+    if (this.#resets < this.#resetsDue) return "no reset";
     return this.room.isOpen && this.#items !== undefined ? this.#items : "not connected";
   }
 }

@@ -3,13 +3,23 @@ import { expect } from "vitest";
 import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
 import { manifest } from "../support/wire.ts";
 import { addressOf, AGENT, hasKnownTurns, keyOf, ROOM, sourceOf, SPEC } from "./agent.ts";
-import { compare, lettersOf } from "./compare.ts";
-import { accept, actorOf, deployed, type Item, type Model, newModel, restore } from "./model.ts";
+import { compare, expectSoon, lettersOf } from "./compare.ts";
+import {
+  accept,
+  actorOf,
+  deployed,
+  type Item,
+  type Model,
+  newModel,
+  restoreActors,
+} from "./model.ts";
 import { Nodes } from "./nodes.ts";
 import type { Batch, Operation } from "./operations.ts";
 import { Page } from "./page.ts";
 
 const ACTORS_MAX = 2;
+/** Time for which the server may differ from the model after an operation. */
+const WAIT_MS_MAX = 60_000;
 const WHILE_SUSPENDED = new Set([
   "send",
   "batch",
@@ -21,27 +31,22 @@ const WHILE_SUSPENDED = new Set([
   "restore",
 ]);
 
-export interface RunOptions {
-  readonly nodes: number;
-  /** Time for which the server may differ from the model after an operation. */
-  readonly waitMsMax: number;
-}
-
 export interface Failure {
   /** Number of the operations that have run, including the failed one. */
   readonly count: number;
   readonly error: unknown;
 }
 
-const hasCode = (error: unknown, code: string): boolean =>
+const failedWith = (error: unknown, code: string): boolean =>
   error instanceof CaxtonError && error.code === code;
 
 /** Ends at the first operation after which the server differs from the model. */
 export async function failureOf(
   operations: readonly Operation[],
-  options: RunOptions,
+  nodes: number,
+  waitMsMax = WAIT_MS_MAX,
 ): Promise<Failure | undefined> {
-  const run = new Run(options);
+  const run = new Run(nodes, waitMsMax);
   let count = 0;
   try {
     await run.begin();
@@ -67,10 +72,10 @@ class Run {
   #backup: { file: string; model: Model } | undefined;
   #count = 0;
   #mayEvict = false;
-  /** Stays true, because nodes learn a little later that a quota has ended. */
+  /** Stays true until all nodes have started again, because they learn a little later that a quota has ended. */
   #hadQuota = false;
 
-  constructor({ nodes, waitMsMax }: RunOptions) {
+  constructor(nodes: number, waitMsMax: number) {
     this.#nodes = new Nodes(nodes);
     this.#waitMsMax = waitMsMax;
   }
@@ -87,13 +92,13 @@ class Run {
   async step(operation: Operation): Promise<void> {
     if (this.#model.isSuspended && !WHILE_SUSPENDED.has(operation.kind)) return;
     const nodes = this.#nodes;
-    this.#mayEvict = nodes.hasAny("few letters");
+    this.#mayEvict = nodes.hasAny("few dead letters");
     await this.#apply(operation);
     const [model, page] = [this.#model, this.#page];
     // A page connects again when its actor is gone.
     if (page !== undefined && !model.isSuspended) actorOf(model, ROOM);
     nodes.rotate();
-    const mayEvict = this.#mayEvict || nodes.hasAny("few letters");
+    const mayEvict = this.#mayEvict || nodes.hasAny("few dead letters");
     const waitMsMax = this.#waitMsMax;
     await compare({ nodes, model, page, versions: this.#versions, mayEvict, waitMsMax });
   }
@@ -128,7 +133,7 @@ class Run {
       case "kill":
         return this.#kill(operation);
       case "retry":
-        return this.#retry(operation.back);
+        return this.#retry(operation.index);
       case "revert":
       case "fork":
         return this.#copy(operation.kind, operation.key, operation.back);
@@ -179,7 +184,7 @@ class Run {
       await call;
       return true;
     } catch (error) {
-      if (!hasCode(error, "ACTOR_QUOTA_EXCEEDED") || !this.#mayRefuse(key)) throw error;
+      if (!failedWith(error, "ACTOR_QUOTA_EXCEEDED") || !this.#mayRefuse(key)) throw error;
       expect(error).toMatchObject({ noEffect: true });
       return false;
     }
@@ -199,7 +204,7 @@ class Run {
     const answer = this.#client.ask(addressOf(item.key), item.item).then(
       (reply) => reply.json(),
       (error: unknown) => {
-        if (hasCode(error, "AGENT_FAILED")) return "failed";
+        if (failedWith(error, "AGENT_FAILED")) return "failed";
         throw error;
       },
     );
@@ -231,18 +236,18 @@ class Run {
   }
 
   /** A retry runs its message, or is refused and leaves the letter. */
-  async #retry(back: number): Promise<void> {
+  async #retry(index: number): Promise<void> {
     const model = this.#model;
-    const letter = model.deadLetters[back];
+    const letter = model.deadLetters[index];
     if (letter === undefined) return;
     const { id } = (await lettersOf(this.#client)).find(({ item }) => item === letter.item)!;
     try {
       await this.#client.deadLetters.retryDeadLetter({ id });
     } catch (error) {
-      if (hasCode(error, "SOCKET_EXPIRED") && letter.key === ROOM) return;
+      if (failedWith(error, "SOCKET_EXPIRED") && letter.key === ROOM) return;
       throw error;
     }
-    model.deadLetters.splice(back, 1);
+    model.deadLetters.splice(index, 1);
     accept(model, letter);
   }
 
@@ -260,9 +265,14 @@ class Run {
     if (early.length > 0) await Promise.race(early);
     await nodes.kill(index);
     await ended;
-    if (nodes.count === 1) await nodes.start(index, operation.limits);
+    if (nodes.count === 1) {
+      this.#hadQuota = this.#model.hasQuota;
+      await nodes.start(index, operation.limits);
+    }
     await this.#send(items);
     if (nodes.count > 1) await nodes.start(index, operation.limits);
+    // A partition that moves to such a node evicts dead letters.
+    if (nodes.hasAny("few dead letters")) await nodes.settled();
   }
 
   async #backUp(): Promise<void> {
@@ -275,6 +285,7 @@ class Run {
   async #restoreBackup(): Promise<void> {
     if (this.#backup === undefined) return;
     this.#model = structuredClone(this.#backup.model);
+    this.#hadQuota = this.#model.hasQuota;
     if (this.#mayRefuse(ROOM)) this.#closePage();
     this.#page?.expectReset();
     await this.#nodes.restore(this.#backup.file);
@@ -310,15 +321,15 @@ class Run {
     const model = this.#model;
     const to = model.canary === undefined ? model.previous : model.stable;
     if (to === undefined) return;
-    const resets = this.#page?.resets;
+    const due = this.#page?.nextReset;
     const answer = await this.#client.releases.rollBackAgent({ ...AGENT, restore: restores });
     Object.assign(model, { stable: to, previous: to, canary: undefined });
     expect(this.#versions.get(answer.version)).toBe(to);
     if (!restores || !answer.changed) return;
-    const { restored, unrestored } = restore(model);
+    const { restored, unrestored } = restoreActors(model);
     const named = new Set(answer.restore!.unrestoredExamples.map(keyOf).filter(hasKnownTurns));
     expect(named).toEqual(new Set(unrestored.filter(hasKnownTurns)));
-    if (restored.includes(ROOM)) this.#page?.expectReset(resets);
+    if (restored.includes(ROOM)) this.#page?.expectReset(due);
   }
 
   async #copy(kind: "revert" | "fork", key: string, back: number): Promise<void> {
@@ -328,6 +339,8 @@ class Run {
     const address = addressOf(key);
     const point = { point: { $case: "turn", value: past.turn } } as const;
     const copy = kind === "revert" ? key : `${key}-fork-${++this.#count}`;
+    // A move of the partition would make the copy fail with ACTOR_CHANGED.
+    await this.#nodes.settled();
     if (copy === ROOM) this.#page?.expectReset();
     const call =
       kind === "revert"
@@ -366,7 +379,7 @@ class Run {
       return true;
     };
     const wanted = !hasQuota || actors.size < ACTORS_MAX;
-    await expect.poll(admits, { timeout: this.#waitMsMax }).toBe(wanted);
+    await expectSoon(admits, wanted, this.#waitMsMax);
   }
 
   async #suspend(isSuspended: boolean): Promise<void> {

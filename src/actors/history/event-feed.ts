@@ -40,7 +40,6 @@ interface ActiveConsumer {
   readonly name: string;
   readonly consumer: EventConsumer;
   readonly partitions: Map<number, Delivery>;
-  isStopped: boolean;
 }
 
 /** The delivery of one partition's events. */
@@ -71,7 +70,6 @@ export class EventFeed implements EventOperations {
       name,
       consumer,
       partitions: new Map(),
-      isStopped: false,
     };
     this.active = active;
     for (const partition of this.open) this.begin(active, partition);
@@ -186,8 +184,10 @@ export class EventFeed implements EventOperations {
     delivery.isStopped = true;
     await delivery.started;
     await delivery.events?.stop();
-    // After a failure, the events since the saved cursor are delivered again.
-    await this.save(active, partition, delivery).catch(() => undefined);
+    await this.save(active, partition, delivery).catch((error: unknown) => {
+      const facts = { err: ensureError(error), partition };
+      this.options.logger.warn(facts, "could not save the event cursor: events may be repeated");
+    });
     if (active.partitions.get(partition) === delivery) active.partitions.delete(partition);
   }
 
@@ -228,7 +228,6 @@ export class EventFeed implements EventOperations {
   }
 
   private async stop(active: ActiveConsumer): Promise<void> {
-    active.isStopped = true;
     if (this.active === active) this.active = undefined;
     await Promise.all([...active.partitions.keys()].map((each) => this.end(active, each)));
   }

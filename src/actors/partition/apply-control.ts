@@ -29,7 +29,6 @@ import { failHandlers } from "./turns/open-handlers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
 import { countUsage } from "./state/flags/flag-counting.ts";
-import { needsWaking } from "./turns/upgrades.ts";
 
 export function applyControl(
   state: PartitionState,
@@ -190,7 +189,7 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
   if (share === undefined) return;
   share.suspended = undefined;
   for (const actor of share.actors) actor.restartTimesMs = [];
-  pushAll(follow.wake, share.actors.values().filter(needsWaking));
+  pushAll(follow.wake, share.actors);
 }
 
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {
@@ -227,7 +226,7 @@ function changeActor(
       }
       actor.restartTimesMs = [];
       actor.failedUpgrade = undefined;
-      follow.wake.push(actor);
+      follow.hastened.push(actor);
       return;
     case "reset":
       if (actor.pin?.isByManifest === true) actor.pin = undefined;

@@ -87,7 +87,7 @@ function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp
   if (phase.kind === "quarantined" && MENDED_BY_CODE.has(phase.code)) {
     actor.phase = IDLE;
     follow.dropped.push(actor);
-    follow.wake.push(actor);
+    follow.hastened.push(actor);
   }
   actor.failedUpgrade = undefined;
   if (hasSameMemory(revision, assigned)) {
@@ -139,5 +139,5 @@ export function changeVersion(
     actor.agent.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   actor.failedUpgrade = undefined;
   moveToTarget(state, actor, follow);
-  follow.wake.push(actor);
+  if (control.kind !== "restore") follow.hastened.push(actor);
 }

@@ -18,6 +18,8 @@ export interface ControlFollowUp {
   readonly unavailable: Actor[];
   /** Actors that may have to be upgraded or restored. */
   readonly outdated: Actor[];
+  /** Actors whose upgrade does not wait for a message. */
+  readonly hastened: Actor[];
   readonly deliveries: Delivery[];
   /** Actors whose open handlers were all ended by the host. The code of these actors must be notified. */
   readonly cancelled: Actor[];
@@ -37,6 +39,7 @@ export function emptyFollowUp(): ControlFollowUp {
     wake: [],
     unavailable: [],
     outdated: [],
+    hastened: [],
     deliveries: [],
     cancelled: [],
     failures: [],

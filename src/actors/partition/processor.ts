@@ -22,7 +22,7 @@ import type { ReplayResult } from "./turns/turn-batch.ts";
 import type { TurnPorts } from "./turns/turn-host.ts";
 import { FLAG_TIMER } from "../message/envelope-codes.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
-import { IDLE, WARMING } from "./state/actor.ts";
+import { IDLE, RECOVERING } from "./state/actor.ts";
 import type { Actor, PendingAsk } from "./state/actor.ts";
 import { applyControl } from "./apply-control.ts";
 import { BackPressure } from "./turns/back-pressure.ts";
@@ -43,7 +43,7 @@ import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { socketRetryRefusal } from "./intake/socket-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
-import { needsWaking, Upgrades } from "./turns/upgrades.ts";
+import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import { OldWork } from "./old-work.ts";
@@ -169,7 +169,7 @@ export class PartitionProcessor {
       // The previous process may have crashed after the turn that left the handler open, and before it ended the handler.
       this.turns.endStuck(actor);
       if (actor.phase.kind === "backoff") this.backoff.push(actor.phase.retryAtMs, actor);
-      else if (needsWaking(actor)) this.turns.wake(actor);
+      else this.turns.wake(actor);
     }
     this.mail.resume();
   }
@@ -279,18 +279,17 @@ export class PartitionProcessor {
     const isDurable = actor.turns.lastSequence <= this.frames.committedFrameNo;
     if (!isCold || !isDurable) return false;
     if (actor.phase.kind !== "idle") return beginQuarantinedReplay(actor);
-    actor.phase = WARMING;
+    actor.phase = RECOVERING;
     return true;
   }
 
   /** Lets the actor handle messages again after its replay. If the replay failed, quarantines the actor. */
   replayed(actor: Actor, result: ReplayResult): void {
     if (actor.phase.kind !== "recovering") return;
-    const wasWoken = actor.phase !== WARMING;
     actor.phase = IDLE;
     this.turns.hostFailures.replayed(actor, result);
     if (result.kind === "ok") {
-      if (wasWoken || needsWaking(actor)) this.turns.wake(actor);
+      this.turns.wake(actor);
       return;
     }
     if (result.kind === "postponed") return;
@@ -357,6 +356,7 @@ export class PartitionProcessor {
       for (const actor of follow.resetRooms) resetSockets(this, actor);
       for (const delivery of follow.deliveries) this.mail.delivered(delivery);
       for (const actor of follow.outdated) this.upgrades.review(actor);
+      for (const actor of follow.hastened) this.upgrades.hasten(actor);
       for (const actor of follow.wake) this.turns.wake(actor);
       if (follow.scheduled !== undefined) this.mail.acceptScheduled(follow.scheduled);
       this.mail.failures.disposeUndelivered();

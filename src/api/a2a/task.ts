@@ -4,7 +4,14 @@
  */
 import { A2AError, RequestMalformedError, TaskNotFoundError } from "@a2a-js/sdk/errors";
 import type { AskInput } from "../../actors/index.ts";
-import { asCaxtonError, type CaxtonError, ERRORS, isInvalidRequest } from "../../base/errors.ts";
+import {
+  asCaxtonError,
+  type CaxtonError,
+  ERRORS,
+  isInconclusive,
+  isInvalidRequest,
+  retryFactsOf,
+} from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json-object.ts";
 import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { actorAt } from "../auth/scope.ts";
@@ -144,17 +151,19 @@ export class Task {
    */
   #failed(error: CaxtonError): TaskState {
     const { code, message } = error;
-    const { grpc, retryable } = ERRORS[code];
+    const { grpc } = ERRORS[code];
     if (code === "ASK_TIMEOUT") return this.#working();
     // A2A reports these in HTTP. Once a stream has begun, only an event can.
     const isRefused = grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
     if (isRefused && !this.#exchange.response.headersSent) throw error;
-    const details = { message, metadata: { code, retryable: String(retryable) } };
+    const { retryable, noEffect } = retryFactsOf(error);
+    const metadata = { code, retryable: String(retryable), noEffect: String(noEffect) };
+    const details = { message, metadata };
     if (code === "MESSAGE_NOT_FOUND") throw new TaskNotFoundError(details);
     if (isInvalidRequest(grpc)) {
       throw new RequestMalformedError(details);
     }
-    if (retryable || isRefused) throw new A2AError(details);
+    if (isInconclusive(error) || isRefused) throw new A2AError(details);
     const state = code === "AGENT_REFUSED" ? "TASK_STATE_REJECTED" : "TASK_STATE_FAILED";
     const content = Buffer.from(`${code}: ${message}`);
     return this.#state(this.#statusOf(state, { id: code, contentType: "text/plain", content }));

@@ -1,7 +1,13 @@
 /** Lists and calls the tools that agents declare in their manifests. A call is an ask. */
 import { randomUUID } from "node:crypto";
 import { type AgentManifest, type Tool, toolMessage } from "../../actors/index.ts";
-import { asCaxtonError, type CaxtonError, ERRORS } from "../../base/errors.ts";
+import {
+  asCaxtonError,
+  type CaxtonError,
+  ERRORS,
+  isInconclusive,
+  retryFactsOf,
+} from "../../base/errors.ts";
 import { type AskResponse, type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
@@ -12,6 +18,7 @@ import { jsonTextOf } from "../json/json-encoder.ts";
 const PAGE_SIZE = 100;
 /** Key in a call's `_meta` for an id of the call. A repeated call with the same id gets the result of the first one. */
 const MESSAGE_ID = "caxton/message-id";
+const ERROR = "caxton/error";
 
 interface OfferedTool {
   /** Unique in the namespace, because names of agents have no `_`. */
@@ -105,7 +112,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
     const { reply } = await api.openCalls.untilStopped(asking);
     return resultOf(reply!);
   } catch (error) {
-    return { content: [{ type: "text", text: textOf(asCaxtonError(error)) }], isError: true };
+    return failureOf(asCaxtonError(error), chosenId !== undefined);
   }
 }
 
@@ -129,7 +136,19 @@ function resultOf({ id, contentType, content }: Message): JsonObject {
   return { content: [{ type: "resource", resource }] };
 }
 
-function textOf({ code, message, findings }: CaxtonError): string {
+/** A model follows the hint. Without an id of the caller's choice, a retry would run the tool again. */
+function failureOf(error: CaxtonError, hasId: boolean): JsonObject {
+  const { code, message, findings } = error;
+  const facts = retryFactsOf(error);
+  const mayRunTwice = !hasId && !facts.noEffect && isInconclusive(error);
+  const hint = mayRunTwice
+    ? "The tool may have run, or may still run. Check that before you call it again."
+    : (error.hint ?? ERRORS[code].hint);
   const places = findings.map((finding) => `${finding.at}: ${finding.message}`);
-  return [`${code}: ${message}`, ...places, ERRORS[code].hint].join("\n");
+  const text = [`${code}: ${message}`, ...places, hint].join("\n");
+  return {
+    content: [{ type: "text", text }],
+    isError: true,
+    _meta: { [ERROR]: { code, ...facts } },
+  };
 }

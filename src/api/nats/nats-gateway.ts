@@ -10,16 +10,14 @@ import { createHash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import {
   jetstream,
-  JetStreamApiError,
   type JetStreamClient,
   type JetStreamManager,
   jetstreamManager,
 } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
-import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { OwnServerClients } from "../../base/nats/client-policy.ts";
-import { isOutage, STREAM_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -32,6 +30,7 @@ import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
 import { publishEvent } from "./event-publisher.ts";
+import { mayPass } from "./outages.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
 import { SenderProofs } from "./sender-proofs.ts";
@@ -177,16 +176,6 @@ async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
       if (!(error instanceof TimeoutError)) await delay(RETRY_MS);
     }
   }
-}
-
-function mayPass(error: unknown): boolean {
-  // The start has just found or created each stream that it asks for.
-  if (error instanceof JetStreamApiError)
-    return error.code === STREAM_NOT_FOUND || isOutage(error.status, error.code);
-  // The library's name for a request without responders. It does not export the class.
-  const isUnanswered =
-    error instanceof TimeoutError || ensureError(error).name === "JetStreamNotEnabled";
-  return isUnanswered || hasCode(error, "STORAGE_UNAVAILABLE");
 }
 
 function consumerPorts(

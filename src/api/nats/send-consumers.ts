@@ -11,6 +11,7 @@ import type { IngressListener } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
+import { rethrow } from "./outages.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 
 export interface SendConsumersPorts
@@ -110,7 +111,7 @@ export class SendConsumers implements IngressListener {
       this.abandonIfStuck(isHalfFull, first, last);
     } catch (error) {
       this.needsTrim = true;
-      throw error;
+      rethrow(error);
     }
   }
 

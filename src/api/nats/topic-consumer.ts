@@ -21,6 +21,7 @@ import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jet
 import type { Tasks } from "../../base/tasks.ts";
 import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
+import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 import { TopicProgress } from "./topic-progress.ts";
 import type { Topics } from "./topics.ts";
@@ -65,7 +66,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
       for (const message of this.inFlight.values()) message.working();
     };
     this.endTasks = [
-      ports.tasks.every("holding topic messages", ACK_WAIT_MS / 3, keepAlive),
+      ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
       ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
     ];
   }
@@ -172,7 +173,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     if (this.waiting.size === 0 || !this.isActive || consumer === undefined) return;
     const metadata = this.progress.metadata();
     if (isDeepStrictEqual(metadata, this.saved)) return;
-    await this.ports.jsm.consumers.update(streamName, consumer, { metadata });
+    await this.ports.jsm.consumers.update(streamName, consumer, { metadata }).catch(rethrow);
     this.saved = metadata;
   }
 }

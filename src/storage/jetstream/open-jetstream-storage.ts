@@ -1,8 +1,10 @@
 /** Opens the JetStream engine on the streams of a Caxton cluster. Creates the streams if they do not exist. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/transport-node";
+import { pino } from "pino";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { inboxPrefixOf, subjectsOf } from "../../base/nats/subjects.ts";
+import { type TaskLog, Tasks } from "../../base/tasks.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Durability, Storage } from "../port.ts";
 import { WriteGate } from "../write-gate.ts";
@@ -52,6 +54,8 @@ export interface JetStreamStorageOptions {
   readonly space?: DiskSpace;
   /** Age at which the chunks of an unfinished blob are deleted, counted from the newest chunk. Default: 10 minutes. */
   readonly abandonedMs?: number;
+  /** Gets the lasting failures of background work. */
+  readonly log?: TaskLog;
   /** Called once, when a failure has stopped all writes. */
   readonly onFailed?: (error: CaxtonError) => void;
 }
@@ -81,7 +85,8 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
     const leaderLagMsMax = options.leaderLagMsMax ?? LEADER_LAG_MS_MAX;
     const { abandonedMs } = options;
     const sizes = { frameBytesMax, leaderLagMsMax, abandonedMs };
-    const engine = { api, subjects, gate, layout, ...sizes };
+    const tasks = new Tasks(options.log ?? pino({ enabled: false }));
+    const engine = { api, subjects, gate, layout, tasks, ...sizes };
     return await openInTime(engine, {
       profile: options.durability,
       isVerified: options.isDurabilityVerified ?? false,
@@ -93,6 +98,7 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
 }
 
 interface EngineOptions extends LogOptions {
+  readonly tasks: Tasks;
   readonly abandonedMs: number | undefined;
 }
 
@@ -124,7 +130,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const adding = hasOwnServers ? startAddingReplicas(api, subjects.cluster, replicas) : undefined;
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
   const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
-  const stopSweep = startSweep(api, subjects, engine.abandonedMs);
+  const stopSweep = startSweep(api, subjects, engine.tasks, engine.abandonedMs);
   const stopLogEndWatch = watchLogEnds(log, layout.partitions, engine.leaderLagMsMax);
   const close = async (): Promise<void> => {
     stopLogEndWatch();

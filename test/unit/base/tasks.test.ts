@@ -58,9 +58,15 @@ test("forgets the failure of a task that no longer runs", async () => {
   const end = tasks.every("reading", 1000, () => Promise.reject(new CaxtonError("NOT_READY")));
   await pass(40_000);
   expect(tasks.warnings).toHaveLength(1);
-  end();
+  await end();
   await pass(130_000);
   expect(tasks.warnings).toEqual([]);
+});
+
+test("warns of the lasting failure of a task that runs rarely", async () => {
+  tasks.every("reading", 300_000, () => Promise.reject(new CaxtonError("NOT_READY")));
+  await pass(899_000);
+  expect(tasks.warnings).toHaveLength(1);
 });
 
 test("warns of a run that does not end", async () => {

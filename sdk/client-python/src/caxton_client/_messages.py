@@ -62,27 +62,26 @@ class Event(Content):
 
 
 def outgoing(to: str, content: object, client: str, options: MessageOptions) -> OutgoingMessage:
-    if isinstance(content, str):
-        payload, content_type = content.encode(), "text/plain"
-    elif isinstance(content, bytes | bytearray | memoryview):
-        payload, content_type = bytes(content), "application/octet-stream"
-    else:
-        payload, content_type = _json_of(content), "application/json"
+    try:
+        payload, content_type = _encoded(content)
+    except (TypeError, ValueError, RecursionError) as error:
+        vars(error)["code"] = "INVALID_CONTENT"
+        raise
     message = OutgoingMessage(receiver=to, content=payload, **options)
     message.content_type = message.content_type or content_type
     message.client = message.client or client
     return message
 
 
-def _json_of(content: object) -> bytes:
-    try:
-        text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-        if _CONVERTED_KEY.search(text):
-            json.loads(text, object_pairs_hook=_check_keys)
-        return text.encode()
-    except (TypeError, ValueError) as error:
-        vars(error)["code"] = "INVALID_CONTENT"
-        raise
+def _encoded(content: object) -> tuple[bytes, str]:
+    if isinstance(content, str):
+        return content.encode(), "text/plain"
+    if isinstance(content, bytes | bytearray | memoryview):
+        return bytes(content), "application/octet-stream"
+    text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    if _CONVERTED_KEY.search(text):
+        json.loads(text, object_pairs_hook=_check_keys)
+    return text.encode(), "application/json"
 
 
 def _check_keys(pairs: list[tuple[str, object]]) -> None:

@@ -78,6 +78,10 @@ export function refusalOf(
   const event = isSend ? socketEventOf(envelope) : undefined;
   const expired = event === "message" ? socketMessageRefusal(state, actor, envelope) : undefined;
   if (expired !== undefined) return expired;
+  // A late close must not bring back the key of a deleted actor.
+  if (actor === undefined && (event === "close" || event === "forget")) {
+    return { code: "SOCKET_EXPIRED", reason: "The actor of the socket does not exist." };
+  }
   // The end of a socket frees data, and there is at most one for each accepted opening.
   const mayGrow = isSend && event !== "close" && event !== "forget";
   const overQuota =

@@ -16,7 +16,6 @@ import type { Actor } from "../state/actor.ts";
 import { growthRefusal, newActorRefusal, type QuotaRefusal } from "../state/quota-use.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { ALL_HANDLERS } from "../turns/open-handlers.ts";
-import { needsWaking } from "../turns/upgrades.ts";
 import { applyReplacement } from "./apply-replacement.ts";
 import {
   encodeReplacement,
@@ -234,7 +233,7 @@ export class Replacements {
     }
     if (state.socketKeys.has(actor)) resetSockets(this.#host, actor);
     upgrades.review(actor);
-    if (needsWaking(actor)) turns.wake(actor);
+    turns.wake(actor);
     crashSuspects.review();
     return { kind: "done", turn: actor.turnsTotal };
   }

@@ -39,8 +39,6 @@ export type ActorPhase =
 export const IDLE: ActorPhase = { kind: "idle" };
 export const READY: ActorPhase = { kind: "ready" };
 export const RECOVERING: ActorPhase = { kind: "recovering" };
-/** Like `RECOVERING`, for a sleeping actor that is replayed only for its snapshot or for an upgrade dry run. */
-export const WARMING: ActorPhase = { kind: "recovering" };
 
 /**
  * The handling of one message, which is called the root message. The handler stays open after its first turn if it

@@ -20,7 +20,7 @@ import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
 import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
 import { shortReason } from "../state/availability.ts";
-import { IDLE, READY, RECOVERING, WARMING, backOffMs } from "../state/actor.ts";
+import { IDLE, READY, RECOVERING, backOffMs } from "../state/actor.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
@@ -177,7 +177,7 @@ export class Turns {
     } else if (actor.live === undefined && actor.hasMemory) {
       // Restores the actor's memory before a crash marker for the message is written. A crash during the replay then does
       // not count against this message.
-      this.requestReplay(actor, RECOVERING);
+      this.requestReplay(actor);
     } else if (actor.shortRequests > 0) {
       actor.phase = IDLE;
       this.mail.http.failShortRequests(actor);
@@ -197,8 +197,8 @@ export class Turns {
   private readonly queueAgain = (actor: Actor): void => this.ready.push(actor);
 
   /** Has the memory of an actor rebuilt. The actor handles no messages meanwhile. */
-  requestReplay(actor: Actor, phase = WARMING): void {
-    actor.phase = phase;
+  requestReplay(actor: Actor): void {
+    actor.phase = RECOVERING;
     this.needReplay.push(actor);
   }
 

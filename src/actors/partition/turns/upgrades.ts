@@ -31,16 +31,6 @@ export const UPGRADE_FAILURE: HandlerFailure = {
   reason: "its actor was upgraded to another version of the agent",
 };
 
-/**
- * Whether an actor must be woken when its partition is opened, after a revert or a replay in the background, or when its agent is
- * resumed. Waking one without work would upgrade it, and a restore would then take it for one that has run the new version.
- */
-export function needsWaking(actor: Actor): boolean {
-  if (actor.next() !== undefined || actor.isBusy || actor.shortRequests > 0) return true;
-  // An actor without snapshots keeps the log from being trimmed, and gets no restore point.
-  return mustRestore(actor) || (actor.revision.replayOnly && !actor.target.replayOnly);
-}
-
 export class Upgrades {
   private readonly host: TurnHost;
   /** Actors that run an older version, by their upgrade deadline. */
@@ -51,6 +41,9 @@ export class Upgrades {
    * wait begins again when the partition is opened.
    */
   private readonly backDeadlines = new WeakMap<Actor, { revision: number; untilMs: number }>();
+
+  /** Actors that are upgraded without a message: an operator has asked for that, or their upgrade has waited for their work. */
+  private readonly eager = new WeakSet<Actor>();
 
   constructor(host: TurnHost) {
     this.host = host;
@@ -70,8 +63,10 @@ export class Upgrades {
     else if (isRestore) this.host.turns.wake(actor);
     if (!actor.isBusy || !(isRestore || actor.isOutdated)) {
       this.backDeadlines.delete(actor);
+      this.eager.delete(actor);
       return;
     }
+    this.eager.add(actor);
     const { revision, target } = actor;
     const isBack = actor.agent.boundsWayBack && (isRestore || target.id < revision.id);
     if (isBack && this.backDeadlines.get(actor)?.revision !== revision.id) {
@@ -81,6 +76,12 @@ export class Upgrades {
     }
     const untilMs = this.deadlineOf(actor);
     if (untilMs !== Infinity) this.draining.push(untilMs, actor);
+  }
+
+  /** Upgrades the actor now, if it runs another version than its target. */
+  hasten(actor: Actor): void {
+    this.eager.add(actor);
+    this.host.turns.wake(actor);
   }
 
   private deadlineOf(actor: Actor): number {
@@ -102,8 +103,18 @@ export class Upgrades {
   isDue(actor: Actor): boolean {
     const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
     if (!mustUpgrade && !mustRestore(actor)) return false;
-    if (!actor.isBusy) return true;
+    if (!actor.isBusy) return mustRestore(actor) || !this.maySleep(actor);
     return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
+  }
+
+  /**
+   * Whether an idle actor stays on its version for now. An upgrade would give it a restore point, and a restore would then take it for
+   * one that has run the new version.
+   */
+  private maySleep(actor: Actor): boolean {
+    if (actor.next() !== undefined || this.eager.has(actor)) return false;
+    // An actor without snapshots keeps the log from being trimmed, and gets no restore point.
+    return !actor.revision.replayOnly || actor.target.replayOnly;
   }
 
   restore(actor: Actor): void {

@@ -2,6 +2,7 @@
  * Deletes the chunks that interrupted puts have left behind. These chunks have no head, so no other code finds them.
  */
 import type { Subjects } from "../../../base/nats/subjects.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
 
 /**
@@ -9,34 +10,27 @@ import type { JetStreamApi } from "../client/jetstream-api.ts";
  * with the first chunk. So chunks of this age never get a head.
  */
 const ABANDONED_MS = 600_000;
+/** Number of times within that age that the sweep checks whether it is due. */
+const CHECKS = 10;
+const SWEEPING = "removing abandoned chunks";
 
 /**
- * Deletes abandoned chunks. If some chunks without a head are too young to be deleted, tries again later. Returns a
+ * Deletes abandoned chunks. If some chunks without a head are too young to be deleted, or the sweep fails, tries again later. Returns a
  * function that stops the attempts.
  */
 export function startSweep(
   api: JetStreamApi,
   subjects: Subjects,
+  tasks: Tasks,
   abandonedMs = ABANDONED_MS,
 ): () => Promise<void> {
-  let cancelTimer = (): void => undefined;
-  let isStopped = false;
+  let dueMs = 0;
   const sweep = async (): Promise<void> => {
-    // If the servers do not answer, the next start of the node tries again.
-    const waitMs = await sweepBlobs(api, subjects, abandonedMs).catch(() => undefined);
-    if (waitMs === undefined || isStopped) return;
-    const again = (): void => {
-      sweeping = sweep();
-    };
-    const timer = setTimeout(again, waitMs).unref();
-    cancelTimer = () => clearTimeout(timer);
+    if (performance.now() < dueMs) return;
+    dueMs = performance.now() + ((await sweepBlobs(api, subjects, abandonedMs)) ?? Infinity);
   };
-  let sweeping = sweep();
-  return async () => {
-    isStopped = true;
-    cancelTimer();
-    await sweeping;
-  };
+  void tasks.run(SWEEPING, sweep);
+  return tasks.every(SWEEPING, abandonedMs / CHECKS, sweep);
 }
 
 /**

@@ -8,7 +8,8 @@
  * 3. Before messages are deleted, each partition reads its newest frame from the leader, because another node may have
  *    appended to a partition that looks empty here.
  */
-import { hasCode } from "../../../base/errors.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import type { HeldBack } from "../../port.ts";
 import type { WriteGate } from "../../write-gate.ts";
 import { JetStreamRefusal, type JetStreamApi } from "../client/jetstream-api.ts";
@@ -37,6 +38,7 @@ export interface LogStreamOptions {
   readonly partitions: readonly LogPartition[];
   readonly gate: WriteGate;
   readonly space: StreamSpace;
+  readonly tasks: Tasks | undefined;
 }
 
 export class LogStream {
@@ -45,6 +47,7 @@ export class LogStream {
   readonly space: StreamSpace;
   readonly #api: JetStreamApi;
   readonly #gate: WriteGate;
+  readonly #tasks: Tasks | undefined;
   readonly #bytesMax: number;
   /** Floors by partition number. */
   readonly #floors = new Map<number, number>();
@@ -52,11 +55,12 @@ export class LogStream {
   #isPurgeRequested = false;
   #smallPurge: NodeJS.Timeout | "due" | undefined;
 
-  constructor({ api, name, bytesMax, partitions, gate, space }: LogStreamOptions) {
+  constructor({ api, name, bytesMax, partitions, gate, space, tasks }: LogStreamOptions) {
     this.name = name;
     this.partitions = partitions;
     this.#api = api;
     this.#gate = gate;
+    this.#tasks = tasks;
     this.#bytesMax = bytesMax;
     this.space = space;
   }
@@ -113,6 +117,11 @@ export class LogStream {
       if (this.#gate.refusal === undefined) this.#requestPurge().catch(() => undefined);
     }, SMALL_PURGE_MS).unref();
     if (bytes < this.#purgeBytesMin && !isDue) return;
+    // After a failure, the timer tries again.
+    await this.#tasks?.attempt(`trimming the stream ${this.name}`, () => this.#purgeNow());
+  }
+
+  async #purgeNow(): Promise<void> {
     try {
       await Promise.all(this.partitions.map((partition) => partition.newest()));
       const floor = this.#floor();
@@ -121,10 +130,8 @@ export class LogStream {
       for (const { index } of this.partitions) index.dropBelow(floor);
       await this.space.refresh();
     } catch (error) {
-      // Ignores the error, because the timer tries again.
-      if (error instanceof JetStreamRefusal) return;
-      if (hasCode(error, "STORAGE_UNAVAILABLE")) return;
-      throw error;
+      if (!(error instanceof JetStreamRefusal)) throw error;
+      throw new CaxtonError("STORAGE_UNAVAILABLE", error.message, { cause: error });
     }
   }
 

@@ -1,5 +1,6 @@
 /** Opens the log of the JetStream engine: creates its parts and loads their indexes from the streams. */
 import type { LogStreamName, Subjects } from "../../../base/nats/subjects.ts";
+import type { Tasks } from "../../../base/tasks.ts";
 import type { WriteGate } from "../../write-gate.ts";
 import type { JetStreamApi } from "../client/jetstream-api.ts";
 import { JetStreamLog, type LogCounts } from "./jetstream-log.ts";
@@ -17,6 +18,8 @@ export interface LogOptions {
   readonly layout: LayoutOptions;
   readonly frameBytesMax: number;
   readonly leaderLagMsMax: number;
+  /** Absent if the log is only read. */
+  readonly tasks?: Tasks;
 }
 
 export async function openLog(options: LogOptions): Promise<JetStreamLog> {
@@ -41,7 +44,7 @@ export async function openLog(options: LogOptions): Promise<JetStreamLog> {
 }
 
 async function openLogStream(
-  { api, subjects, gate, layout, leaderLagMsMax }: LogOptions,
+  { api, subjects, gate, layout, leaderLagMsMax, tasks }: LogOptions,
   { stream: name, partitions: numbers }: LogStreamName,
   counts: LogCounts,
   read: LogPartitionOptions["read"],
@@ -63,5 +66,5 @@ async function openLogStream(
   });
   await loadIndexes(api, name, partitions);
   await space.refresh();
-  return new LogStream({ api, name, bytesMax, partitions, gate, space });
+  return new LogStream({ api, name, bytesMax, partitions, gate, space, tasks });
 }

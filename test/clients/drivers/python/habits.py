@@ -52,7 +52,7 @@ class Threads(unittest.TestCase):
 
     def test_a_content_that_would_be_lost_is_refused_with_a_code(self):
         to = new_actor()
-        for content in [[{1: "a", "1": "b"}], {None: 1, "null": 2}, {1}, {"a": b"b"}, [float("inf")]]:
+        for content in [[{1: "a", "1": "b"}], {None: 1, "null": 2}, {1}, {"a": b"b"}, [float("inf")], "\ud83d"]:
             with self.subTest(content=content):
                 with self.assertRaises((TypeError, ValueError)) as caught:
                     self.caxton.send(to, content)

@@ -1,0 +1,49 @@
+/** Fixed sequences for the model: one in which each operation takes effect, and shrunk ones that have found bugs. */
+import { expect, test } from "vitest";
+import { ROOM } from "./agent.ts";
+import type { Operation } from "./operations.ts";
+import { failureOf } from "./run.ts";
+
+const ALL: Operation[] = [
+  { kind: "batch", keys: ["b", "c", "b"], via: "a" },
+  { kind: "socket", isFlaky: true },
+  { kind: "retry", index: 0 },
+  { kind: "stream", key: "a" },
+  { kind: "rollout" },
+  { kind: "batch", keys: ["a", "b", "c", ROOM] },
+  { kind: "abort" },
+  { kind: "rollout" },
+  { kind: "promote" },
+  { kind: "send", key: "a", isFlaky: true },
+  { kind: "ask", key: "a", isFlaky: true },
+  { kind: "backup" },
+  { kind: "suspend" },
+  { kind: "retry", index: 0 },
+  { kind: "kill", keys: ["b", ROOM, "b"], node: 1, limits: "few dead letters" },
+  { kind: "resume" },
+  { kind: "fork", key: "a", back: 1 },
+  { kind: "rollback", restores: true },
+  { kind: "revert", key: ROOM, back: 1 },
+  { kind: "delete", key: "c" },
+  { kind: "quota", isSet: true },
+  { kind: "restore" },
+  { kind: "stream", key: "b" },
+  { kind: "delete", key: ROOM },
+];
+
+test.for([1, 3])("each operation, on %i nodes", async (nodes) => {
+  expect(await failureOf(ALL, nodes)).toBeUndefined();
+});
+
+test("a revert, a dry run and a restore leave a sleeping actor on its version", async () => {
+  const operations: Operation[] = [
+    { kind: "ask", key: "a" },
+    { kind: "deploy" },
+    { kind: "revert", key: "a", back: 0 },
+    { kind: "kill", keys: [], node: 0, limits: "usual" },
+    { kind: "deploy" },
+    { kind: "ask", key: "a" },
+    { kind: "rollback", restores: true },
+  ];
+  expect(await failureOf(operations, 1)).toBeUndefined();
+});
