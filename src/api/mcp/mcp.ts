@@ -51,7 +51,11 @@ export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {
       const result = await resultOf(exchange, namespace, request, client, isCurrent);
       // Clients of earlier versions refuse unknown fields in some results.
       if (!isCurrent) return result;
-      return { resultType: "complete", ...result, _meta: { [`${META}serverInfo`]: SERVER } };
+      const meta = {
+        ...(result["_meta"] as JsonObject | undefined),
+        [`${META}serverInfo`]: SERVER,
+      };
+      return { resultType: "complete", ...result, _meta: meta };
     });
   return { name: "Mcp", protocol: "mcp", verb: "POST", answer };
 }
