@@ -25,7 +25,7 @@ export class Nodes {
   readonly #running = new Map<number, Node>();
   readonly #started: ServerProcess[] = [];
   #nats: NatsServer | undefined;
-  /** Counts the restores. Each gets new folders, and new streams. */
+  /** Counts the restores. Each gets new folders. */
   #generation = 0;
   #backups = 0;
   #called = 0;
@@ -71,14 +71,20 @@ export class Nodes {
     return [
       "storage.engine=jetstream",
       `storage.nats.servers=${this.#nats.url}`,
-      `storage.nats.cluster=model${this.#generation}`,
       "cluster.enabled=true",
     ];
   }
 
   async startAll(): Promise<void> {
-    if (this.count > 1) this.#nats ??= await startNatsServer({ storeBytesMax: 64 * 1024 ** 3 });
-    await Promise.all(Array.from({ length: this.count }, (_, i) => this.start(i, "usual")));
+    await this.#startNats();
+    const starts = Array.from({ length: this.count }, (_, i) => this.start(i, "usual"));
+    // Waits for all, so that none runs on after a failure.
+    await Promise.allSettled(starts);
+    await Promise.all(starts);
+  }
+
+  async #startNats(): Promise<void> {
+    if (this.count > 1) this.#nats ??= await startNatsServer({ storeBytesMax: 8 * 1024 ** 3 });
   }
 
   async start(index: number, limits: Limits): Promise<void> {
@@ -107,6 +113,8 @@ export class Nodes {
 
   async #killAll(): Promise<void> {
     await Promise.all([...this.#running.keys()].map((index) => this.kill(index)));
+    await this.#nats?.dispose();
+    this.#nats = undefined;
   }
 
   /** Resolves with the file. */
@@ -120,6 +128,7 @@ export class Nodes {
   async restore(file: string): Promise<void> {
     await this.#killAll();
     this.#generation++;
+    await this.#startNats();
     const to = this.count > 1 ? ["--to", "jetstream"] : [];
     const args = [file, ...to, "--to-directory", this.#directoryOf(0)];
     const { code, output } = await restore(args, this.#storageSets);
@@ -129,7 +138,6 @@ export class Nodes {
 
   async dispose(): Promise<void> {
     await this.#killAll();
-    await this.#nats?.dispose();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }
