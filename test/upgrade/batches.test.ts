@@ -9,10 +9,9 @@ import { launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
 test("overlapping calls work through an old node, and through a new one to the actors of the old one", async () => {
   const cluster = await TestCluster.start([], ["partitions.count=4"]);
   onTestFinished(() => cluster.dispose());
-  await Promise.all([
-    cluster.add("old", undefined, launcherOf(CLUSTER_VERSION_3)),
-    cluster.add("new"),
-  ]);
+  // A new node that is alone would raise the cluster version.
+  await cluster.add("old", undefined, launcherOf(CLUSTER_VERSION_3));
+  await cluster.add("new");
   const clientOf = (id: string) => {
     const client = connect({ endpoint: cluster.node(id).server.endpoint });
     onTestFinished(() => client.close());
