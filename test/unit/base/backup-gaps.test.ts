@@ -16,7 +16,9 @@ test("a restore leaves out the trimmed frames that a backup has read before they
     sequences.map((sequence) => writer.entry({ kind: "frame", partition, sequence }, Buffer.of(1))),
   );
   writeFileSync(join(folder, "file"), Buffer.concat([begin, ...frames, writer.end()]));
-  const entries = await Array.fromAsync((await verifyBackup(join(folder, "file"))).entries());
+  const entries = [];
+  for await (const entry of (await verifyBackup(join(folder, "file"))).entries())
+    entries.push(entry);
   expect(entries.flatMap(({ head }) => (head.kind === "frame" ? head.sequence : []))).toEqual([
     9, 10, 1, 2,
   ]);
