@@ -28,12 +28,15 @@ test("runs the example of the manual alone, and then on a server with the same d
     project,
     `node main.mjs; node main.mjs
     "$REPOSITORY/bin/caxton" server --ports-file ports --set storage.directory=data \\
-      --set api.grpc.port=0 --set api.http.port=0 --set api.rest.port=0 >/dev/null 2>&1 &
+      --set api.grpc.port=0 --set api.http.port=0 --set api.rest.port=0 --set api.console.port=0 >/dev/null 2>&1 &
     trap 'kill $!; wait' EXIT
     until [ -f ports ]; do kill -0 $!; sleep 0.1; done
     CAXTON_ENDPOINT=127.0.0.1:$(sed 's/.*grpcPort.:\\([0-9]*\\).*/\\1/' ports) node main.mjs`,
   );
-  expect(output).toBe([1, 2, 3].map((number) => `Hello Ada, you are number ${number}.\n`).join(""));
+  // The node may print warnings too, such as that the machine is slow.
+  expect(output.match(/^Hello.*/gm)).toEqual(
+    [1, 2, 3].map((n) => `Hello Ada, you are number ${n}.`),
+  );
 });
 
 test("continues at once after the program was killed, and ends without stop()", () => {

@@ -67,6 +67,10 @@ interface Request {
   readonly isRouted: boolean;
   /** True if the client sent its next message to the receiver without waiting for the result of this one. */
   isConcurrent: boolean;
+  /** The request before this one, from its sender to its receiver. */
+  readonly previous: Request | undefined;
+  /** True if it may wait for the mailbox, while a later request that does not wait finds space. */
+  mayBeOvertaken: boolean;
   firstSentMs: number;
   tries: number;
   repeatsLeft: number;
@@ -134,7 +138,9 @@ export class Clients {
   isOutOfOrder(token: string): boolean {
     const request = this.requests.get(token);
     if (request === undefined) return false;
-    return request.tries > 1 || (request.isRouted && request.isConcurrent);
+    return (
+      request.tries > 1 || request.mayBeOvertaken || (request.isRouted && request.isConcurrent)
+    );
   }
 
   firstSentMs(token: string): number {
@@ -185,11 +191,16 @@ export class Clients {
       place,
       isRouted: swarm.nodes > 1 && client > 0 && canRoute(receiver),
       isConcurrent: false,
+      previous,
+      mayBeOvertaken: false,
       firstSentMs: this.ports.timeline.nowMs,
       tries: 0,
       repeatsLeft: chosenId ? random.below(3) : 0,
       outcome: undefined,
     };
+    for (let earlier = previous; earlier && !request.waitsForMailbox; earlier = earlier.previous) {
+      earlier.mayBeOvertaken ||= earlier.waitsForMailbox && earlier.outcome === undefined;
+    }
     this.requests.set(token, request);
     this.newest.set(`${sender} ${receiver}`, request);
     return request;
