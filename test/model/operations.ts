@@ -39,43 +39,58 @@ export type Operation =
   | { kind: "deploy" | "rollout" | "promote" | "abort" | "suspend" | "resume" }
   | { kind: "backup" | "restore" };
 
+/** Makes the next operations of one feature. */
+type Feature = () => Operation[];
+
 export function operationsOf(seed: number, length: number): Operation[] {
   const random = new SeededRandom(seed);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)]!;
-  const key = (): string => pick(KEYS);
+  const toss = (): boolean => random.chance(0.5);
+  const keys = KEYS.slice(random.below(KEYS.length));
+  const key = (): string => pick(keys);
   const batch = (): Batch => {
-    const via = random.below(2) === 0 ? key() : undefined;
+    const via = toss() ? key() : undefined;
     return {
       keys: Array.from({ length: random.below(12) }, key).filter((each) => each !== via),
       via,
     };
   };
   const limits = (): Limits => pick(Object.keys(LIMITS) as Limits[]);
-  const makers: (() => Operation[])[] = [
-    () => [{ kind: "ask", key: key(), isFlaky: random.below(3) === 0 }],
-    () => [{ kind: "send", key: key(), isFlaky: random.below(2) === 0 }],
+  const deploy: Operation = { kind: "deploy" };
+  const rollback = (): Operation => ({ kind: "rollback", restores: toss() });
+  const messages: Feature = () => [
+    { kind: pick(["ask", "send"] as const), key: key(), isFlaky: toss() },
+  ];
+  const features: Feature[] = [
     () => [{ kind: "batch", ...batch() }],
     () => [{ kind: "stream", key: key() }],
-    () => [{ kind: "socket", isFlaky: random.below(2) === 0 }],
+    () => [{ kind: "socket", isFlaky: toss() }],
     () => [{ kind: "retry", index: random.below(2) }],
     () => [{ kind: "kill", ...batch(), node: random.below(3), limits: limits() }],
     () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: random.below(4) }],
     () => [{ kind: "delete", key: key() }],
-    () => [{ kind: "deploy" }],
-    () => [{ kind: "rollback", restores: random.below(2) === 0 }],
-    () => [{ kind: pick(["rollout", "promote", "abort"] as const) }],
-    () => [{ kind: "quota", isSet: random.below(2) === 0 }],
+    () => (toss() ? [pick([deploy, rollback()])] : [deploy, ...some(random.below(3)), rollback()]),
+    () => [
+      { kind: "rollout" },
+      ...some(2),
+      pick([{ kind: "promote" }, { kind: "abort" }, rollback()]),
+    ],
+    () => [{ kind: "quota", isSet: toss() }],
     () => [{ kind: pick(["backup", "restore"] as const) }],
     () => [{ kind: "suspend" }, ...some(3), { kind: "resume" }],
   ];
-  // Each seed leaves features out, so that the others meet more often. Messages always stay.
-  const chosen = makers.filter((_, i) => i < 2 || random.below(5) < 3);
+  // A bug needs a certain order of a few features. So most seeds have few, which then meet often.
+  const share = pick([0.25, 0.25, 0.5, 1]);
+  const chosen = [messages, messages, ...features.filter(() => random.chance(share))];
+  if (chosen.length < 4) chosen.push(pick(features), pick(features));
+  let depth = 0;
   function some(count: number): Operation[] {
-    return Array.from({ length: count }, () => pick(chosen.slice(0, -1))()).flat();
+    depth++;
+    const operations = Array.from({ length: count }, () => (depth > 2 ? messages : pick(chosen))());
+    depth--;
+    return operations.flat();
   }
-  return Array.from({ length }, () => pick(chosen)())
-    .flat()
-    .slice(0, length);
+  return some(length).slice(0, length);
 }
 
 /** Returns a shorter sequence that still fails. Leaves out ever smaller runs of operations. */
