@@ -34,6 +34,7 @@ const SHORT_RUNS: Readonly<Record<string, string>> = {
   crash: "test/crash/crash.test.ts",
   "crash -- --storage jetstream": "test/crash/crash.test.ts",
   "history-property": "test/history/variables-property.test.ts",
+  model: "model",
   mutants: "mutants",
   "restore-drill": "test/backup/restore-drill.test.ts",
   sim: "sim",
