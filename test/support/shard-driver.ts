@@ -254,6 +254,13 @@ export class ShardDriver {
     for (let task = this.tasks.shift(); task !== undefined; task = this.tasks.shift()) task();
   }
 
+  /** Runs one task of the shard, or commits if there is none. */
+  step(): void {
+    const task = this.tasks.shift();
+    if (task === undefined) this.commit();
+    else task();
+  }
+
   /** Makes the oldest frame group in flight durable. Returns false if there is none. */
   commit(): boolean {
     const group = this.groups.shift();

@@ -306,7 +306,9 @@ export class Checkpointer {
       this.limitSize(length);
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
-        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {
+        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, (isAlone) => {
+          // The checkpoint's own frame is no change. Any other since its beginning needs the next checkpoint.
+          if (isAlone && frames.committedFrameNo === this.frameBefore + 1) this.frameBefore++;
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
@@ -341,7 +343,6 @@ export class Checkpointer {
     this.references = { sha256: report.sha256, packs };
     this.renewal.done({ ...report, packs: packs.keys() });
     this.checkpoints++;
-    this.frameBefore = Math.max(this.frameBefore, this.frames.committedFrameNo);
     this.phase = IDLE;
     this.ports.trim(report, blobs);
   }

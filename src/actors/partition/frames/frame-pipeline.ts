@@ -186,13 +186,21 @@ export class FramePipeline {
   /**
    * Writes an entry that references a checkpoint, and calls `durable` when the entry is durable. The checkpoint's blob
    * must already be durable. `before` may write a small entry. It gets into the same frame, which a full log still takes.
+   * `isAlone` says that the frame has no entries besides these.
    */
-  checkpoint(checkpoint: CheckpointFields, before: () => void, durable: () => void): void {
+  checkpoint(
+    checkpoint: CheckpointFields,
+    before: () => void,
+    durable: (isAlone: boolean) => void,
+  ): void {
     this.whenSpace(SMALL_ENTRY_BYTES + CHECKPOINT_ENTRY_BYTES, () => {
+      const { writer } = this;
+      const isFirst = writer.isEmpty;
       before();
-      this.writer.checkpoint(checkpoint);
+      writer.checkpoint(checkpoint);
       this.checkpointFrameNo = this.frameNo;
-      this.openFrame.afterCommit.push(durable);
+      const { freeBytes } = writer;
+      this.openFrame.afterCommit.push(() => durable(isFirst && writer.freeBytes === freeBytes));
     });
   }
 

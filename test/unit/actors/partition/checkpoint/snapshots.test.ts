@@ -55,6 +55,26 @@ describe("a checkpoint", () => {
     expect(driver.trims).toHaveLength(2);
   });
 
+  test("is followed by another if the state changes at any step of it, and then by none", () => {
+    for (let steps = 1, hasEnded = false; !hasEnded; steps++) {
+      const driver = new ShardDriver([adder]);
+      driver.ask(address(1), "1");
+      driver.nowMs += 60_000;
+      // Wakes the shard.
+      driver.handle({ kind: "query", requestId: 0, query: { kind: "status", partition: 0 } });
+      for (let step = 0; step < steps; step++) driver.step();
+      hasEnded = driver.trims.length > 0;
+      driver.submit(address(1), "1");
+      driver.settle();
+      const lastChange = driver.log.get(0)!.length - 1;
+
+      driver.checkpoint();
+      driver.checkpoint();
+      expect(driver.trims, `after ${steps} steps`).toHaveLength(2);
+      expect(driver.trims[1]!.checkpoint.logFloor).toBeGreaterThan(lastChange);
+    }
+  });
+
   test("is taken early when one actor has had many turns, but not more than once a second", () => {
     const driver = new ShardDriver([adder], 1, {}, { actorTurnsMax: 100 });
     const checkpointsAfter = (turns: number, actors: number, ms: number): number => {
