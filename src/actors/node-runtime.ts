@@ -20,12 +20,14 @@ import { Archiver } from "./archive/upload/archiver.ts";
 import { NO_WATCHER } from "./contract/kernel-watcher.ts";
 import { AgentAnnouncer } from "./deploy/agent-announcer.ts";
 import type { AgentRegistry } from "./deploy/agent-registry.ts";
-import { longestKeepMs } from "./deploy/history-times.ts";
+import { keepMsByNamespace, longestKeepMs } from "./deploy/history-times.ts";
 import type { NamespaceRegistry } from "./deploy/namespace-registry.ts";
 import { HttpGateway } from "./egress/http-gateway.ts";
 import { type SecretSharing, SecretStore } from "./egress/secrets/secret-store.ts";
 import type { DeletionMarks } from "./history/deletion-marks.ts";
 import { EventFeed } from "./history/event-feed.ts";
+import type { Inspector } from "./inspector/inspector.ts";
+import { openInspector } from "./inspector/node-inspector.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { LogAppender } from "./log/log-appender.ts";
 import { LogRetention, PURGE_DELAY_MS } from "./log/log-retention.ts";
@@ -94,6 +96,8 @@ export class NodeRuntime {
   readonly #schedules: ScheduleRunner;
   readonly #memory: MemoryWatch;
   readonly #clock: ClockWatch;
+  /** Makes the excerpts of the history. It is not the inspector of the API, whose callers could keep it busy. */
+  readonly #excerptReader: Inspector;
   readonly #failing = Promise.withResolvers<never>();
 
   constructor(options: KernelOptions, data: KernelData, ports: RuntimePorts) {
@@ -105,17 +109,12 @@ export class NodeRuntime {
     const tasks = (this.tasks = this.#createTasks());
     const availability = options.availability ?? new StorageAvailability();
     const appender = (this.appender = new LogAppender(hold.log, log, availability));
-    const events = (this.events = new EventFeed({
-      storage,
-      logger: log,
-      tasks,
-      ...TIME,
-      ...identity,
-      expectedConsumer,
-    }));
+    const forEvents = { storage, logger: log, tasks, expectedConsumer };
+    const events = (this.events = new EventFeed({ ...forEvents, ...TIME, ...identity }));
     const memory = (this.#memory = this.#watchMemory());
     this.#clock = this.#watchClock();
     this.archiver = this.#createArchiver(identity);
+    this.#excerptReader = openInspector(options, data, { keepsUp: true });
     const forPool = this.#poolOptions(data);
     const pool = (this.pool = new WorkerPool(forPool));
     const health = (this.health = new NodeHealth({ availability, appender, pool, memory, events }));
@@ -198,7 +197,7 @@ export class NodeRuntime {
     this.local.failAll(new CaxtonError("NOT_READY", "The node is stopping."));
     this.outputs.lost(this.pool.owned);
     await Promise.all([this.pool.stop(), this.#gateway.stop(), tasksStopped]);
-    await this.archiver?.stop();
+    await Promise.all([this.archiver?.stop(), this.#excerptReader.stop()]);
   }
 
   #createTasks(): Tasks {
@@ -301,10 +300,10 @@ export class NodeRuntime {
   }
 
   #createRetention(storage: Storage, registry: AgentRegistry): LogRetention {
-    const { config, retention: settings, faultPoint = () => undefined } = this.#options;
+    const { config, log, retention: settings, faultPoint = () => undefined } = this.#options;
     const purgeDelayMs = config.cluster.peers === "" ? 0 : PURGE_DELAY_MS;
     const retention = new LogRetention({
-      ...{ ...TIME, storage, faultPoint },
+      ...{ ...TIME, storage, faultPoint, tasks: this.tasks },
       policy: () => {
         const { logMs, logBytesMax: bytesMax } = settings?.() ?? config.retention;
         const keepsStates = supports(this.pool.clusterVersion, "history");
@@ -317,6 +316,13 @@ export class NodeRuntime {
         ),
       revisionIds: () => [...registry.allRevisions().map(({ id }) => id), ...registry.retired.ids],
       retiredBytes: (id) => registry.retired.bytesOf(id),
+      shares: {
+        ...{ storage, log, faultPoint },
+        keepMsByNamespace: () =>
+          keepMsByNamespace(registry, (settings?.() ?? config.retention).logMs),
+        keepsExcerpts: () => supports(this.pool.clusterVersion, "historyExcerpts"),
+        read: (request) => this.#excerptReader.first("excerpts", request),
+      },
     });
     registry.makeSpace = () => retention.release();
     return retention;

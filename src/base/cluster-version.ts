@@ -66,6 +66,8 @@ export const SINCE = {
   turnLimitCode: 8,
   /** Nodes mark the messages of WebSockets that their agent does not store. */
   unlistedSockets: 8,
+  /** The record of a partition's history lists the parts that namespaces keep of deleted history. */
+  historyExcerpts: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

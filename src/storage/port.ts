@@ -265,6 +265,8 @@ export interface Blobs {
  * also on another node.
  */
 export interface Scrubber {
+  /** Set if the bytes of a blob from after `begin` may outlast its deletion. */
+  readonly leavesLaterBlobs?: true;
   /** Separates all data so far from later data. The caller passes the result to `finish`. */
   begin(): Promise<number>;
   /** Whether a frame and all before it are trimmed. A scan can't tell, because it may read a cache. */

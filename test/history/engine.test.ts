@@ -4,6 +4,7 @@ import { partitionOfReceiver } from "../../src/actors/index.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import type { ActorPast } from "../../src/actors/past/actor-past.ts";
 import { Inspector } from "../../src/actors/inspector/inspector.ts";
+import { PartBuilder } from "../../src/actors/past/excerpts/part-builder.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
 import { storedSource } from "../../src/actors/past/stored-source.ts";
@@ -96,6 +97,15 @@ test("runs a failed turn with its own clock and random numbers", async () => {
   expect(isExact).toBe(true);
   expect(failure!.reason).toContain(/failed with [\d.]+/.exec(step.failure.reason)![0]);
   expect(logs[0]!.text).toContain(`at ${step.failure.inputs!.nowMs}`);
+});
+
+test("makes no excerpt that lacks a turn", async () => {
+  const past = await openPast();
+  const copy = await past.open(ADDRESS, { kind: "turn", turn: 10 });
+  const builder = new PartBuilder(past.ports, copy.partition, "default", false);
+  expect(await builder.finish()).toBeDefined();
+  await copy.nextTurn();
+  expect(await builder.finish()).toBeUndefined();
 });
 
 test("shows nothing before the bounds", async () => {

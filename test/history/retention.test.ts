@@ -6,14 +6,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { bytes, fixtureModule, manifest, Wire } from "../support/wire.ts";
+import { metric } from "./crowded-node.ts";
 
 const ACTOR = "default/adder/a";
 const POLL = { timeout: 30_000 };
-
-async function metric({ httpPort }: ServerProcess, name: string): Promise<number> {
-  const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
-  return Number(new RegExp(`^${name} (.*)$`, "m").exec(text)![1]);
-}
 
 test("history survives a kill after a checkpoint, and expires when the agent asks for less", async () => {
   const directory = mkdtempSync(join(tmpdir(), "caxton-retention-"));

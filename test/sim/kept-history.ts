@@ -1,9 +1,12 @@
 /** Checks that a partition can be recovered from each start that its record of history lists. */
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
-import { historyRecord } from "../../src/actors/log/kept-starts.ts";
+import { historyRecord, type KeptStart } from "../../src/actors/log/kept-starts.ts";
 import { packsOfCheckpoint } from "../../src/actors/partition/checkpoint/checkpoint-packs.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
+import { excerpts } from "../../src/actors/past/excerpts/excerpts-job.ts";
+import { PastCode } from "../../src/actors/past/past-code.ts";
+import type { PastSource } from "../../src/actors/past/source.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { SimLog } from "./sim-log.ts";
@@ -51,5 +54,39 @@ export async function checkKeptHistory(
     const found = difference(live, recovery.state);
     promise(found === undefined, () => `from start ${stateFrameNo} of partition ${id}: ${found}`);
     if (index < starts.length - 1) coverage.hit("recovery from an older start");
+  }
+  for (const [index, { stateFrameNo }] of starts.slice(1).entries())
+    await checkExcerpts(id, starts[index]!, stateFrameNo, ports);
+}
+
+/** Each namespace's part of a stretch must lead to the same state as the whole. The job itself compares them. */
+async function checkExcerpts(
+  partition: number,
+  start: KeptStart,
+  lastFrameNo: number,
+  ports: KeptHistoryPorts,
+): Promise<void> {
+  const { log } = ports;
+  const scan = (_: number, from: number) => log.frames.records(partition, from, Infinity);
+  const source = {
+    log: {
+      scan,
+      readRanges: async (_: number, ranges: unknown[]) => ranges.map(() => Buffer.alloc(0)),
+    },
+    blobs: {
+      get: async (sha256: string) => log.blobs.get(sha256, "leader"),
+      readRange: async () => undefined,
+    },
+    revision: async (id: number) => ports.revision(id),
+  } as unknown as PastSource;
+  const wanted = new Map(["sim", "other"].map((namespace) => [namespace, "state" as const]));
+  const request = { partition, start, lastFrameNo, wanted, partBytesMax: Infinity };
+  const job = excerpts({ ports: { ...ports, source, code: new PastCode(source) } }, request);
+  for await (const { inexact } of job) {
+    promise(
+      inexact.length === 0,
+      () =>
+        `start ${start.stateFrameNo} of partition ${partition} has no exact excerpt for ${inexact.join()}`,
+    );
   }
 }

@@ -145,6 +145,7 @@ export class SimNode implements Writer {
       retiredBytes: () => 0,
       faultPoint: () => undefined,
       keptFrom: () => Promise.resolve(Infinity),
+      tasks: new Tasks(log, { clock, scheduler }),
       clock,
       scheduler,
     });

@@ -1,6 +1,7 @@
 /** An agent that puts a text wherever it can, and a search for that text in files. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { zstdDecompressSync } from "node:zlib";
 import { expect } from "vitest";
 import {
   decompressed,
@@ -58,7 +59,10 @@ export async function plant(client: Client, address: string, text: string): Prom
   await expect(client.ask(address, `fail ${text}`)).rejects.toMatchObject({ code: "AGENT_FAILED" });
 }
 
-/** Returns the files that have the text. A file that has it in a compressed image is also listed with " (compressed)". */
+/**
+ * Returns the files that have the text. A file that has it in a compressed image is also listed with " (compressed)",
+ * and one that has it in an excerpt of the history with " (excerpt)".
+ */
 export function filesWith(text: string, ...directories: string[]): string[] {
   return directories.flatMap((directory) =>
     readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap((entry) => {
@@ -68,6 +72,7 @@ export function filesWith(text: string, ...directories: string[]): string[] {
       return [
         ...(bytes.includes(text) ? [name] : []),
         ...(imagesHave(bytes, text) ? [`${name} (compressed)`] : []),
+        ...(excerptsHave(bytes, text) ? [`${name} (excerpt)`] : []),
       ];
     }),
   );
@@ -89,6 +94,17 @@ export function imagesHave(bytes: Buffer, text: string): boolean {
     if (pack < 0 || range === undefined) continue;
     const dictionary = bytes.subarray(pack + range.offset, pack + range.offset + range.length);
     if (decompressed(bytes.subarray(at), dictionary)?.includes(text) === true) return true;
+  }
+  return false;
+}
+
+function excerptsHave(bytes: Buffer, text: string): boolean {
+  for (let at = bytes.indexOf("CXE1"); at >= 0; at = bytes.indexOf("CXE1", at + 1)) {
+    try {
+      if (zstdDecompressSync(bytes.subarray(at + 24)).includes(text)) return true;
+    } catch {
+      // Random bytes have the magic too.
+    }
   }
   return false;
 }

@@ -19,6 +19,16 @@ export function longestKeepMs(registry: AgentRegistry, defaultMs: number): numbe
   return times.length === 0 ? defaultMs : maxOf(times);
 }
 
+/** Returns the longest time that an agent of each namespace asks for. */
+export function keepMsByNamespace(registry: AgentRegistry, defaultMs: number): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const agent of registry.all()) {
+    const keepMs = keepMsOf(registry, agent, defaultMs);
+    times.set(agent.namespace, Math.max(keepMs, times.get(agent.namespace) ?? 0));
+  }
+  return times;
+}
+
 /** Throws if the manifest raises its agent's time beyond `keepMsMax`, which would delay the erasures of other teams. */
 export function checkKeepMs(
   registry: AgentRegistry,

@@ -4,14 +4,17 @@
  *
  * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards has deleted data.
  * - `renew`: each partition replaces its packs, and writes a checkpoint that needs no older frame.
- * - `expire`: retention deletes the older checkpoints, packs and frames. Then the storage overwrites what it has deleted.
+ * - `expire`: retention deletes the older checkpoints, packs, frames and excerpts. Then the storage overwrites what it has deleted.
  *
  * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
  */
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
+import { supports } from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
+import { storeRoundKey } from "../log/excerpt-keys.ts";
+import type { Excerpt } from "../log/excerpts.ts";
 import { historyRecord } from "../log/kept-starts.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
@@ -43,6 +46,8 @@ export interface ErasureProgress {
   readonly stage: Stage;
   /** See `ErasureRoundsPorts.dataId`. */
   readonly dataId?: string;
+  /** Hash of the blob with the key for the excerpts that are made during the round (see ../log/excerpt-keys.ts). */
+  readonly key?: string | undefined;
   /** The highest round and the latest time of the marks that were dropped. */
   readonly dropped: { readonly round: number; readonly atMs: number };
 }
@@ -60,7 +65,7 @@ export async function readProgress(storage: Pick<Storage, "records">): Promise<E
 }
 
 export interface ErasureRoundsPorts {
-  readonly storage: Pick<Storage, "log" | "records" | "scrubber">;
+  readonly storage: Pick<Storage, "log" | "blobs" | "records" | "scrubber">;
   readonly marks: DeletionMarks;
   readonly partitions: Pick<PartitionAccess, "ids" | "query">;
   readonly log: Logger;
@@ -69,6 +74,7 @@ export interface ErasureRoundsPorts {
   /** Minimum time between the beginnings of two rounds. */
   readonly spacingMs: number;
   readonly nowMs: () => number;
+  readonly clusterVersion: () => number;
   readonly faultPoint: (name: string) => void;
   readonly backup: BackupConfig;
   readonly egress: EgressConfig;
@@ -127,9 +133,10 @@ export class ErasureRounds {
         this.#expiredRound = (await this.#hasExpired(stage)) ? round : 0;
         if (!hadExpired || this.#expiredRound === 0) return undefined;
         await this.#ports.eraseStreams(deletions);
+        if (now.key !== undefined) await storage.blobs.delete(now.key, stage.begun);
         await storage.scrubber?.finish(stage.begun);
         log.info({ round }, "erased the data of deleted actors");
-        return { ...now, stage: { kind: "done" } };
+        return { ...now, key: undefined, stage: { kind: "done" } };
       }
     }
   }
@@ -140,14 +147,17 @@ export class ErasureRounds {
     last: ErasureProgress,
     doneRound: number,
   ): Promise<ErasureProgress | undefined> {
-    const { nowMs, spacingMs, dataId } = this.#ports;
+    const { storage, nowMs, spacingMs, dataId, clusterVersion } = this.#ports;
     const waiting = [...marks].filter(
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
     if (waiting.length === 0 || Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
     await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
-    return { ...last, dataId, round, beganMs: nowMs(), stage: { kind: "flush" } };
+    const needsKey =
+      storage.scrubber?.leavesLaterBlobs && supports(clusterVersion(), "historyExcerpts");
+    const key = needsKey ? await storeRoundKey(storage, last.key) : last.key;
+    return { ...last, key, dataId, round, beganMs: nowMs(), stage: { kind: "flush" } };
   }
 
   /** Changes marks, except those whose actors were deleted again meanwhile. */
@@ -181,6 +191,8 @@ export class ErasureRounds {
     for (const id of partitions.ids) {
       const { value: kept } = await historyRecord(id).read(storage);
       if ((kept?.starts[0]?.stateFrameNo ?? Infinity) < starts[id]!) return false;
+      const isOld = (each: Excerpt): boolean => each.isEncrypted ?? each.stateFrameNo < starts[id]!;
+      if (kept?.excerpts?.some(isOld)) return false;
       if ((await storage.scrubber?.isTrimmed(id, frames[id]!)) === false) return false;
     }
     return true;

@@ -52,7 +52,6 @@ export interface ErasurePorts
   readonly isClustered: boolean;
   /** Time for which the storage keeps history. */
   readonly keepMs: () => number;
-  readonly clusterVersion: () => number;
   readonly isDriver: () => boolean;
 }
 

@@ -53,8 +53,8 @@ export class ArchivedSource implements PastSource {
     return this.#first((source) => source.revision(id));
   }
 
-  async starts(partition: number): Promise<readonly HistoryStart[]> {
-    const stored = await this.#ports.stored.starts(partition);
+  async starts(partition: number, namespace?: string): Promise<readonly HistoryStart[]> {
+    const stored = await this.#ports.stored.starts(partition, namespace);
     this.failure = undefined;
     if (stored[0]?.stateFrameNo === 0) return stored;
     try {

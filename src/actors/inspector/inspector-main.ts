@@ -20,10 +20,10 @@ const MODULES_MAX = 8;
 const USED_MS_MAX = 100;
 
 invariant(parentPort !== null, "this file runs in a worker thread");
+const start = workerData as InspectorStart;
 // Requests, turns and writes to the disk run first, but a busy core still gives this thread a tenth of its time. On Linux, this
 // sets the priority of this thread alone.
-if (platform === "linux") setPriority(Math.min(19, getPriority() + 10));
-const start = workerData as InspectorStart;
+if (platform === "linux" && start.keepsUp !== true) setPriority(Math.min(19, getPriority() + 10));
 const main = new ThreadCalls(parentPort, { run });
 const source = remoteSource(main);
 const bounds = (address: string): Promise<HistoryBounds> => main.call("bounds", address);

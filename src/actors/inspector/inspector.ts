@@ -19,7 +19,13 @@ const IDLE_MS = 60_000;
 const YOUNG_MEGABYTES = 192;
 const RETRY_AFTER_MS = 1000;
 
-export type InspectorStart = Pick<PastPorts, "partitions" | "incarnation" | "eventKey" | "limits">;
+export type InspectorStart = Pick<
+  PastPorts,
+  "partitions" | "incarnation" | "eventKey" | "limits"
+> & {
+  /** Set if the jobs must keep up with the writers of the log. Otherwise the thread has a low priority. */
+  readonly keepsUp?: boolean;
+};
 
 export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
   readonly start: InspectorStart;

@@ -17,6 +17,7 @@ function commonNamespace(addresses: readonly string[]): string {
 const OWNERS: { readonly [N in JobName]: (request: JobRequest<N>) => string } = {
   latestCut: () => SERVER,
   verify: () => SERVER,
+  excerpts: () => SERVER,
   steps: ofActor,
   contents: ofActor,
   value: ofActor,

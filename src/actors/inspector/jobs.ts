@@ -3,6 +3,7 @@
  * data; a Buffer arrives as a Uint8Array.
  */
 import { latestCut } from "../restore/latest-cut.ts";
+import { excerpts } from "../past/excerpts/excerpts-job.ts";
 import type { Past } from "../past/past.ts";
 import { record } from "../past/rehearsal/record-job.ts";
 import { rehearse } from "../past/rehearsal/rehearse-job.ts";
@@ -17,6 +18,7 @@ import { verify } from "../past/verification.ts";
 export const JOBS = {
   latestCut,
   verify,
+  excerpts,
   steps,
   contents,
   value,

@@ -14,7 +14,11 @@ import type { HistoryBounds } from "../past/seek.ts";
 import type { PastSource } from "../past/source.ts";
 import { storedSource } from "../past/stored-source.ts";
 
-export function openInspector(options: KernelOptions, data: KernelData): Inspector {
+export function openInspector(
+  options: KernelOptions,
+  data: KernelData,
+  { keepsUp = false } = {},
+): Inspector {
   const { config, storage, retention = () => config.retention } = options;
   const { registry, identity, marks } = data;
   const { partitions, incarnation, eventKey } = identity;
@@ -30,7 +34,7 @@ export function openInspector(options: KernelOptions, data: KernelData): Inspect
     return { position, timeMs: systemClock.wallMs() - Math.max(keepMs, archivedMs) };
   };
   return new Inspector({
-    start: { partitions, incarnation, eventKey, limits: config.limits },
+    start: { partitions, incarnation, eventKey, limits: config.limits, keepsUp },
     source: archived ?? stored,
     outage: () => archived?.failure,
     bounds,

@@ -18,7 +18,7 @@ export function servedSource(source: PastSource): ThreadFunctions {
   // A view would be sent with the whole buffer to which it belongs.
   const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
   return {
-    starts: (partition: number) => source.starts(partition),
+    starts: (partition: number, namespace?: string) => source.starts(partition, namespace),
     revision: (id: number) => source.revision(id),
     scan: (partition: number, from: number) => grouped(source.log.scan(partition, from)),
     readRanges: async (partition: number, ranges: readonly FrameRange[]) =>
@@ -33,7 +33,7 @@ export function servedSource(source: PastSource): ThreadFunctions {
 
 export function remoteSource(main: ThreadCalls): PastSource {
   return {
-    starts: (partition) => main.call("starts", partition),
+    starts: (partition, namespace) => main.call("starts", partition, namespace),
     revision: (id) => main.call("revision", id),
     log: {
       scan: (partition, from) => ungrouped(main.iterate("scan", [partition, from])),

@@ -3,10 +3,13 @@
  *
  * 1. The last start is the partition's newest checkpoint, or its empty state. It is never removed.
  * 2. A pack is referenced by consecutive checkpoints, so a range of frame numbers says which starts need it.
+ * 3. The excerpts of each namespace lead up to the oldest whole start without a gap. All others are dropped.
  */
-import { minOf } from "../../base/collections/long-lists.ts";
+import { minOf, sum } from "../../base/collections/long-lists.ts";
 import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
 import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
+import { roundKey } from "./excerpt-keys.ts";
+import { type Excerpt, hashesOf, leadingTo } from "./excerpts.ts";
 
 export const HISTORY_PREFIX = "history/";
 
@@ -33,27 +36,45 @@ export interface HistoryRecord {
   readonly starts: readonly KeptStart[];
   /** Blobs that only the older starts reference. The newest checkpoint lists its packs itself, and may have thousands. */
   readonly blobs: readonly KeptBlob[];
+  /** Oldest first. Needs the feature `historyExcerpts`. */
+  readonly excerpts?: readonly Excerpt[];
+}
+
+/** The history between the oldest whole start and the next one. */
+export interface Stretch {
+  readonly start: KeptStart;
+  readonly lastFrameNo: number;
+  /** Size of the frames and blobs that only this stretch needs. */
+  readonly bytes: number;
+  readonly checkpointBytes: number;
 }
 
 export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
   return new JsonRecord(`${HISTORY_PREFIX}${String(partition).padStart(5, "0")}`);
 }
 
-/** Returns the blobs and the revisions that the kept starts of all partitions reference, also those of other nodes. */
+/** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. */
 export async function referencesOfHistory({
   records,
-}: Pick<Storage, "records">): Promise<{ blobs: string[]; revisions: number[] }> {
+  scrubber,
+}: Pick<Storage, "records" | "scrubber">): Promise<{ blobs: string[]; revisions: number[] }> {
   const stored = await records.list(HISTORY_PREFIX);
   const all = stored.map(({ value }) => decodeJson<HistoryRecord>(value));
+  const excerpts = all.flatMap((record) => record.excerpts ?? []);
+  const key = scrubber?.leavesLaterBlobs && (await roundKey({ records }));
+  const others = [...hashesOf(excerpts), ...(key === undefined ? [] : [key])];
   return {
-    blobs: all.flatMap(({ blobs }) => blobs.map(([sha256]) => sha256)),
-    revisions: all.flatMap(({ starts }) => starts.flatMap(({ revisions }) => revisions)),
+    blobs: [...all.flatMap(({ blobs }) => blobs.map(([sha256]) => sha256)), ...others],
+    revisions: [...all.flatMap(({ starts }) => starts), ...excerpts].flatMap(
+      (each) => each.revisions,
+    ),
   };
 }
 
 export class KeptStarts {
   #starts: KeptStart[];
   #older: KeptBlob[];
+  #excerpts: readonly Excerpt[];
   /** Blobs of the newest start. */
   #newest = new Map<string, { readonly bytes: number; readonly from: number }>();
   /** Blobs that may be deleted when the record no longer lists them. A checkpoint comes before its packs. */
@@ -64,9 +85,13 @@ export class KeptStarts {
   changes = 0;
 
   /** `newestBlobs` has the checkpoint and the packs of the record's last start. */
-  constructor({ starts, blobs }: HistoryRecord, newestBlobs: DurableCheckpoint["blobs"]) {
+  constructor(
+    { starts, blobs, excerpts = [] }: HistoryRecord,
+    newestBlobs: DurableCheckpoint["blobs"],
+  ) {
     this.#starts = [...starts];
     this.#older = [...blobs];
+    this.#excerpts = excerpts;
     // The first checkpoint that referenced a pack is not stored, so all older starts count as needing it.
     for (const [sha256, bytes] of newestBlobs) {
       const { sha256: own, stateFrameNo } = this.newest;
@@ -84,7 +109,23 @@ export class KeptStarts {
   }
 
   get record(): HistoryRecord {
-    return { starts: [...this.#starts], blobs: [...this.#older] };
+    const { excerpts } = this;
+    const record = { starts: [...this.#starts], blobs: [...this.#older] };
+    return excerpts.length === 0 ? record : { ...record, excerpts };
+  }
+
+  get excerpts(): readonly Excerpt[] {
+    return this.#excerpts;
+  }
+
+  /** Undefined if the newest start is the only whole one. */
+  get oldestStretch(): Stretch | undefined {
+    const [start, next] = this.#starts.slice(this.firstWhole);
+    if (start === undefined || next === undefined) return undefined;
+    const own = this.#older.filter(([, , , to]) => to < next.stateFrameNo);
+    const bytes = start.logBytes + sum(own.map(([, size]) => size));
+    const checkpointBytes = own.find(([sha256]) => sha256 === start.sha256)?.[1] ?? 0;
+    return { start, lastFrameNo: next.stateFrameNo, bytes, checkpointBytes };
   }
 
   /** Number of the oldest frame that a start needs. */
@@ -94,10 +135,10 @@ export class KeptStarts {
 
   /** Hashes of the blobs that are kept only for history. */
   get blobs(): string[] {
-    return this.#older.map(([sha256]) => sha256);
+    return [...this.#older.map(([sha256]) => sha256), ...hashesOf(this.#excerpts)];
   }
 
-  /** Size of the frames and blobs that are kept only for history. */
+  /** Size of the frames and blobs that are kept only for history, without the excerpts. */
   get bytes(): number {
     const frames = this.#starts.slice(0, -1).map(({ logBytes }) => logBytes);
     return sum(frames) + this.blobBytes;
@@ -186,6 +227,37 @@ export class KeptStarts {
   }
 
   /**
+   * Replaces the state of the oldest stretch by the excerpts that were made of it. If the stretch or an excerpt that one continues
+   * was dropped meanwhile, their blobs are only marked for deletion.
+   */
+  keepExcerpts({ start, lastFrameNo }: Stretch, made: readonly Excerpt[]): void {
+    this.offer(hashesOf(made));
+    const now = this.oldestStretch;
+    if (now?.start.stateFrameNo !== start.stateFrameNo || now.lastFrameNo !== lastFrameNo) return;
+    const keyOf = (each: Excerpt): string => `${each.namespace} ${each.stateFrameNo}`;
+    const byKey = new Map(this.#excerpts.map((each) => [keyOf(each), each]));
+    for (const each of made) {
+      const isNew = each.stateFrameNo === start.stateFrameNo;
+      if (isNew || byKey.has(keyOf(each))) byKey.set(keyOf(each), each);
+    }
+    this.#setExcerpts([...byKey.values()]);
+    this.dropOldestState();
+  }
+
+  /** Removes excerpts, with the older ones of their namespaces. */
+  dropExcerpts(isDropped: (excerpt: Excerpt) => boolean): void {
+    if (!this.#excerpts.some(isDropped)) return;
+    this.#setExcerpts(this.#excerpts.filter((each) => !isDropped(each)));
+    this.#changed();
+  }
+
+  /** Removes all that a recovery does not need. */
+  dropAll(): void {
+    this.dropOldest(Infinity);
+    this.dropExcerpts(() => true);
+  }
+
+  /**
    * Removes the start after the index `from` that leaves the shortest gap. Its moments can still be reached from the one before it.
    * The newest start that was known at `cutoffMs`, or else the oldest whole one, stays. So does the next one: without it, the
    * purge delay would never end. Returns false if no start was removed.
@@ -236,16 +308,18 @@ export class KeptStarts {
     this.#collect();
   }
 
+  #setExcerpts(excerpts: readonly Excerpt[]): void {
+    this.offer(new Set(hashesOf(this.#excerpts)).difference(new Set(hashesOf(excerpts))));
+    this.#excerpts = excerpts;
+  }
+
   #collect(): void {
     const whole = this.#starts.filter(({ isWhole }) => isWhole);
+    this.#setExcerpts(leadingTo(whole[0]?.stateFrameNo ?? -1, this.#excerpts));
     this.#older = this.#older.filter(([sha256, , from, to]) => {
       const isNeeded = whole.some(({ stateFrameNo: at }) => from <= at && at <= to);
       if (!isNeeded) this.#dropped.add(sha256);
       return isNeeded;
     });
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, each) => total + each, 0);
 }

@@ -8,6 +8,7 @@ import { readFrameHeader } from "../../storage/frame-codec.ts";
 import type { Storage } from "../../storage/index.ts";
 import { packsOfCheckpoint } from "../partition/checkpoint/checkpoint-packs.ts";
 import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
+import { hashesOf } from "./excerpts.ts";
 import { type HistoryRecord, type KeptStart, KeptStarts } from "./kept-starts.ts";
 
 type Stored = Pick<Storage, "log" | "blobs">;
@@ -50,13 +51,19 @@ export async function loadStarts(
   }
   const { replacedAtMs: _, ...unreplaced } = last;
   const older = record.blobs.filter(([, , , to]) => to < last.stateFrameNo);
-  const kept = new KeptStarts({ starts: starts.with(-1, unreplaced), blobs: older }, blobs);
+  const { excerpts = [] } = record;
+  const kept = new KeptStarts(
+    { starts: starts.with(-1, unreplaced), blobs: older, excerpts },
+    blobs,
+  );
+  const lost = await missingOf(storage, hashesOf(excerpts));
+  kept.dropExcerpts((each) => each.blobs.some(([sha256]) => lost.has(sha256)));
   if (!isCurrent) {
     // The frames up to the newest checkpoint were not reported, and may reference any revision.
     kept.extend(0, revisionIds);
     kept.add(newest!, true);
   }
-  if (starts.length < listed.length) kept.changes++;
+  if (starts.length < listed.length || kept.excerpts.length < excerpts.length) kept.changes++;
   return kept;
 }
 
@@ -74,6 +81,11 @@ function fromOldestFrame(
   kept.add(newest, false);
   if (sequence >= newest.logFloor) kept.dropOldest();
   return kept;
+}
+
+async function missingOf({ blobs }: Stored, hashes: readonly string[]): Promise<Set<string>> {
+  const found = await Promise.all(hashes.map((sha256) => blobs.readRange(sha256, 0, 1)));
+  return new Set(hashes.filter((_, i) => found[i] === undefined));
 }
 
 async function blobsOf(

@@ -9,12 +9,14 @@
  * 3. A log is never trimmed beyond the frame that `keptFrom` returns. The rest is tried again later.
  * 4. The newest start that this node has known for `purgeDelayMs` stays whatever the policy, unless the storage needs the space.
  *    Until there is one, the oldest whole start stays.
+ * 5. A state that exceeds the bound stays until namespace-shares.ts has made excerpts of it, unless the storage needs the space.
  */
 import type { Clock } from "../../base/clock.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { HistoryUsage } from "../contract/history.ts";
 import type {
@@ -22,12 +24,16 @@ import type {
   DurableCheckpoint,
 } from "../partition/checkpoint/durable-checkpoint.ts";
 import type { PartitionRecovered } from "../worker/worker-protocol.ts";
+import { bytesOf, listedSizeOf } from "./excerpts.ts";
 import { historyRecord, type HistoryRecord, type KeptStarts } from "./kept-starts.ts";
 import { loadStarts } from "./load-starts.ts";
+import { NamespaceShares, type SharePorts } from "./namespace-shares.ts";
 
 /** Limits for one partition. They keep its record below 256 KiB. */
 export const STARTS_MAX = 64;
 const BLOBS_MAX = 2000;
+/** Number from which the oldest state is replaced by excerpts, so that there is time for that. */
+const BLOBS_MANY = 1700;
 /** Used share of the log's space above which history gives way. */
 const FULL_SHARE = 0.75;
 /** Share of the bound in bytes that checkpoints may take which only make the way to a moment shorter. */
@@ -61,7 +67,10 @@ export interface LogRetentionPorts {
   retiredBytes(revision: number): number;
   /** Returns the ids of all revisions that exist, also the retired ones. */
   revisionIds(): number[];
+  /** Without these, the oldest history is dropped for all namespaces alike. */
+  readonly shares?: SharePorts;
   faultPoint(name: string): void;
+  readonly tasks: Pick<Tasks, "attempt">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
@@ -81,12 +90,20 @@ export class LogRetention {
   readonly #ports: LogRetentionPorts;
   readonly #loads = new Map<number, { of: PartitionRecovered; done: Promise<void> }>();
   readonly #histories = new Map<number, History>();
+  readonly #shares: NamespaceShares | undefined;
   #mustRelease = false;
   #isStopped = false;
   #cancelTimer = (): void => undefined;
 
   constructor(ports: LogRetentionPorts) {
     this.#ports = ports;
+    this.#shares =
+      ports.shares &&
+      new NamespaceShares(ports.shares, {
+        ...ports,
+        keptOf: (partition) => this.#histories.get(partition)?.kept,
+        changed: () => this.#applyInBackground(),
+      });
   }
 
   /** Takes over the history of a recovered partition, and applies the policy to it. A repeated call loads nothing. */
@@ -169,6 +186,11 @@ export class LogRetention {
   }
 
   get #bytes(): number {
+    const excerpts = this.#all.flatMap((kept) => kept.excerpts);
+    return this.#bytesOfStarts + bytesOf(excerpts, (id) => this.#ports.retiredBytes(id));
+  }
+
+  get #bytesOfStarts(): number {
     const all = this.#all;
     const older = all.flatMap(({ starts }) => starts.slice(0, -1));
     let bytes = all.reduce((sum, kept) => sum + kept.bytes, 0);
@@ -201,8 +223,8 @@ export class LogRetention {
     this.#expire();
     // History takes no more of a disk than it leaves free.
     const bytesOfDiskMax = (this.#bytes + bytesFree) / 2;
-    this.#shrinkTo(Math.min(this.#ports.policy().bytesMax, bytesOfDiskMax), this.#cutoffMs);
-    this.#shrinkTo(bytesOfDiskMax, Infinity);
+    this.#shareOut(Math.min(this.#ports.policy().bytesMax, bytesOfDiskMax), this.#cutoffMs);
+    this.#shrinkTo(bytesOfDiskMax, Infinity, () => false);
     do await Promise.all([...this.#histories.values()].map((history) => this.#flush(history)));
     while (this.#giveWay());
     this.#applyLater();
@@ -228,19 +250,41 @@ export class LogRetention {
   }
 
   #expire(): void {
+    this.#shares?.expire(this.#all);
     for (const kept of this.#all) {
-      if (this.#mustRelease || !this.#keepsAny) kept.dropOldest(Infinity);
+      if (this.#mustRelease || !this.#keepsAny) kept.dropAll();
       while (this.#expiresInMs(kept) <= 0) kept.dropOldest();
       while (kept.starts.length > STARTS_MAX) kept.thin(0, this.#cutoffMs);
-      while (kept.blobs.length > BLOBS_MAX) kept.dropOldest();
+      while (listedSize(kept) > BLOBS_MAX && kept.starts.length > 1) kept.dropOldest();
     }
     this.#mustRelease = false;
   }
 
-  /** Stays above the bound if only starts are left whose purge delay has not ended at `cutoffMs`. */
-  #shrinkTo(bytesMax: number, cutoffMs: number): void {
+  /** Shrinks the history to its bound, and keeps the shares of the namespaces. */
+  #shareOut(bytesMax: number, cutoffMs: number): void {
+    const held = new Set<KeptStarts>();
+    const holds = (kept: KeptStarts): boolean => {
+      const { partition } = this.#histories.values().find((each) => each.kept === kept)!;
+      if (this.#shares?.holds(partition, this.#bytes, bytesMax) === true) held.add(kept);
+      return held.has(kept);
+    };
+    const crowded = this.#all.find(
+      (kept) =>
+        listedSize(kept) > BLOBS_MANY && kept.oldestStretch && kept.nextKnownSinceMs <= cutoffMs,
+    );
+    if (crowded !== undefined) holds(crowded);
+    this.#shrinkTo(bytesMax, cutoffMs, holds);
+    if (held.size === 0) this.#shares?.caughtUp();
+  }
+
+  /**
+   * Stays above the bound if only starts are left whose purge delay has not ended at `cutoffMs`, or if the next state to drop is
+   * one that `holds` wants to stay.
+   */
+  #shrinkTo(boundBytes: number, cutoffMs: number, holds: (kept: KeptStarts) => boolean): void {
     const all = this.#all;
-    while (this.#bytes > bytesMax) {
+    const bytesMax = boundBytes - (this.#shares?.shrink(all, boundBytes) ?? 0);
+    while (this.#bytesOfStarts > bytesMax) {
       if (all.reduce((sum, each) => sum + each.thinnableBytes, 0) > bytesMax * THINNABLE_SHARE) {
         const dense = all.filter(({ thinnableBytes }) => thinnableBytes > 0);
         dense.sort((a, b) => b.thinnableBytes - a.thinnableBytes);
@@ -252,16 +296,20 @@ export class LogRetention {
       );
       if (excess > 0 && withBlobs.length > 0) {
         const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
-        withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a)).dropOldestState();
+        const oldest = withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a));
+        if (holds(oldest)) return;
+        oldest.dropOldestState();
         continue;
       }
       // Blobs whose purge is delayed take no more than their share at the cost of frames.
-      if (this.#bytes - Math.max(0, excess) <= bytesMax) return;
+      if (this.#bytesOfStarts - Math.max(0, excess) <= bytesMax) return;
       const older = all.filter(
         (kept) => kept.starts.length > 1 && kept.purgeDelayFromMs <= cutoffMs,
       );
       if (older.length === 0) return;
-      older.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a)).dropOldest();
+      const oldest = older.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a));
+      if (oldest.firstWhole === 0 && holds(oldest)) return;
+      oldest.dropOldest();
     }
   }
 
@@ -284,7 +332,7 @@ export class LogRetention {
     const outcome = await this.#save(history);
     if (outcome === "conflict") return this.#reload(history, unneeded);
     if (outcome === "no space") {
-      kept.dropOldest(Infinity);
+      kept.dropAll();
       [floor, unneeded] = [kept.logFloor, [...unneeded, ...kept.takeUnneeded()]];
     }
     if (floor > history.trimmedBelow) {
@@ -340,18 +388,30 @@ export class LogRetention {
     const { scheduler } = this.#ports;
     const waits = [...this.#histories.values()].map(({ kept, saved, trimmedBelow }) => {
       if (trimmedBelow < kept.logFloor) return HELD_RETRY_MS;
-      const isSettled = kept.starts.length === 1 && kept.changes === saved.changes;
+      const hasOlder = kept.starts.length > 1 || kept.excerpts.length > 0;
+      const isSettled = !hasOlder && kept.changes === saved.changes;
       return isSettled ? Infinity : Math.min(CHECK_MS, this.#expiresInMs(kept));
     });
     const waitMs = minOf(waits);
     if (waitMs === Infinity || this.#isStopped) return;
-    this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => {
-      // The storage reports its failures itself.
-      this.#apply().catch(() => this.#applyLater());
-    });
+    this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => this.#applyInBackground());
+  }
+
+  #applyInBackground(): void {
+    void this.#ports.tasks.attempt("deleting old history", () =>
+      this.#apply().catch((error: unknown) => {
+        this.#applyLater();
+        throw error;
+      }),
+    );
   }
 }
 
-function revisionsOfStarts(history: Pick<HistoryRecord, "starts"> | undefined): Set<number> {
-  return new Set(history?.starts.flatMap(({ revisions }) => revisions));
+function listedSize({ record }: KeptStarts): number {
+  return record.blobs.length + listedSizeOf(record.excerpts ?? []);
+}
+
+function revisionsOfStarts(history: Omit<HistoryRecord, "blobs"> | undefined): Set<number> {
+  const all = [...(history?.starts ?? []), ...(history?.excerpts ?? [])];
+  return new Set(all.flatMap(({ revisions }) => revisions));
 }

@@ -26,7 +26,7 @@ export class ActorPast {
     this.#memory = new PastMemory(ports, cursor);
   }
 
-  /** The state of the whole partition at this moment. The caller must not change it. */
+  /** The state of the partition at this moment. It may lack other namespaces. The caller must not change it. */
   get partition(): PartitionState {
     return this.#cursor.state;
   }

@@ -1,6 +1,6 @@
 /**
  * A copy of a partition's state that moves forward through the log, entry by entry. It uses the code of recovery, and runs no
- * guest code.
+ * guest code. Where only an excerpt is left of the log, it moves through that.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -12,9 +12,11 @@ import {
   visitEntries,
 } from "../../storage/frame-entries.ts";
 import { plainAddress } from "../message/address.ts";
+import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { decodeControl } from "../partition/control.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
+import { ExcerptWalk } from "./excerpts/excerpt-walk.ts";
 import { noLongerKept, type PastCode } from "./past-code.ts";
 import { PastFrames } from "./past-frames.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
@@ -45,12 +47,15 @@ export class PartitionCursor {
   /** Time of the frame with the newest applied entry. */
   timeMs = 0;
   frames!: PastFrames;
+  /** Takes the place of `frames` while the cursor is in an excerpt. */
+  excerpt: ExcerptWalk | undefined;
   /** Size of the frames since the start. */
   walkedBytes = 0;
   /** Set before `begin` to compare the digests in the log with the state. */
   onDivergence: ((reason: string) => void) | undefined;
   readonly #ports: CursorPorts;
-  readonly #starts: readonly HistoryStart[];
+  readonly #namespace: string | undefined;
+  #starts: readonly HistoryStart[];
   #recovery!: StepRecovery;
   #frameNo = 0;
   /** The entries of the frame `#frameNo`, until all are applied. */
@@ -58,7 +63,14 @@ export class PartitionCursor {
   /** The next frame, if a limit has kept it from being applied. */
   #ahead: Buffer | undefined;
 
-  constructor(ports: CursorPorts, partition: number, starts: readonly HistoryStart[]) {
+  /** With `namespace`, the starts may be its excerpts. */
+  constructor(
+    ports: CursorPorts,
+    partition: number,
+    starts: readonly HistoryStart[],
+    namespace?: string,
+  ) {
+    this.#namespace = namespace;
     this.#ports = ports;
     this.partition = partition;
     this.#starts = starts;
@@ -71,23 +83,20 @@ export class PartitionCursor {
 
   /** Position in the log before which all entries are applied. */
   get position(): number {
+    if (this.excerpt !== undefined) return this.excerpt.position;
     const entries = this.#entries;
     return entries ? logPosition(this.#frameNo, entries.offset) : logPosition(this.#frameNo + 1, 0);
   }
 
   /** Moves to a start. Called first. */
-  async begin({ sha256, stateFrameNo, timeMs }: HistoryStart): Promise<void> {
-    const { source, code, partitions, incarnation } = this.#ports;
-    const content = sha256 === undefined ? undefined : await source.blobs.get(sha256);
-    if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
-    this.#recovery = await code.withRevisions(() => {
-      const identity = { id: this.partition, partitions, incarnation };
-      const recovery = new StepRecovery(identity, code.revision);
-      recovery.state.keepsClientIds = false;
-      recovery.onDivergence = this.onDivergence;
-      if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
-      return recovery;
-    });
+  async begin({ sha256, stateFrameNo, timeMs, excerpt }: HistoryStart): Promise<void> {
+    const [ports, id] = [this.#ports, this.partition];
+    const { source, partitions, incarnation } = ports;
+    const walk =
+      excerpt && (await ExcerptWalk.open(excerpt, { id, partitions, incarnation }, ports));
+    this.#recovery = walk?.recovery ?? (await recoveryAt(StepRecovery, ports, id, sha256));
+    this.#recovery.onDivergence = this.onDivergence;
+    this.excerpt = walk;
     await this.close();
     this.frames = new PastFrames(source.log, this.partition, stateFrameNo + 1);
     this.timeMs = timeMs;
@@ -107,6 +116,15 @@ export class PartitionCursor {
   ): Promise<LoggedStep | undefined> {
     const { timeMs = Infinity, position = Infinity, stopsBefore } = limit;
     while (this.position < position) {
+      if (this.excerpt !== undefined) {
+        const { recovery } = this.excerpt;
+        recovery.watched = watched;
+        if (!(await this.#stepInExcerpt(this.excerpt, timeMs, position))) return undefined;
+        const { step } = recovery;
+        recovery.step = undefined;
+        if (step !== undefined && isWanted(step)) return step;
+        continue;
+      }
       if (this.#entries === undefined && !(await this.#beginFrame(timeMs, watched)))
         return undefined;
       const recovery = this.#recovery;
@@ -127,16 +145,62 @@ export class PartitionCursor {
     return undefined;
   }
 
+  /** Applies the next entry of the excerpt, or moves to the start at its end. Returns false at one of the limits. */
+  async #stepInExcerpt(walk: ExcerptWalk, untilMs: number, position: number): Promise<boolean> {
+    const { ahead, excerpt } = walk;
+    if (ahead.timeMs > untilMs) return false;
+    if (ahead.position >= position) {
+      walk.position = position;
+      return false;
+    }
+    this.timeMs = ahead.timeMs;
+    if (!ahead.isEnd) walk.applyNext();
+    else {
+      this.#ports.signal?.throwIfAborted();
+      const next = this.#starts.find(({ stateFrameNo }) => stateFrameNo === excerpt.lastFrameNo);
+      await this.begin({ ...next!, timeMs: this.timeMs }).catch(async (error: unknown) => {
+        if (!(await this.#followExcerpt(excerpt.lastFrameNo, error))) throw error;
+      });
+    }
+    return true;
+  }
+
+  /**
+   * Called when the history after a frame can't be read. If an excerpt has replaced it since the starts were listed, moves to the
+   * same moment in that excerpt, and returns true. While a node is crowded, most long walks meet this.
+   */
+  async #followExcerpt(frameNo: number, error: unknown): Promise<boolean> {
+    if (this.#namespace === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) return false;
+    const starts = await this.#ports.source.starts(this.partition, this.#namespace);
+    const [before, now] = [this.#starts, starts].map((some) =>
+      some.find(
+        ({ stateFrameNo, excerpt }) =>
+          stateFrameNo <= frameNo && frameNo < (excerpt?.lastFrameNo ?? 0),
+      ),
+    );
+    if (now === undefined || now.sha256 === before?.sha256) return false;
+    this.#starts = starts;
+    try {
+      await this.begin(now);
+    } catch (again) {
+      return this.#followExcerpt(frameNo, again);
+    }
+    await this.advance({ position: logPosition(frameNo + 1, 0) });
+    return true;
+  }
+
   /** Returns false if the log has no further frame up to this time. May return true without a frame. */
   async #beginFrame(untilMs: number, watched: string | undefined): Promise<boolean> {
     this.#ports.signal?.throwIfAborted();
     if (this.walkedBytes > WALKED_BYTES_MAX) {
       const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo === this.#frameNo);
       if (start !== undefined) await this.begin({ ...start, timeMs: this.timeMs });
+      if (this.excerpt !== undefined) return true;
     }
     try {
       this.#ahead ??= await this.frames.next();
     } catch (error) {
+      if (await this.#followExcerpt(this.#frameNo, error)) return true;
       if (watched === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
       await this.#passGap(watched, error);
       return true;
@@ -170,6 +234,23 @@ export class PartitionCursor {
   async close(): Promise<void> {
     await (this.frames as PastFrames | undefined)?.close();
   }
+}
+
+/** Returns a recovery that has begun with a checkpoint, or with the empty state. */
+export async function recoveryAt<R extends PartitionRecovery>(
+  Recovery: new (...of: ConstructorParameters<typeof PartitionRecovery>) => R,
+  { source, code, partitions, incarnation }: CursorPorts,
+  id: number,
+  sha256: string | undefined,
+): Promise<R> {
+  const content = sha256 === undefined ? undefined : await source.blobs.get(sha256);
+  if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
+  return code.withRevisions(() => {
+    const recovery = new Recovery({ id, partitions, incarnation }, code.revision);
+    recovery.state.keepsClientIds = false;
+    if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
+    return recovery;
+  });
 }
 
 export function revisionsIn(frame: Buffer): number[] {

@@ -137,7 +137,10 @@ export class PastMemory {
 
   async #readImage({ ref }: ActorImage): Promise<ReplayBase> {
     const read = async ({ offset, length }: PackRange): Promise<Buffer> => {
-      const bytes = await this.#ports.readPack(ref.pack.sha256!, offset, length);
+      const pack = ref.pack.sha256!;
+      const bytes =
+        this.#cursor.excerpt?.readPack(pack, offset) ??
+        (await this.#ports.readPack(pack, offset, length));
       if (bytes === undefined) throw noLongerKept("The image of the actor");
       return asBuffer(bytes);
     };
@@ -153,7 +156,7 @@ export class PastMemory {
   async #runChunk(built: Built, numbers: ArrayLike<number>, from: number): Promise<number> {
     const { code, executor } = this.#ports;
     const { ranges, to } = nextChunk(built.turns, numbers, from);
-    const pieces = await this.#cursor.frames.read(ranges);
+    const pieces = this.#cursor.excerpt?.read(ranges) ?? (await this.#cursor.frames.read(ranges));
     let revision: number | undefined;
     for (let i = 0; i < to - from; i++) {
       const { turn } = built.turns.turn(numbers[from + i]!);

@@ -7,7 +7,7 @@ import { systemClock } from "../../base/clock.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { PastMoment } from "../contract/past.ts";
-import { hashAddressText, partitionOf } from "../message/address.ts";
+import { hashAddressText, namespaceOf, partitionOf } from "../message/address.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import { TurnBatch } from "../partition/turns/turn-batch.ts";
@@ -63,8 +63,9 @@ export class Past {
   async open(address: string, point: PastMoment, triesLeft = RETRIES_MAX): Promise<ActorPast> {
     const { source, partitions } = this.ports;
     const partition = partitionOf(hashAddressText(address), partitions);
+    const namespace = namespaceOf(address);
     const [{ cursor, starts }, bounds] = await Promise.all([
-      this.#cursor(partition),
+      this.#cursor(partition, namespace),
       this.ports.bounds(address),
     ]);
     const seek = new Seek(cursor, starts, address, bounds);
@@ -77,7 +78,7 @@ export class Past {
       await past.close();
       if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
       // The start that was chosen may have been deleted meanwhile.
-      const kept = new Set((await source.starts(partition)).map(({ sha256 }) => sha256));
+      const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
       if (triesLeft === 0 || starts.every(({ sha256 }) => kept.has(sha256))) throw error;
       return this.open(address, point, triesLeft - 1);
     }
@@ -117,12 +118,13 @@ export class Past {
 
   async #cursor(
     partition: number,
+    namespace?: string,
   ): Promise<{ cursor: PartitionCursor; starts: readonly HistoryStart[] }> {
-    const starts = await this.ports.source.starts(partition);
+    const starts = await this.ports.source.starts(partition, namespace);
     if (starts.length === 0) {
       throw new CaxtonError("HISTORY_UNAVAILABLE", `Partition ${partition} has no history.`);
     }
-    const cursor = new PartitionCursor(this.ports, partition, starts);
+    const cursor = new PartitionCursor(this.ports, partition, starts, namespace);
     this.#cursors.add(cursor);
     return { cursor, starts };
   }

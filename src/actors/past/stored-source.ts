@@ -5,6 +5,7 @@ import type { Stores } from "../../storage/index.ts";
 import { readRevision } from "../deploy/agent-records.ts";
 import { revisionKey } from "../deploy/agent-registry.ts";
 import { retiredKey } from "../deploy/retired-revisions.ts";
+import { type Excerpt, leadingTo } from "../log/excerpts.ts";
 import { historyRecord } from "../log/kept-starts.ts";
 import { oldestFrame } from "../log/load-starts.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
@@ -16,10 +17,14 @@ export function storedSource(storage: Stores): PastSource {
     const record = (await records.get(revisionKey(id))) ?? (await records.get(retiredKey(id)));
     return record && readRevision(record.value);
   };
-  return { log, blobs, revision, starts: (partition) => startsOf(storage, partition) };
+  return { log, blobs, revision, starts: (...of) => startsOf(storage, ...of) };
 }
 
-async function startsOf(storage: Stores, partition: number): Promise<HistoryStart[]> {
+async function startsOf(
+  storage: Stores,
+  partition: number,
+  namespace?: string,
+): Promise<HistoryStart[]> {
   const { value: record } = await historyRecord(partition).read(storage);
   const oldest = await oldestFrame(storage.log, partition);
   // The record is behind the log while the storage has no space for it.
@@ -27,10 +32,19 @@ async function startsOf(storage: Stores, partition: number): Promise<HistoryStar
     ({ isWhole, logFloor }) => isWhole && logFloor >= (oldest?.sequence ?? 1),
   );
   if (kept.length > 0) {
-    return kept.map(({ stateFrameNo, sha256, timeMs }) => ({ stateFrameNo, sha256, timeMs }));
+    const own = (record!.excerpts ?? []).filter((each) => each.namespace === namespace);
+    return [
+      ...leadingTo(kept[0]!.stateFrameNo, own).map(startOfExcerpt),
+      ...kept.map(({ stateFrameNo, sha256, timeMs }) => ({ stateFrameNo, sha256, timeMs })),
+    ];
   }
   const empty = { stateFrameNo: 0, sha256: undefined, timeMs: oldest?.timeMs ?? 0 };
   return [(await newestStart(storage, partition)) ?? empty];
+}
+
+function startOfExcerpt(excerpt: Excerpt): HistoryStart {
+  const { stateFrameNo, timeMs, blobs } = excerpt;
+  return { stateFrameNo, sha256: blobs.at(-1)![0], timeMs, excerpt };
 }
 
 async function newestStart(storage: Stores, partition: number): Promise<HistoryStart | undefined> {

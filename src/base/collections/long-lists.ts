@@ -17,3 +17,7 @@ export function minOf(values: Iterable<number>, ceiling: number = Infinity): num
   for (const value of values) min = Math.min(min, value);
   return min;
 }
+
+export function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

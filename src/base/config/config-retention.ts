@@ -79,7 +79,7 @@ export const retentionSchema = z
       .optional()
       .meta({
         description:
-          "Size of the history of this node's partitions: frames, checkpoints, images and replaced versions. The frames are read at each start. With cluster.peers, the last one or two minutes can exceed it.",
+          "Size of the history of this node's partitions: frames, checkpoints, images, excerpts and replaced versions. The frames are read at each start. With cluster.peers, the last one or two minutes can exceed it.",
         ...RELOADABLE,
         defaultText: "536870912, or a quarter of storage.sizeBytesMax if that is less",
       }),

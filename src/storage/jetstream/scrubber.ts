@@ -29,6 +29,7 @@ export function jetStreamScrubber({ api, subjects, partitions, blobs }: Scrubber
   const { blobStream, allBlobHeads, hashOfBlob } = subjects;
   const logStreams = subjects.logStreams(partitions);
   return {
+    leavesLaterBlobs: true,
     begin: async () => {
       for (const { stream } of logStreams) {
         const subject = subjects.padding(stream);

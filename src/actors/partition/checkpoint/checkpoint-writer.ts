@@ -64,10 +64,10 @@ class CheckpointWriter {
     this.logFloor = stateFrameNo + 1;
   }
 
-  write(log: PartitionLogEnd): WrittenCheckpoint {
+  write(log: PartitionLogEnd, all: Iterable<Actor>): WrittenCheckpoint {
     const { state, writer } = this;
     const agents = [...state.agents.values()];
-    const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
+    const actors = [...all].filter((actor) => !actor.agent.isEphemeral);
     writer.u32(CHECKPOINT_MAGIC);
     const [, version] = VERSIONS.find(([feature]) => this.has(feature)) ?? [];
     if (version !== undefined) {
@@ -359,6 +359,10 @@ class CheckpointWriter {
 }
 
 /** Writes a checkpoint with the state after frame `log.lastFrameNo`. The state must not include any later change. */
-export function writeCheckpoint(state: PartitionState, log: PartitionLogEnd): WrittenCheckpoint {
-  return new CheckpointWriter(state, log.lastFrameNo).write(log);
+export function writeCheckpoint(
+  state: PartitionState,
+  log: PartitionLogEnd,
+  actors: Iterable<Actor> = state.actors,
+): WrittenCheckpoint {
+  return new CheckpointWriter(state, log.lastFrameNo).write(log, actors);
 }

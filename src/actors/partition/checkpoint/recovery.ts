@@ -214,9 +214,11 @@ export class PartitionRecovery implements EntryVisitor {
     this.deliver(frame, offset, length, flags);
   }
 
-  private deliver(frame: Buffer, offset: number, length: number, flags: number): void {
+  protected deliver(frame: Buffer, offset: number, length: number, flags: number): Delivery {
     const log = this.position(offset);
-    this.remember(this.state.deliver(frame, offset, length, log, false, overQuotaCode(flags)));
+    const delivery = this.state.deliver(frame, offset, length, log, false, overQuotaCode(flags));
+    this.remember(delivery);
+    return delivery;
   }
 
   private remember(delivery: Delivery): void {
@@ -228,7 +230,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.ofFrame.push(delivery.message);
   }
 
-  private position(offset: number): number {
+  protected position(offset: number): number {
     return logPosition(this.lastFrameNo, offset);
   }
 
@@ -246,7 +248,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.skippedRetries?.forget(message);
   }
 
-  private pending(seq: number): Located {
+  protected pending(seq: number): Located {
     const located = this.located.get(seq);
     if (located === undefined) throw new InvariantError(`message ${seq} is not pending`);
     return located;

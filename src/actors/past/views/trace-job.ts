@@ -1,6 +1,7 @@
 /** Adds to a trace what the log does not say: the version that handled each message, and whole HTTP requests. */
 import { CaxtonError } from "../../../base/errors.ts";
 import type { TraceEvent } from "../../contract/history.ts";
+import { namespaceOf } from "../../message/address.ts";
 import { RESERVED_NAMESPACE } from "../../message/served-by-node.ts";
 import { logPosition } from "../../partition/state/turn-index.ts";
 import type { ActorPast } from "../actor-past.ts";
@@ -21,8 +22,10 @@ export async function* explain(
   const add = (event: Handled, facts: Partial<Handled>): void => {
     explained.set(event, { ...explained.get(event)!, ...facts });
   };
-  // One copy of each partition is enough for the versions, however many actors the trace has.
-  for (const turns of Map.groupBy(handled, ({ partition }) => partition).values()) {
+  // One copy for each partition and namespace is enough for the versions, however many actors the trace has.
+  const copyOf = ({ partition, receiver }: Handled): string =>
+    `${partition} ${namespaceOf(receiver)}`;
+  for (const turns of Map.groupBy(handled, copyOf).values()) {
     for await (const [copy, event] of walk(past, turns)) {
       await copy.next({ position: event.position }, () => false);
       add(event, { version: copy.partition.actorByAddress(event.receiver)?.revision.version });

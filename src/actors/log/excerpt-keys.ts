@@ -1,0 +1,80 @@
+/**
+ * Encrypts the excerpts that may have data which a running round of erasure removes.
+ *
+ * On NATS, a round removes only the files that were written before it, and a purged blob can stay in a later file. So such data is
+ * written again only under a key that the round has stored first. The key's file is among those that the round removes.
+ */
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { asBuffer } from "../../base/bytes.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { JsonRecord, type Storage } from "../../storage/index.ts";
+
+const MAGIC = Buffer.from("CXK1");
+const CIPHER = "aes-256-gcm";
+const KEY_BYTES = 32;
+const HASH_END = MAGIC.length + 32;
+const NONCE_BYTES = 12;
+const NONCE_END = HASH_END + NONCE_BYTES;
+const TAG_BYTES = 16;
+
+/** The fields of ../erasure/erasure-rounds.ts that are needed here. */
+const PROGRESS = new JsonRecord<{
+  readonly stage: { readonly kind: string; readonly starts?: readonly number[] };
+  readonly key?: string;
+}>("erasure/progress");
+
+export type KeyStorage = Pick<Storage, "blobs" | "records" | "scrubber">;
+
+/** Returns the hash of a key for a round. That is `earlier` if its blob still exists, because excerpts may need it. */
+export async function storeRoundKey(
+  { blobs }: KeyStorage,
+  earlier: string | undefined,
+): Promise<string> {
+  const key = earlier === undefined ? undefined : await blobs.get(earlier);
+  return blobs.put(key ?? randomBytes(KEY_BYTES));
+}
+
+/** Returns the hash of the running round's key, if it has one. */
+export async function roundKey(storage: Pick<Storage, "records">): Promise<string | undefined> {
+  return (await PROGRESS.read(storage)).value?.key;
+}
+
+/** Returns the bytes to store for an excerpt that begins after this frame: `content` itself, or its encrypted form. */
+export async function protect(
+  storage: KeyStorage,
+  { partition, stateFrameNo }: { readonly partition: number; readonly stateFrameNo: number },
+  content: Buffer,
+): Promise<Buffer> {
+  if (storage.scrubber?.leavesLaterBlobs !== true) return content;
+  const { value: progress } = await PROGRESS.read(storage);
+  if (progress === undefined || progress.stage.kind === "done") return content;
+  if (stateFrameNo >= (progress.stage.starts?.[partition] ?? Infinity)) return content;
+  const nonce = randomBytes(NONCE_BYTES);
+  const cipher = createCipheriv(CIPHER, await readKey(storage.blobs, progress.key), nonce);
+  const head = [MAGIC, Buffer.from(progress.key!, "hex"), nonce];
+  return Buffer.concat([...head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
+}
+
+/** Returns the content of an excerpt's blob, or undefined if the blob is deleted. */
+export async function readProtected(
+  blobs: Pick<Storage["blobs"], "get">,
+  sha256: string,
+): Promise<Buffer | undefined> {
+  const stored = await blobs.get(sha256);
+  const blob = stored && asBuffer(stored);
+  if (blob?.subarray(0, MAGIC.length).equals(MAGIC) !== true) return blob;
+  const key = await readKey(blobs, blob.toString("hex", MAGIC.length, HASH_END));
+  const decipher = createDecipheriv(CIPHER, key, blob.subarray(HASH_END, NONCE_END));
+  decipher.setAuthTag(blob.subarray(-TAG_BYTES));
+  return Buffer.concat([decipher.update(blob.subarray(NONCE_END, -TAG_BYTES)), decipher.final()]);
+}
+
+/** A round that began before cluster version 8 has no key. */
+async function readKey(
+  blobs: Pick<Storage["blobs"], "get">,
+  sha256: string | undefined,
+): Promise<Uint8Array> {
+  const key = sha256 === undefined ? undefined : await blobs.get(sha256);
+  if (key !== undefined) return key;
+  throw new CaxtonError("HISTORY_UNAVAILABLE", "The key of a round of erasure is missing.");
+}

@@ -1,0 +1,48 @@
+/** One namespace's part of a partition's state. Namespaces affect each other only by messages, so the part can move on by itself. */
+import { namespaceOf } from "../../message/address.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+import { writeCheckpoint } from "../../partition/checkpoint/checkpoint-writer.ts";
+import type { Actor } from "../../partition/state/actor.ts";
+import type { LoggedTime } from "../../partition/state/partition-clock.ts";
+import { PartitionState, type Undeliverable } from "../../partition/state/partition-state.ts";
+
+export function receiverNamespace(bytes: Buffer, offset: number): string {
+  const { receiver, extensions } = envelopeParts(bytes, offset);
+  return namespaceOf(bytes.toString("latin1", receiver, extensions));
+}
+
+/** A message that its receiver does not allow leaves nothing there. So it must not use up the receiver's share. */
+export function isUnwanted({ code }: Undeliverable): boolean {
+  return code === "CALLER_NOT_ALLOWED";
+}
+
+export function actorsOf(state: PartitionState, namespace: string): Actor[] {
+  const shares = [...state.agents.values()].filter((share) => share.namespace === namespace);
+  return shares.flatMap(({ actors }) => [...actors]);
+}
+
+/** Returns a checkpoint that has the namespace alone. Equal parts of two states give equal bytes. */
+export function checkpointOf(state: PartitionState, namespace: string, time: LoggedTime): Buffer {
+  const part = new PartitionState({ id: state.id, partitions: state.partitions, incarnation: 0 });
+  part.clusterVersion = state.clusterVersion;
+  part.settings = state.settings;
+  part.namespaces = state.namespaces;
+  Object.assign(part.time, time);
+  for (const [name, share] of state.agents) {
+    if (share.namespace === namespace) part.agents.set(name, share);
+  }
+  for (const [number, ask] of state.asks) {
+    if (ask.actor.agent.namespace === namespace) part.asks.set(number, ask);
+  }
+  for (const letter of state.deadLetters.values()) {
+    if (receiverNamespace(letter.envelope, 0) === namespace) part.deadLetters.add(letter);
+  }
+  for (const each of state.undelivered()) {
+    const { message, code } = each;
+    if (isUnwanted(each) || receiverNamespace(message.bytes, message.offset) !== namespace)
+      continue;
+    part.restoreUndelivered(message, code);
+  }
+  const noLog = { lastFrameNo: 0, lastCrc: 0, epoch: 0 };
+  return writeCheckpoint(part, noLog, actorsOf(state, namespace)).content.copy(Infinity)!;
+}
