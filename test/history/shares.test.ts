@@ -1,10 +1,12 @@
 /** One team fills the history of a node, and another team keeps its own. The tests share a server, and run in order. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { hashesOf } from "../../src/actors/log/excerpts.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
@@ -68,6 +70,18 @@ async function pastOfPay() {
   const all = [];
   for (const address of [A, B, C, D]) all.push(await pastOf(address));
   return all;
+}
+
+/** Reads a copy of the records, because the server has locked them. */
+function listedExcerptBlobs(): string[] {
+  const copy = mkdtempSync(join(folder, "records-"));
+  for (const name of ["records.db", "records.db-wal"])
+    cpSync(join(directory, name), join(copy, name));
+  using records = new DatabaseSync(join(copy, "records.db"));
+  const rows = records
+    .prepare("SELECT CAST(value AS TEXT) AS json FROM records WHERE key LIKE 'history/%'")
+    .all();
+  return rows.flatMap(({ json }) => hashesOf(JSON.parse(json as string).excerpts ?? []));
 }
 
 const losses = () => server.log().filter((line) => /excerpts/.test(JSON.stringify(line)));
@@ -155,7 +169,13 @@ test("the kept past goes on over later floods, a retried dead letter and a kill"
     readdirSync(blobs, { recursive: true, encoding: "utf8" }).filter(
       (name) => name.length > 64 && readFileSync(join(blobs, name)).includes("CXE1"),
     );
-  await expect.poll(() => excerpts().length, POLL).toBe(2);
+  await vi.waitFor(() => {
+    expect(
+      excerpts()
+        .map((name) => basename(name))
+        .sort(),
+    ).toEqual(listedExcerptBlobs().sort());
+  }, POLL);
 }, 180_000);
 
 test("reverts and forks take their state from the kept past", async () => {

@@ -80,7 +80,14 @@ async function checkExcerpts(
     revision: async (id: number) => ports.revision(id),
   } as unknown as PastSource;
   const wanted = new Map(["sim", "other"].map((namespace) => [namespace, "state" as const]));
-  const request = { partition, start, lastFrameNo, wanted, partBytesMax: Infinity };
+  const request = {
+    partition,
+    start,
+    lastFrameNo,
+    wanted,
+    partBytesMax: Infinity,
+    totalBytesMax: Infinity,
+  };
   const job = excerpts({ ports: { ...ports, source, code: new PastCode(source) } }, request);
   for await (const { inexact } of job) {
     promise(

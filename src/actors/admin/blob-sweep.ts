@@ -11,7 +11,7 @@ import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 
 export interface BlobSweepPorts {
-  readonly storage: Pick<Storage, "blobs" | "records" | "scrubber">;
+  readonly storage: Pick<Storage, "blobs" | "records">;
   readonly partitions: PartitionAccess;
   readonly log: Logger;
   /** Returns the SHA-256 hashes of the blobs that agents reference. */

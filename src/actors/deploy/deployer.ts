@@ -5,6 +5,7 @@
 import { supports } from "../../base/cluster-version.ts";
 import { neededFeatures } from "../agent/manifest-features.ts";
 import { invariant } from "../../base/assert.ts";
+import { sum } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../base/config/named-memory.ts";
@@ -323,8 +324,4 @@ function impactOf(
     actorsWithTimers: count("timers"),
     messagesEnded: sum(reset.map(({ openHandlers }) => openHandlers)),
   };
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }

@@ -8,6 +8,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
+import type { ErasureProgress } from "../erasure/erasure-rounds.ts";
 
 const MAGIC = Buffer.from("CXK1");
 const CIPHER = "aes-256-gcm";
@@ -17,11 +18,7 @@ const NONCE_BYTES = 12;
 const NONCE_END = HASH_END + NONCE_BYTES;
 const TAG_BYTES = 16;
 
-/** The fields of ../erasure/erasure-rounds.ts that are needed here. */
-const PROGRESS = new JsonRecord<{
-  readonly stage: { readonly kind: string; readonly starts?: readonly number[] };
-  readonly key?: string;
-}>("erasure/progress");
+const PROGRESS = new JsonRecord<ErasureProgress>("erasure/progress");
 
 export type KeyStorage = Pick<Storage, "blobs" | "records" | "scrubber">;
 
@@ -48,7 +45,8 @@ export async function protect(
   if (storage.scrubber?.leavesLaterBlobs !== true) return content;
   const { value: progress } = await PROGRESS.read(storage);
   if (progress === undefined || progress.stage.kind === "done") return content;
-  if (stateFrameNo >= (progress.stage.starts?.[partition] ?? Infinity)) return content;
+  const { stage } = progress;
+  if (stage.kind === "expire" && stateFrameNo >= stage.starts[partition]!) return content;
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv(CIPHER, await readKey(storage.blobs, progress.key), nonce);
   const head = [MAGIC, Buffer.from(progress.key!, "hex"), nonce];

@@ -3,13 +3,22 @@ import { sum } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { type KeyStorage, protect, readProtected } from "./excerpt-keys.ts";
-import type { Excerpt, ExcerptPart, ExcerptParts, ExcerptRequest } from "./excerpts.ts";
+import {
+  type Excerpt,
+  type ExcerptPart,
+  type ExcerptParts,
+  type ExcerptRequest,
+  listedSizeOf,
+} from "./excerpts.ts";
 import type { Stretch } from "./kept-starts.ts";
 
-/** Share of the bound that the entries of all namespaces with excerpts may have taken of it. It limits what is written twice. */
-const LIGHT_SHARE = 0.25;
-/** These two limit the memory that reading a stretch needs. */
+/** Share of the bound that excerpts may take. */
+export const EXCERPTS_SHARE = 0.5;
+/** Share of the bound that all namespaces with excerpts may have written, with the copies of their states. It limits what is written twice. */
+const QUIET_SHARE = 0.25;
+/** These three limit the memory that reading a stretch needs. */
 const PART_BYTES_MAX = 64 * 1024 * 1024;
+const TOTAL_BYTES_MAX = 256 * 1024 * 1024;
 const CHECKPOINT_BYTES_MAX = 256 * 1024 * 1024;
 /** An excerpt expires as a whole, so it covers only this share of the time for which it is kept. */
 const SPAN_SHARE = 1 / 8;
@@ -38,11 +47,15 @@ export interface ExcerptOrder {
   /** The namespaces for which the stretch has not expired, with the time for which each keeps history. */
   readonly keepMs: ReadonlyMap<string, number>;
   readonly bytesMax: number;
+  /** Limit of `listedSizeOf` for the partition's excerpts. */
+  readonly listedMax: number;
+  /** Whether the history still has the stretch, and the excerpt of `before` that a part continues. */
+  isKept(continued: Excerpt | undefined): boolean;
 }
 
 export class ExcerptMaker {
   readonly #ports: ExcerptMakerPorts;
-  /** Estimated size of each namespace's entries in as much history as the bound holds. */
+  /** Estimated size of each namespace's entries and copied states in as much history as the bound holds. */
   readonly #written = new Map<string, number>();
 
   constructor(ports: ExcerptMakerPorts) {
@@ -59,7 +72,7 @@ export class ExcerptMaker {
       return await this.#make(order, stored);
     } catch (err) {
       for (const sha256 of stored) await this.#ports.storage.blobs.delete(sha256);
-      if (err instanceof CaxtonError && !LASTING.some((code) => hasCode(err, code))) throw err;
+      if (!isLasting(err)) throw err;
       this.reportLoss(order.partition, { err });
       return [];
     }
@@ -78,21 +91,28 @@ export class ExcerptMaker {
       return [];
     }
     const wanted = this.#wanted(order);
-    const partBytesMax = Math.min(PART_BYTES_MAX, bytesMax * LIGHT_SHARE);
-    const request = { partition, start, lastFrameNo, wanted, partBytesMax };
-    const { parts, written, inexact, lastMs } = await this.#ports.read(request);
+    const partBytesMax = Math.min(PART_BYTES_MAX, bytesMax * QUIET_SHARE);
+    const totalBytesMax = Math.min(TOTAL_BYTES_MAX, bytesMax * EXCERPTS_SHARE);
+    const request = { partition, start, lastFrameNo, wanted, partBytesMax, totalBytesMax };
+    const { parts, written, inexact, overBudget, lastMs } = await this.#ports.read(request);
     if (inexact.length > 0) this.reportLoss(partition, { reason: "no exact excerpt", inexact });
-    this.#count(written, order);
+    const admitted = admit(parts, order);
+    this.#count(written, admitted, order);
     const heavy = this.#heavy(bytesMax);
+    const leftOut = [...overBudget, ...parts.keys()].filter(
+      (each) => !admitted.has(each) && !heavy.has(each),
+    );
+    if (leftOut.length > 0)
+      this.reportLoss(partition, { reason: "too many namespaces", namespaces: leftOut.length });
     const made: Excerpt[] = [];
-    for (const [namespace, part] of parts) {
+    for (const [namespace, part] of admitted) {
       if (heavy.has(namespace)) continue;
       const { stateFrameNo, timeMs, replacedAtMs = timeMs } = start;
-      const begun =
-        wanted.get(namespace) === "entries"
-          ? newestOf(order, namespace)!
-          : { namespace, stateFrameNo, timeMs, replacedAtMs, ...EMPTY };
-      const longer = await this.#append(partition, begun, part, stored);
+      const continued =
+        wanted.get(namespace) === "entries" ? newestOf(order, namespace) : undefined;
+      const begun = continued ?? { namespace, stateFrameNo, timeMs, replacedAtMs, ...EMPTY };
+      const isKept = (): boolean => order.isKept(continued);
+      const longer = await this.#append(partition, begun, part, { stored, isKept });
       if (longer !== undefined) made.push({ ...longer, lastFrameNo, lastMs });
     }
     this.#ports.faultPoint("excerpt.after-store");
@@ -103,9 +123,9 @@ export class ExcerptMaker {
     const { stretch, bytesMax } = order;
     const heavy = this.#heavy(bytesMax);
     const entryBytesMax = Math.min(ENTRY_BYTES_MAX, bytesMax * ENTRY_SHARE_MAX);
-    const light = [...order.keepMs].filter(([namespace]) => !heavy.has(namespace));
+    const quiet = [...order.keepMs].filter(([namespace]) => !heavy.has(namespace));
     return new Map(
-      light.map(([namespace, keepMs]) => {
+      quiet.map(([namespace, keepMs]) => {
         const newest = newestOf(order, namespace);
         if (newest === undefined) return [namespace, "any"];
         const isLong = stretch.start.replacedAtMs! - newest.replacedAtMs > keepMs * SPAN_SHARE;
@@ -116,10 +136,15 @@ export class ExcerptMaker {
   }
 
   /** Leaves out namespaces without agents. Messages to many of them could make a quiet one look heavy. */
-  #count(written: ExcerptParts["written"], { stretch, bytesMax, keepMs }: ExcerptOrder): void {
+  #count(
+    written: ExcerptParts["written"],
+    parts: ExcerptParts["parts"],
+    { stretch, bytesMax, keepMs }: ExcerptOrder,
+  ): void {
     const fading = Math.exp(-stretch.bytes / bytesMax);
     for (const namespace of new Set([...this.#written.keys(), ...keepMs.keys()])) {
-      const bytes = (this.#written.get(namespace) ?? 0) * fading + (written.get(namespace) ?? 0);
+      const added = (written.get(namespace) ?? 0) + (parts.get(namespace)?.stateBytes ?? 0);
+      const bytes = (this.#written.get(namespace) ?? 0) * fading + added;
       if (bytes < 1) this.#written.delete(namespace);
       else this.#written.set(namespace, bytes);
     }
@@ -130,19 +155,19 @@ export class ExcerptMaker {
     const heavy = new Set<string>();
     let rest = sum([...this.#written.values()]);
     for (const [namespace, bytes] of [...this.#written].sort(([, a], [, b]) => b - a)) {
-      if (rest <= bytesMax * LIGHT_SHARE) break;
+      if (rest <= bytesMax * QUIET_SHARE) break;
       heavy.add(namespace);
       rest -= bytes;
     }
     return heavy;
   }
 
-  /** Returns undefined if the excerpt was dropped meanwhile. */
+  /** Returns undefined if the excerpt can't be read, or if it or the stretch was dropped meanwhile. */
   async #append(
     partition: number,
     to: Begun,
     part: ExcerptPart,
-    stored: string[],
+    { stored, isKept }: { readonly stored: string[]; readonly isKept: () => boolean },
   ): Promise<Begun | undefined> {
     const { storage } = this.#ports;
     const longer = {
@@ -154,19 +179,54 @@ export class ExcerptMaker {
     if (part.chunk.length === 0) return longer;
     const blobs = [...to.blobs];
     const isSmall = (blobs.at(-1)?.[1] ?? Infinity) < BLOB_BYTES_MIN;
-    const head = isSmall ? await readProtected(storage.blobs, blobs.pop()![0]) : Buffer.alloc(0);
+    const head = isSmall ? await this.#readHead(partition, blobs.pop()![0]) : Buffer.alloc(0);
     if (head === undefined) return undefined;
     const content = Buffer.concat([head, part.chunk]);
     const blob = await protect(storage, { ...to, partition }, content);
+    // A round of erasure waits only for history that is kept. If it has ended since the data was read, `protect` has not seen it.
+    if (!isKept()) return undefined;
     const sha256 = await storage.blobs.put(blob);
     stored.push(sha256);
     blobs.push([sha256, blob.length]);
     return { ...longer, blobs, ...(blob !== content && { isEncrypted: true }) };
   }
+
+  /** A blob that can't be read costs only the excerpts of its own namespace. */
+  async #readHead(partition: number, sha256: string): Promise<Buffer | undefined> {
+    try {
+      return await readProtected(this.#ports.storage.blobs, sha256);
+    } catch (err) {
+      if (!isLasting(err)) throw err;
+      this.reportLoss(partition, { err });
+      return undefined;
+    }
+  }
 }
 
 type Begun = Omit<Excerpt, "lastFrameNo" | "lastMs">;
 const EMPTY = { blobs: [], stateBytes: 0, entryBytes: 0, revisions: [] };
+
+function isLasting(error: unknown): boolean {
+  return !(error instanceof CaxtonError) || LASTING.some((code) => hasCode(error, code));
+}
+
+/**
+ * Returns the parts of namespaces that have excerpts, and the smallest others for which the record has space. More would evict
+ * long excerpts at each stretch. It can't be decided before the read, which finds the namespaces that the partition has.
+ */
+function admit(
+  parts: ExcerptParts["parts"],
+  { before, listedMax }: ExcerptOrder,
+): ExcerptParts["parts"] {
+  const known = new Set(before.map(({ namespace }) => namespace));
+  let space = listedMax - listedSizeOf(before);
+  const bySize = [...parts].sort(([, a], [, b]) => a.chunk.length - b.chunk.length);
+  return new Map(
+    bySize.filter(([namespace, { chunk, revisions }]) => {
+      return known.has(namespace) || (space -= listedSizeOf([{ blobs: [chunk], revisions }])) >= 0;
+    }),
+  );
+}
 
 function newestOf({ before }: ExcerptOrder, namespace: string): Excerpt | undefined {
   return before.findLast((each) => each.namespace === namespace);

@@ -28,10 +28,12 @@ export interface ExcerptRequest {
   readonly partition: number;
   readonly start: { readonly stateFrameNo: number; readonly sha256: string | undefined };
   readonly lastFrameNo: number;
-  /** `needs` says whether a part must begin with the state. With "any", there is none for a namespace without actors. */
+  /** By namespace: "entries" continues an excerpt, and the others begin with the state. With "any", a namespace without actors or messages gets no part. */
   readonly wanted: ReadonlyMap<string, "entries" | "state" | "any">;
   /** A part that would be larger is left out. */
   readonly partBytesMax: number;
+  /** Budget of all parts together. Beyond it, the largest ones are left out. */
+  readonly totalBytesMax: number;
 }
 
 export interface ExcerptPart extends Pick<Excerpt, "stateBytes" | "entryBytes" | "revisions"> {
@@ -45,6 +47,8 @@ export interface ExcerptParts {
   readonly written: ReadonlyMap<string, number>;
   /** Namespaces whose part would not have given the state that the log gives. */
   readonly inexact: readonly string[];
+  /** Namespaces whose part was left out because of `totalBytesMax`. */
+  readonly overBudget: readonly string[];
   readonly lastMs: number;
 }
 
@@ -74,7 +78,12 @@ export function bytesOf(
 }
 
 /** Returns the space that excerpts take in a record, counted in listed blobs. */
-export function listedSizeOf(excerpts: readonly Excerpt[]): number {
+export function listedSizeOf(
+  excerpts: readonly {
+    readonly blobs: readonly unknown[];
+    readonly revisions: readonly number[];
+  }[],
+): number {
   return sum(excerpts.map(({ blobs, revisions }) => 3 + blobs.length + revisions.length / 10));
 }
 

@@ -12,6 +12,8 @@ import { roundKey } from "./excerpt-keys.ts";
 import { type Excerpt, hashesOf, leadingTo } from "./excerpts.ts";
 
 export const HISTORY_PREFIX = "history/";
+/** Limit of the blobs in a record, with the excerpts counted by `listedSizeOf`. It keeps the record below 256 KiB. */
+export const BLOBS_MAX = 2000;
 
 export interface KeptStart {
   readonly stateFrameNo: number;
@@ -56,12 +58,12 @@ export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
 /** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. */
 export async function referencesOfHistory({
   records,
-  scrubber,
-}: Pick<Storage, "records" | "scrubber">): Promise<{ blobs: string[]; revisions: number[] }> {
+}: Pick<Storage, "records">): Promise<{ blobs: string[]; revisions: number[] }> {
   const stored = await records.list(HISTORY_PREFIX);
   const all = stored.map(({ value }) => decodeJson<HistoryRecord>(value));
   const excerpts = all.flatMap((record) => record.excerpts ?? []);
-  const key = scrubber?.leavesLaterBlobs && (await roundKey({ records }));
+  // Each engine may have a key, from a backup that was made on NATS.
+  const key = await roundKey({ records });
   const others = [...hashesOf(excerpts), ...(key === undefined ? [] : [key])];
   return {
     blobs: [...all.flatMap(({ blobs }) => blobs.map(([sha256]) => sha256)), ...others],
@@ -116,6 +118,11 @@ export class KeptStarts {
 
   get excerpts(): readonly Excerpt[] {
     return this.#excerpts;
+  }
+
+  /** Part of `BLOBS_MAX` that the starts leave free. */
+  get spaceForExcerpts(): number {
+    return Math.max(0, BLOBS_MAX - this.#older.length);
   }
 
   /** Undefined if the newest start is the only whole one. */
@@ -174,6 +181,11 @@ export class KeptStarts {
     return this.firstWhole === 0 ? this.nextKnownSinceMs : -Infinity;
   }
 
+  isOldest({ start, lastFrameNo }: Stretch): boolean {
+    const now = this.oldestStretch;
+    return now?.start.stateFrameNo === start.stateFrameNo && now.lastFrameNo === lastFrameNo;
+  }
+
   /** Gives the monotonic time to the starts that have none. Called after starts were loaded or added. */
   stamp(nowMs: number): void {
     const before = this.#knownSinceMs;
@@ -230,14 +242,13 @@ export class KeptStarts {
    * Replaces the state of the oldest stretch by the excerpts that were made of it. If the stretch or an excerpt that one continues
    * was dropped meanwhile, their blobs are only marked for deletion.
    */
-  keepExcerpts({ start, lastFrameNo }: Stretch, made: readonly Excerpt[]): void {
+  keepExcerpts(stretch: Stretch, made: readonly Excerpt[]): void {
     this.offer(hashesOf(made));
-    const now = this.oldestStretch;
-    if (now?.start.stateFrameNo !== start.stateFrameNo || now.lastFrameNo !== lastFrameNo) return;
+    if (!this.isOldest(stretch)) return;
     const keyOf = (each: Excerpt): string => `${each.namespace} ${each.stateFrameNo}`;
     const byKey = new Map(this.#excerpts.map((each) => [keyOf(each), each]));
     for (const each of made) {
-      const isNew = each.stateFrameNo === start.stateFrameNo;
+      const isNew = each.stateFrameNo === stretch.start.stateFrameNo;
       if (isNew || byKey.has(keyOf(each))) byKey.set(keyOf(each), each);
     }
     this.#setExcerpts([...byKey.values()]);

@@ -25,13 +25,12 @@ import type {
 } from "../partition/checkpoint/durable-checkpoint.ts";
 import type { PartitionRecovered } from "../worker/worker-protocol.ts";
 import { bytesOf, listedSizeOf } from "./excerpts.ts";
-import { historyRecord, type HistoryRecord, type KeptStarts } from "./kept-starts.ts";
+import { BLOBS_MAX, historyRecord, type HistoryRecord, type KeptStarts } from "./kept-starts.ts";
 import { loadStarts } from "./load-starts.ts";
 import { NamespaceShares, type SharePorts } from "./namespace-shares.ts";
 
-/** Limits for one partition. They keep its record below 256 KiB. */
+/** Limit for one partition. With `BLOBS_MAX`, it keeps the record below 256 KiB. */
 export const STARTS_MAX = 64;
-const BLOBS_MAX = 2000;
 /** Number from which the oldest state is replaced by excerpts, so that there is time for that. */
 const BLOBS_MANY = 1700;
 /** Used share of the log's space above which history gives way. */
@@ -250,11 +249,13 @@ export class LogRetention {
   }
 
   #expire(): void {
-    this.#shares?.expire(this.#all);
     for (const kept of this.#all) {
       if (this.#mustRelease || !this.#keepsAny) kept.dropAll();
       while (this.#expiresInMs(kept) <= 0) kept.dropOldest();
       while (kept.starts.length > STARTS_MAX) kept.thin(0, this.#cutoffMs);
+    }
+    this.#shares?.expire([...this.#histories.values()]);
+    for (const kept of this.#all) {
       while (listedSize(kept) > BLOBS_MAX && kept.starts.length > 1) kept.dropOldest();
     }
     this.#mustRelease = false;
@@ -262,26 +263,26 @@ export class LogRetention {
 
   /** Shrinks the history to its bound, and keeps the shares of the namespaces. */
   #shareOut(bytesMax: number, cutoffMs: number): void {
-    const held = new Set<KeptStarts>();
-    const holds = (kept: KeptStarts): boolean => {
+    const delayed = new Set<KeptStarts>();
+    const delaysDrop = (kept: KeptStarts): boolean => {
       const { partition } = this.#histories.values().find((each) => each.kept === kept)!;
-      if (this.#shares?.holds(partition, this.#bytes, bytesMax) === true) held.add(kept);
-      return held.has(kept);
+      if (this.#shares?.delaysDrop(partition, this.#bytes, bytesMax) === true) delayed.add(kept);
+      return delayed.has(kept);
     };
-    const crowded = this.#all.find(
+    const withManyBlobs = this.#all.find(
       (kept) =>
         listedSize(kept) > BLOBS_MANY && kept.oldestStretch && kept.nextKnownSinceMs <= cutoffMs,
     );
-    if (crowded !== undefined) holds(crowded);
-    this.#shrinkTo(bytesMax, cutoffMs, holds);
-    if (held.size === 0) this.#shares?.caughtUp();
+    if (withManyBlobs !== undefined) delaysDrop(withManyBlobs);
+    this.#shrinkTo(bytesMax, cutoffMs, delaysDrop);
+    if (delayed.size === 0) this.#shares?.caughtUp();
   }
 
   /**
    * Stays above the bound if only starts are left whose purge delay has not ended at `cutoffMs`, or if the next state to drop is
-   * one that `holds` wants to stay.
+   * one for which `delaysDrop` is true.
    */
-  #shrinkTo(boundBytes: number, cutoffMs: number, holds: (kept: KeptStarts) => boolean): void {
+  #shrinkTo(boundBytes: number, cutoffMs: number, delaysDrop: (kept: KeptStarts) => boolean): void {
     const all = this.#all;
     const bytesMax = boundBytes - (this.#shares?.shrink(all, boundBytes) ?? 0);
     while (this.#bytesOfStarts > bytesMax) {
@@ -297,7 +298,7 @@ export class LogRetention {
       if (excess > 0 && withBlobs.length > 0) {
         const timeOf = ({ starts, firstWhole }: KeptStarts): number => starts[firstWhole]!.timeMs;
         const oldest = withBlobs.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a));
-        if (holds(oldest)) return;
+        if (delaysDrop(oldest)) return;
         oldest.dropOldestState();
         continue;
       }
@@ -308,7 +309,7 @@ export class LogRetention {
       );
       if (older.length === 0) return;
       const oldest = older.reduce((a, b) => (b.replacedAtMs < a.replacedAtMs ? b : a));
-      if (oldest.firstWhole === 0 && holds(oldest)) return;
+      if (oldest.firstWhole === 0 && delaysDrop(oldest)) return;
       oldest.dropOldest();
     }
   }

@@ -8,11 +8,15 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Tasks } from "../../base/tasks.ts";
-import { ExcerptMaker, type ExcerptMakerPorts, type ExcerptOrder } from "./excerpt-maker.ts";
+import {
+  EXCERPTS_SHARE,
+  ExcerptMaker,
+  type ExcerptMakerPorts,
+  type ExcerptOrder,
+} from "./excerpt-maker.ts";
 import { bytesOf, type Excerpt, excessOf, hashesOf, listedSizeOf } from "./excerpts.ts";
 import type { KeptStarts } from "./kept-starts.ts";
 
-const EXCERPTS_SHARE = 0.5;
 /** Limit of `listedSizeOf` for one partition. */
 const LISTED_MAX = 1200;
 /** History may grow by the bound, or by this if it is more, while stretches wait to be read. */
@@ -48,14 +52,13 @@ export class NamespaceShares {
   }
 
   /** Drops the excerpts that are too old, or for which a record has no space. */
-  expire(all: readonly KeptStarts[]): void {
-    const withExcerpts = all.filter(({ excerpts }) => excerpts.length > 0);
+  expire(all: readonly { readonly partition: number; readonly kept: KeptStarts }[]): void {
+    const withExcerpts = all.filter(({ kept }) => kept.excerpts.length > 0);
     if (withExcerpts.length === 0) return;
     const times = this.#ports.keepMsByNamespace();
-    for (const kept of withExcerpts) {
+    for (const { partition, kept } of withExcerpts) {
       kept.dropExcerpts((each) => this.#hasExpired(each, times.get(each.namespace) ?? 0));
-      const excess = excessOf(kept.excerpts, listedSizeOf, LISTED_MAX);
-      kept.dropExcerpts((each) => excess.has(each));
+      this.#fitRecord(partition, kept);
     }
   }
 
@@ -72,10 +75,12 @@ export class NamespaceShares {
    * Called before the oldest state of a partition is dropped because the history has `bytes`. Returns true if the state must stay
    * for now. It is then dropped when its excerpts are made.
    */
-  holds(partition: number, bytes: number, bytesMax: number): boolean {
+  delaysDrop(partition: number, bytes: number, bytesMax: number): boolean {
     const times = this.#ports.keepMsByNamespace();
-    if (times.size < 2 || !this.#ports.keepsExcerpts()) return false;
     const kept = this.#host.keptOf(partition)!;
+    if (!this.#ports.keepsExcerpts()) return false;
+    // The excerpts of the last namespace must still lead up to the log.
+    if (times.size < 2 && kept.excerpts.length === 0) return false;
     const stretch = kept.oldestStretch!;
     const keepMs = new Map([...times].filter(([, ms]) => !this.#hasExpired(stretch.start, ms)));
     if (keepMs.size === 0) return false;
@@ -84,8 +89,13 @@ export class NamespaceShares {
       this.#maker.reportLoss(partition, { reason: "the history grows faster than it is read" });
       return false;
     }
-    if (!this.#isReading)
-      void this.#read(kept, { partition, stretch, before: kept.excerpts, keepMs, bytesMax });
+    if (this.#isReading) return true;
+    const isKept = (continued: Excerpt | undefined): boolean =>
+      this.#host.keptOf(partition) === kept &&
+      kept.isOldest(stretch) &&
+      (continued === undefined || kept.excerpts.includes(continued));
+    const [before, listedMax] = [kept.excerpts, listedMaxOf(kept)];
+    void this.#read(kept, { partition, stretch, before, keepMs, bytesMax, listedMax, isKept });
     return true;
   }
 
@@ -98,14 +108,26 @@ export class NamespaceShares {
     return keepMs === 0 || replacedAtMs + keepMs <= this.#host.clock.wallMs();
   }
 
+  /** Excerpts give way to the blobs of starts, one of which `caxton cluster recover` may need. */
+  #fitRecord(partition: number, kept: KeptStarts): void {
+    const listedMax = listedMaxOf(kept);
+    const excess = excessOf(kept.excerpts, listedSizeOf, listedMax);
+    kept.dropExcerpts((each) => excess.has(each));
+    if (excess.size > 0 && listedMax < LISTED_MAX)
+      this.#maker.reportLoss(partition, { reason: "the checkpoints have too many blobs" });
+  }
+
   /** After a failure, the next check of the bound tries again. */
   async #read(kept: KeptStarts, order: ExcerptOrder): Promise<void> {
     const host = this.#host;
     this.#isReading = true;
     const isDone = await host.tasks.attempt("making excerpts of the history", async () => {
       const made = await this.#maker.make(order);
-      if (host.keptOf(order.partition) === kept) kept.keepExcerpts(order.stretch, made);
-      else await this.#discard(made, order);
+      if (host.keptOf(order.partition) === kept) {
+        kept.keepExcerpts(order.stretch, made);
+        // The record may be saved before the next call of `expire`.
+        this.#fitRecord(order.partition, kept);
+      } else await this.#discard(made, order);
       return true;
     });
     this.#isReading = false;
@@ -117,4 +139,8 @@ export class NamespaceShares {
     const added = new Set(hashesOf(made)).difference(new Set(hashesOf(before)));
     for (const sha256 of added) await this.#ports.storage.blobs.delete(sha256);
   }
+}
+
+function listedMaxOf({ spaceForExcerpts }: KeptStarts): number {
+  return Math.min(LISTED_MAX, spaceForExcerpts);
 }

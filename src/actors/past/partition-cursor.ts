@@ -158,21 +158,31 @@ export class PartitionCursor {
     else {
       this.#ports.signal?.throwIfAborted();
       const next = this.#starts.find(({ stateFrameNo }) => stateFrameNo === excerpt.lastFrameNo);
-      await this.begin({ ...next!, timeMs: this.timeMs }).catch(async (error: unknown) => {
-        if (!(await this.#followExcerpt(excerpt.lastFrameNo, error))) throw error;
-      });
+      try {
+        // The caller may have begun with an excerpt from an older list than `#starts`.
+        if (next === undefined) throw noLongerKept("A checkpoint");
+        await this.begin({ ...next, timeMs: this.timeMs });
+      } catch (error) {
+        const tried = next === undefined ? [] : [next];
+        if (!(await this.#followExcerpt(excerpt.lastFrameNo, error, tried))) throw error;
+      }
     }
     return true;
   }
 
   /**
    * Called when the history after a frame can't be read. If an excerpt has replaced it since the starts were listed, moves to the
-   * same moment in that excerpt, and returns true. While a node is crowded, most long walks meet this.
+   * same moment in that excerpt, and returns true. While the history is at its bound, most long walks need this.
+   * An excerpt among the starts `tried` is not read again.
    */
-  async #followExcerpt(frameNo: number, error: unknown): Promise<boolean> {
+  async #followExcerpt(
+    frameNo: number,
+    error: unknown,
+    tried: readonly HistoryStart[] = this.#starts,
+  ): Promise<boolean> {
     if (this.#namespace === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) return false;
     const starts = await this.#ports.source.starts(this.partition, this.#namespace);
-    const [before, now] = [this.#starts, starts].map((some) =>
+    const [before, now] = [tried, starts].map((some) =>
       some.find(
         ({ stateFrameNo, excerpt }) =>
           stateFrameNo <= frameNo && frameNo < (excerpt?.lastFrameNo ?? 0),

@@ -8,7 +8,8 @@ import type { NamespaceRegistry } from "../../deploy/namespace-registry.ts";
 import type { PartitionAccess } from "../../pool/calls/partition-access.ts";
 import type { PartitionCalls } from "../../pool/cluster-port.ts";
 import type { WorkerPool } from "../../pool/worker-pool.ts";
-import { type QuotaBook, sum } from "./quota-book.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
+import type { QuotaBook } from "./quota-book.ts";
 import { QuotaKeeper } from "./quota-keeper.ts";
 import { type CollectorPorts, UseCollector } from "./use-collector.ts";
 

@@ -4,6 +4,7 @@
  *
  * Owns the newest report about each partition, and the balance of fuel of each quota.
  */
+import { sum } from "../../../base/collections/long-lists.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type { NamedGrant, ReportedUse, WorkerReport } from "../../partition/quota-reports.ts";
 import { SAVED_FUEL_SECONDS } from "../../partition/state/meter.ts";
@@ -107,10 +108,6 @@ function byName({ uses }: WorkerReport): Map<string, ReportedUse> {
 /** Whether the part is from a report that arrived since the last round. */
 function isChanged({ use, before }: Part): boolean {
   return use !== before;
-}
-
-export function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }
 
 /** Returns the fuel that is saved up, or the negative of the fuel that was used over the quota. */

@@ -1,18 +1,22 @@
 /** The job that reads a stretch of a partition's history once, and divides it among the namespaces. */
 import { asBuffer } from "../../../base/bytes.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
 import { readFrameHeader } from "../../../storage/frame-codec.ts";
 import { EntryCursor, namesRevision } from "../../../storage/frame-entries.ts";
 import type { ExcerptPart, ExcerptParts, ExcerptRequest } from "../../log/excerpts.ts";
+import type { PartitionState } from "../../partition/state/partition-state.ts";
 import type { PendingMessage } from "../../partition/state/pending-message.ts";
 import { offsetOf, sequenceOf } from "../../partition/state/turn-index.ts";
 import { type CursorPorts, recoveryAt, revisionsIn } from "../partition-cursor.ts";
 import { noLongerKept } from "../past-code.ts";
 import type { ExcerptEntry, ExcerptFrame } from "./excerpt-format.ts";
-import { actorsOf } from "./namespace-state.ts";
+import { actorsOf, rulesEntryOf } from "./namespace-state.ts";
 import { PartBuilder } from "./part-builder.ts";
 import { ALL, type SortedEntry, SortingRecovery } from "./sorting-recovery.ts";
 
 const NONE = Buffer.alloc(0);
+
+type EntryPosition = Omit<ExcerptEntry, "bytes" | "deliveries">;
 
 export async function* excerpts(
   { ports }: { readonly ports: CursorPorts },
@@ -41,13 +45,17 @@ class Division {
   /** Namespaces that get no part, unless they receive a message. */
   readonly #absent = new Set<string>();
   readonly #written = new Map<string, number>();
+  readonly #overBudget: string[] = [];
+  /** Sum of the builders' sizes. */
+  #bytes = 0;
   #lastMs = 0;
 
   constructor(ports: CursorPorts, recovery: SortingRecovery, request: ExcerptRequest) {
     [this.#recovery, this.#request] = [recovery, request];
     for (const [namespace, needs] of request.wanted) {
       const builder = new PartBuilder(ports, recovery.state, namespace, needs !== "entries");
-      if (builder.bytes <= request.partBytesMax) this.#builders.set(namespace, builder);
+      this.#builders.set(namespace, builder);
+      this.#grown(namespace, builder.bytes);
       if (needs === "any" && actorsOf(recovery.state, namespace).length === 0)
         this.#absent.add(namespace);
     }
@@ -61,10 +69,12 @@ class Division {
     this.#lastMs = header.timeMs;
     const frame: ExcerptFrame = { ...state.time, frameNo, timeMs: header.timeMs };
     for (const entries = new EntryCursor(bytes, header); ;) {
-      const [from, { lastSeq }, { lastNowMs }] = [entries.offset, state, state.time];
+      const [from, { lastSeq, namespaces }, { lastNowMs }] = [entries.offset, state, state.time];
       const sorted = recovery.sortNext(entries);
       if (sorted === undefined) break;
-      this.#divide(sorted, { frame, from, to: entries.offset, lastSeq, lastNowMs }, bytes);
+      const position = { frame, from, to: entries.offset, lastSeq, lastNowMs };
+      if (state.namespaces === namespaces) this.#divide(sorted, position, bytes);
+      else this.#divideRules(namespaces, position);
     }
     recovery.endFrame();
   }
@@ -72,51 +82,89 @@ class Division {
   async finish(): Promise<ExcerptParts> {
     const [parts, inexact] = [new Map<string, ExcerptPart>(), [] as string[]];
     for (const [namespace, builder] of this.#builders) {
-      // A fork creates an actor without a message.
-      if (this.#absent.has(namespace) && actorsOf(this.#recovery.state, namespace).length === 0)
-        continue;
+      if (this.#isAbsent(namespace)) continue;
       const part = await builder.finish();
       if (part === undefined) inexact.push(namespace);
       else parts.set(namespace, part);
     }
-    return { parts, inexact, written: this.#written, lastMs: this.#lastMs };
+    const overBudget = this.#overBudget.filter((namespace) => !this.#isAbsent(namespace));
+    return { parts, inexact, overBudget, written: this.#written, lastMs: this.#lastMs };
+  }
+
+  /** A fork creates an actor without a message. */
+  #isAbsent(namespace: string): boolean {
+    return this.#absent.has(namespace) && actorsOf(this.#recovery.state, namespace).length === 0;
   }
 
   #divide(
     { owner, handled, deliveries }: SortedEntry,
-    place: Omit<ExcerptEntry, "bytes" | "deliveries">,
+    position: EntryPosition,
     frame: Buffer,
   ): void {
-    const owners = owner === ALL ? [...this.#builders.keys()] : owner === undefined ? [] : [owner];
-    for (const namespace of owners) {
-      const builder = this.#count(namespace, place.to - place.from);
-      builder?.entries.entry({
-        ...place,
-        bytes: frame.subarray(place.from, place.to),
-        deliveries: deliveries.map((each) => {
-          return { ...each, seq: each.receiver === namespace ? each.seq : 0, envelope: NONE };
-        }),
-      });
-      if (builder !== undefined && handled !== undefined) this.#noteOlder(builder, handled);
+    const bytes = frame.subarray(position.from, position.to);
+    if (owner === ALL) {
+      for (const namespace of this.#builders.keys())
+        this.#add(namespace, { ...position, bytes, deliveries: [] });
+    } else if (owner !== undefined) {
+      this.#count(owner, bytes.length);
+      const builder = this.#builders.get(owner);
+      if (builder !== undefined) {
+        if (handled !== undefined) this.#noteOlder(builder, handled);
+        const numbered = deliveries.map((each) => {
+          return { ...each, seq: each.receiver === owner ? each.seq : 0, envelope: NONE };
+        });
+        this.#add(owner, { ...position, bytes, deliveries: numbered });
+      }
     }
     if (deliveries.length === 0) return;
     for (const [receiver, own] of Map.groupBy(deliveries, (each) => each.receiver)) {
       if (receiver === undefined) continue;
       this.#absent.delete(receiver);
       if (receiver === owner) continue;
-      const bytes = own.reduce((total, { envelope }) => total + envelope.length, 0);
-      this.#count(receiver, bytes)?.entries.entry({ ...place, bytes: NONE, deliveries: own });
+      this.#count(receiver, sum(own.map(({ envelope }) => envelope.length)));
+      this.#add(receiver, { ...position, bytes: NONE, deliveries: own });
     }
   }
 
-  /** Returns the builder of the namespace, unless its part would become too large. */
-  #count(namespace: string, bytes: number): PartBuilder | undefined {
+  /** Gives each namespace whose rules have changed an entry with only these. A copy of all rules for each would grow with the square. */
+  #divideRules(before: PartitionState["namespaces"], position: EntryPosition): void {
+    const { state } = this.#recovery;
+    for (const namespace of this.#builders.keys()) {
+      const [old, now] = [before.get(namespace), state.namespaces.get(namespace)];
+      if (JSON.stringify(old) === JSON.stringify(now)) continue;
+      this.#add(namespace, { ...position, bytes: rulesEntryOf(state, namespace), deliveries: [] });
+    }
+  }
+
+  #count(namespace: string, bytes: number): void {
     this.#written.set(namespace, (this.#written.get(namespace) ?? 0) + bytes);
+  }
+
+  #add(namespace: string, entry: ExcerptEntry): void {
     const builder = this.#builders.get(namespace);
-    if (builder === undefined || builder.bytes + bytes <= this.#request.partBytesMax)
-      return builder;
+    if (builder === undefined) return;
+    const before = builder.bytes;
+    builder.entries.entry(entry);
+    this.#grown(namespace, builder.bytes - before);
+  }
+
+  /** Drops the part if it has become too large, and then the largest parts until all are within their budget. */
+  #grown(namespace: string, bytes: number): void {
+    const { partBytesMax, totalBytesMax } = this.#request;
+    this.#bytes += bytes;
+    if (this.#builders.get(namespace)!.bytes > partBytesMax) this.#drop(namespace);
+    while (this.#bytes > totalBytesMax) {
+      const [largest] = this.#builders
+        .entries()
+        .reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+      this.#overBudget.push(largest);
+      this.#drop(largest);
+    }
+  }
+
+  #drop(namespace: string): void {
+    this.#bytes -= this.#builders.get(namespace)!.bytes;
     this.#builders.delete(namespace);
-    return undefined;
   }
 
   /** A replay reads a message from the log, also one that the checkpoint has. Below the log floor, it reads a moved copy. */

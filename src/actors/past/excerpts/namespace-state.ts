@@ -1,8 +1,12 @@
 /** One namespace's part of a partition's state. Namespaces affect each other only by messages, so the part can move on by itself. */
+import { ENTRY_CONTROL } from "../../../storage/frame-codec.ts";
 import { namespaceOf } from "../../message/address.ts";
+import { BinaryWriter } from "../../message/binary.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import { writeCheckpoint } from "../../partition/checkpoint/checkpoint-writer.ts";
+import { encodeControl } from "../../partition/control.ts";
 import type { Actor } from "../../partition/state/actor.ts";
+import type { NamespacesControl } from "../../partition/state/namespace-rules.ts";
 import type { LoggedTime } from "../../partition/state/partition-clock.ts";
 import { PartitionState, type Undeliverable } from "../../partition/state/partition-state.ts";
 
@@ -21,12 +25,27 @@ export function actorsOf(state: PartitionState, namespace: string): Actor[] {
   return shares.flatMap(({ actors }) => [...actors]);
 }
 
+/** Only the receiver's rules decide about a message, so a part needs no others. */
+function rulesOf({ namespaces }: PartitionState, namespace: string): NamespacesControl["rules"] {
+  const rules = namespaces.get(namespace);
+  return rules === undefined ? [] : [[namespace, rules]];
+}
+
+/** Returns a log entry that sets the rules of the namespace alone. */
+export function rulesEntryOf(state: PartitionState, namespace: string): Buffer {
+  const [generation, rules] = [state.namespaceGeneration, rulesOf(state, namespace)];
+  const writer = new BinaryWriter();
+  writer.u32(ENTRY_CONTROL);
+  writer.utf8(encodeControl({ kind: "namespaces", generation, rules }));
+  return writer.finish();
+}
+
 /** Returns a checkpoint that has the namespace alone. Equal parts of two states give equal bytes. */
 export function checkpointOf(state: PartitionState, namespace: string, time: LoggedTime): Buffer {
   const part = new PartitionState({ id: state.id, partitions: state.partitions, incarnation: 0 });
   part.clusterVersion = state.clusterVersion;
   part.settings = state.settings;
-  part.namespaces = state.namespaces;
+  part.namespaces = new Map(rulesOf(state, namespace));
   Object.assign(part.time, time);
   for (const [name, share] of state.agents) {
     if (share.namespace === namespace) part.agents.set(name, share);

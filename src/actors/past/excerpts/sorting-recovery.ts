@@ -10,7 +10,7 @@ import type { PendingMessage } from "../../partition/state/pending-message.ts";
 import type { ExcerptDelivery } from "./excerpt-format.ts";
 import { isUnwanted, receiverNamespace } from "./namespace-state.ts";
 
-/** Owner of the entries that change the rules for all namespaces. */
+/** Owner of the entries that all namespaces need. */
 export const ALL = "*";
 
 export interface SortedEntry {
@@ -79,10 +79,10 @@ export class SortingRecovery extends PartitionRecovery {
   override upgrade(
     fields: UpgradeFields,
     address: string,
-    ...place: [frame: Buffer, entry: number, from: number, to: number]
+    ...range: [frame: Buffer, entry: number, from: number, to: number]
   ): void {
     this.#entry.owner = namespaceOf(address);
-    super.upgrade(fields, address, ...place);
+    super.upgrade(fields, address, ...range);
   }
 
   override control(json: string): void {
@@ -107,8 +107,9 @@ export class SortingRecovery extends PartitionRecovery {
       }
       case "cluster-version":
       case "settings":
-      case "namespaces":
         return ALL;
+      // The caller divides this entry, which has the rules of all namespaces.
+      case "namespaces":
       case "digest":
       case "clock-set":
       case "skip-lost":

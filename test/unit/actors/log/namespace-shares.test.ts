@@ -6,11 +6,10 @@ import {
   type ErasureRoundsPorts,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
 import { DeletionMarks, markIdOf } from "../../../../src/actors/history/deletion-marks.ts";
-import type { ExcerptRequest } from "../../../../src/actors/log/excerpts.ts";
+import { type ExcerptRequest, listedSizeOf } from "../../../../src/actors/log/excerpts.ts";
 import { historyRecord, referencesOfHistory } from "../../../../src/actors/log/kept-starts.ts";
 import type { LogRetention } from "../../../../src/actors/log/log-retention.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
-import type { Scrubber } from "../../../../src/storage/port.ts";
 import { Scene } from "./retention-scene.ts";
 
 const BYTES_MAX = 10_000;
@@ -20,8 +19,8 @@ let scene: Scene;
 let retention: LogRetention;
 let keepMs: Map<string, number>;
 let keepsExcerpts: boolean;
-/** Sizes of each namespace's part of a stretch: in the log, and as an excerpt. */
-let sizes: Record<string, [written: number, stored: number]>;
+/** Sizes of each namespace's part of a stretch: in the log, as an excerpt, and of its state. */
+let sizes: Record<string, [written: number, stored: number, state?: number]>;
 let beforeRead: () => Promise<void>;
 let requests: ExcerptRequest[];
 let warnings: unknown[];
@@ -30,13 +29,18 @@ async function read(request: ExcerptRequest) {
   requests.push(request);
   await beforeRead();
   const partOf = (namespace: string) => {
-    const [entryBytes, stored] = sizes[namespace]!;
-    return { chunk: randomBytes(stored), stateBytes: 0, entryBytes, revisions: [REVISION] };
+    const [entryBytes, stored, state = 0] = sizes[namespace]!;
+    const stateBytes = request.wanted.get(namespace) === "entries" ? 0 : state;
+    return { chunk: randomBytes(stored), stateBytes, entryBytes, revisions: [REVISION] };
   };
   return {
-    parts: new Map([...request.wanted.keys()].map((namespace) => [namespace, partOf(namespace)])),
+    parts: new Map(
+      [...request.wanted.keys()]
+        .filter((each) => each in sizes)
+        .map((namespace) => [namespace, partOf(namespace)]),
+    ),
     written: new Map(Object.entries(sizes).map(([namespace, [written]]) => [namespace, written])),
-    ...{ inexact: [], lastMs: request.lastFrameNo },
+    ...{ inexact: [], overBudget: [], lastMs: request.lastFrameNo },
   };
 }
 
@@ -101,6 +105,87 @@ test("drops the excerpts of a namespace that has become the heavy writer", async
   await expect.poll(stored).toEqual([]);
 });
 
+test("a namespace whose state is copied again and again becomes heavy", async () => {
+  keepMs.set("video", 1e6);
+  sizes["video"] = [1, 10, 2000];
+  await crowd(10);
+  expect([await listed(), requests[0]!.totalBytesMax]).toEqual([["pay 0-10", "video 0-10"], 5000]);
+  // Each excerpt now covers only one stretch.
+  keepMs.set("video", 40);
+  await crowd(20);
+  expect(await listed()).toEqual(["pay 0-20"]);
+});
+
+test("keeps the excerpts of the last namespace that has agents", async () => {
+  await crowd(10);
+  keepMs.delete("shop");
+  await crowd(20);
+  expect(await listed()).toEqual(["pay 0-20"]);
+});
+
+test("an excerpt without its key costs only its own namespace", async () => {
+  keepMs.set("video", 1e6);
+  sizes["video"] = [10, 100];
+  await crowd(10);
+  const video = stored().find((name) => scene.contents.get(name)!.length === 100)!;
+  scene.contents.set(video, Buffer.from("CXK1".padEnd(100)));
+  await crowd(20);
+  expect([await listed(), warnings.length]).toEqual([["pay 0-20"], 1]);
+});
+
+test("admits only as many of 1,000 namespaces as the record has space for, and keeps their excerpts", async () => {
+  keepMs.set("pay", 400);
+  await crowd(10, 100);
+  for (let i = 0; i < 1000; i++) {
+    // The first half has no actors in this partition.
+    keepMs.set(`team-${i}`, 1e6);
+    if (i >= 500) sizes[`team-${i}`] = [1, 6];
+  }
+  await crowd(110);
+  const admitted = await listed();
+  expect([admitted.length, warnings.length]).toEqual([292, 1]);
+  expect(admitted.slice(0, 2)).toEqual(["pay 0-10", "pay 10-110"]);
+  const before = scene.contents.size;
+  await crowd(120);
+  expect(await listed()).toEqual(admitted.map((each) => each.replace(/-110$/, "-120")));
+  expect(scene.contents.size - before).toBe(291);
+});
+
+test("has no more excerpts than a record holds at any time, also if all namespaces begin a new one", async () => {
+  for (let i = 0; i < 280; i++) {
+    keepMs.set(`team-${i}`, 40);
+    sizes[`team-${i}`] = [1, 6];
+  }
+  await crowd(10);
+  const reading = Promise.withResolvers<undefined>();
+  beforeRead = () => reading.promise;
+  await scene.checkpoint(20, [], BYTES_MAX + 1);
+  // The next check of the bound never gets beyond its first step.
+  scene.bytesFree = new Promise(() => undefined) as never;
+  reading.resolve(undefined);
+  await new Promise(setImmediate);
+  expect(retention.blobs.length * listedSizeOf([{ blobs: [0], revisions: [0] }])).toBeLessThan(
+    1200,
+  );
+});
+
+test("excerpts give way to the blobs of the start that a recovery from one node needs", async () => {
+  for (let i = 0; i < 280; i++) {
+    keepMs.set(`team-${i}`, 1e6);
+    sizes[`team-${i}`] = [1, 6];
+  }
+  await scene.checkpoint(
+    10,
+    Array.from({ length: 1000 }, (_, i) => `p${i}`),
+    BYTES_MAX + 1,
+  );
+  await expect.poll(listed).toHaveLength(281);
+  Object.assign(scene.policy, { bytesMax: 1e6, purgeDelayMs: 60_000 });
+  await scene.checkpoint(20);
+  expect(await scene.listed()).toEqual([10, 20]);
+  expect([(await listed()).length, warnings.length]).toEqual([243, 1]);
+});
+
 test("messages to many namespaces without agents don't make a quiet one look heavy", async () => {
   for (let i = 0; i < 1000; i++) sizes[`typo-${i}`] = [9, 0];
   await crowd(10);
@@ -127,9 +212,37 @@ test("gives way when the storage is full, without waiting for a stretch that is 
   await retention.release();
   expect(scene.firstFrame).toBe(21);
   reading.resolve(undefined);
-  await expect.poll(() => [scene.contents.size, stored()]).toEqual([2, []]);
-  expect(await listed()).toEqual([]);
+  await new Promise(setImmediate);
+  expect([await listed(), stored()]).toEqual([[], []]);
 });
+
+test.for(["the stretch", "the excerpt", "the partition"])(
+  "stores nothing that a round of erasure could miss, if %s is dropped during the read",
+  async (dropped) => {
+    // The next part is not appended to this large blob, and so the blob is not read.
+    scene.policy.bytesMax = 1e6;
+    if (dropped === "the excerpt") {
+      sizes["pay"] = [10, 300_000];
+      sizes["shop"] = [1e6, 0];
+      await scene.checkpoint(10, [], 2e6);
+      await expect.poll(listed).toEqual(["pay 0-10"]);
+    }
+    const reading = Promise.withResolvers<undefined>();
+    beforeRead = () => reading.promise;
+    await scene.checkpoint(20, [], 2e6);
+    if (dropped === "the stretch") await retention.release();
+    if (dropped === "the partition") retention.close(0);
+    if (dropped === "the excerpt") {
+      keepMs.set("pay", 15);
+      await scene.checkpoint(30, []);
+      expect([await listed(), scene.firstFrame]).toEqual([[], 11]);
+    }
+    const before = scene.contents.size;
+    reading.resolve(undefined);
+    await new Promise(setImmediate);
+    expect(scene.contents.size).toBe(before);
+  },
+);
 
 test("does not let the history grow without limit while a stretch is being read", async () => {
   beforeRead = () => new Promise(() => undefined);
@@ -158,7 +271,7 @@ test("a former owner deletes what it has made, and leaves the listed excerpts to
   beforeRead = () => reading.promise;
   await scene.checkpoint(20, [], BYTES_MAX + 1);
   const before = stored();
-  retention.close(0);
+  scene.onPut = () => retention.close(0);
   reading.resolve(undefined);
   await expect.poll(() => [scene.contents.size, stored()]).toEqual([2, before]);
   await scene.start();
@@ -194,8 +307,7 @@ test("a round of erasure waits for the excerpts from before it", async () => {
   expect(await stage()).toBe("done");
 });
 
-test("the key of a running round of erasure counts as referenced", async () => {
+test("the key of a running round of erasure counts as referenced with each engine", async () => {
   await scene.records.put("erasure/progress", Buffer.from('{"key":"k"}'), null);
-  const scrubber = { leavesLaterBlobs: true } as Scrubber;
-  expect((await referencesOfHistory({ records: scene.records, scrubber })).blobs).toEqual(["k"]);
+  expect((await referencesOfHistory(scene.storage)).blobs).toEqual(["k"]);
 });

@@ -26,6 +26,8 @@ export class Scene {
   /** The log is full with this many frames. */
   framesMax = Infinity;
   hasSpaceForRecords = true;
+  /** Called for each blob that is written. */
+  onPut = (): void => undefined;
   retiredBytes = 0;
   firstFrame = 1;
   newest: CheckpointReport | undefined;
@@ -60,6 +62,7 @@ export class Scene {
         readRange: async (name: string) => (this.blobs.has(name) ? new Uint8Array(1) : undefined),
         get: async (name: string) => (this.blobs.has(name) ? this.contents.get(name) : undefined),
         put: async (content: Uint8Array) => {
+          this.onPut();
           const name = hash("sha256", content);
           this.blobs.add(name);
           this.contents.set(name, content);
