@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { partitionOfReceiver } from "../../src/actors/index.ts";
 import { hashesOf } from "../../src/actors/log/excerpts.ts";
+import type { HistoryRecord } from "../../src/actors/log/kept-starts.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
@@ -81,7 +82,9 @@ function listedExcerptBlobs(): string[] {
   const rows = records
     .prepare("SELECT CAST(value AS TEXT) AS json FROM records WHERE key LIKE 'history/%'")
     .all();
-  return rows.flatMap(({ json }) => hashesOf(JSON.parse(json as string).excerpts ?? []));
+  return rows.flatMap(({ json }) =>
+    hashesOf((JSON.parse(json as string) as HistoryRecord).excerpts ?? []),
+  );
 }
 
 const losses = () => server.log().filter((line) => /excerpts/.test(JSON.stringify(line)));

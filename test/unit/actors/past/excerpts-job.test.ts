@@ -1,6 +1,6 @@
 /** The job that divides a real log among the namespaces, and a cursor in its results. */
 import { expect, test } from "vitest";
-import type { ExcerptRequest } from "../../../../src/actors/log/excerpts.ts";
+import type { ExcerptParts, ExcerptRequest } from "../../../../src/actors/log/excerpts.ts";
 import { itemsIn } from "../../../../src/actors/past/excerpts/excerpt-format.ts";
 import { excerpts } from "../../../../src/actors/past/excerpts/excerpts-job.ts";
 import { PartitionCursor } from "../../../../src/actors/past/partition-cursor.ts";
@@ -54,7 +54,7 @@ function scene() {
         ...{ partBytesMax: Infinity, totalBytesMax: Infinity, ...request },
       },
     );
-    return (await Array.fromAsync(job))[0]!;
+    return (await job.next()).value as ExcerptParts;
   };
   return { driver, frames, source, ports, divide };
 }
@@ -73,7 +73,10 @@ test("gives a namespace only its own rules, and counts those of none as written"
     driver.control({ kind: "namespaces", generation, rules });
     driver.settle();
   }
-  const after = await divide();
+  const absent = Array.from({ length: 1000 }, (_, i) => `team-${i}`);
+  const wanted = new Map([...NAMESPACES, ...absent].map((name) => [name, "any"] as const));
+  const after = await divide({ wanted, totalBytesMax: 1e6 });
+  expect([...after.parts.keys()]).toEqual(NAMESPACES);
   expect([after.inexact, after.written]).toEqual([[], before.written]);
   driver.checkpoint();
   const start = frames.map(checkpointOf).findLast(Boolean)!;
