@@ -3,7 +3,7 @@ import type { Logger } from "../../base/log/log.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { plainAddress } from "../message/address.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
-import type { ErasureProgress } from "./erasure-rounds.ts";
+import type { ErasureProgress } from "../log/erasure-progress.ts";
 
 const WARN_EVERY_MS = 600_000;
 const MISSED = "missed the time for erasing deleted actors";

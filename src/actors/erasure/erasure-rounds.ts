@@ -12,7 +12,8 @@ import type { BackupConfig } from "../../base/config/config-backup.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { supports } from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
-import { JsonRecord, type Storage } from "../../storage/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import { type ErasureProgress, NO_ROUND, PROGRESS, type Stage } from "../log/erasure-progress.ts";
 import { storeRoundKey } from "../log/excerpt-keys.ts";
 import type { Excerpt } from "../log/excerpts.ts";
 import { historyRecord } from "../log/kept-starts.ts";
@@ -25,44 +26,6 @@ import {
   isKeptId,
 } from "../history/deletion-marks.ts";
 import { oldestArchived } from "./archive-reach.ts";
-
-type Stage =
-  | { readonly kind: "flush" }
-  | { readonly kind: "renew"; readonly begun: number; readonly frames: readonly number[] }
-  | {
-      readonly kind: "expire";
-      /** Result of `Scrubber.begin`. */
-      readonly begun: number;
-      /** The newest frame of each partition that must be trimmed. */
-      readonly frames: readonly number[];
-      /** The oldest checkpoint of each partition that may stay. */
-      readonly starts: readonly number[];
-    }
-  | { readonly kind: "done" };
-
-export interface ErasureProgress {
-  readonly round: number;
-  readonly beganMs: number;
-  readonly stage: Stage;
-  /** See `ErasureRoundsPorts.dataId`. */
-  readonly dataId?: string;
-  /** Hash of the blob with the key for the excerpts that are made during the round (see ../log/excerpt-keys.ts). */
-  readonly key?: string | undefined;
-  /** The highest round and the latest time of the marks that were dropped. */
-  readonly dropped: { readonly round: number; readonly atMs: number };
-}
-
-const RECORD = new JsonRecord<ErasureProgress>("erasure/progress");
-const NO_ROUND: ErasureProgress = {
-  round: 0,
-  beganMs: 0,
-  stage: { kind: "done" },
-  dropped: { round: 0, atMs: 0 },
-};
-
-export async function readProgress(storage: Pick<Storage, "records">): Promise<ErasureProgress> {
-  return (await RECORD.read(storage)).value ?? NO_ROUND;
-}
 
 export interface ErasureRoundsPorts {
   readonly storage: Pick<Storage, "log" | "blobs" | "records" | "scrubber">;
@@ -94,9 +57,9 @@ export class ErasureRounds {
   /** Does what is possible now, and returns the progress. `deletions` must have been read before the call. */
   async step(deletions: Deletions): Promise<ErasureProgress> {
     const { storage, faultPoint } = this.#ports;
-    let { value: progress = NO_ROUND, revision } = await RECORD.read(storage);
+    let { value: progress = NO_ROUND, revision } = await PROGRESS.read(storage);
     const save = async (next: ErasureProgress | undefined): Promise<boolean> => {
-      const written = next && (await RECORD.write(storage, next, revision));
+      const written = next && (await PROGRESS.write(storage, next, revision));
       if (written === undefined) return false;
       [progress, revision] = [next!, written];
       return true;

@@ -23,12 +23,8 @@ import {
   keptIdOf,
   markIdOf,
 } from "../history/deletion-marks.ts";
-import {
-  type ErasureProgress,
-  ErasureRounds,
-  type ErasureRoundsPorts,
-  readProgress,
-} from "./erasure-rounds.ts";
+import { type ErasureProgress, readProgress } from "../log/erasure-progress.ts";
+import { ErasureRounds, type ErasureRoundsPorts } from "./erasure-rounds.ts";
 import { beginMark, completeMark, type MarkPorts } from "./marked-deletion.ts";
 import { archiveDelayMs } from "./archive-reach.ts";
 import { ErasureDelays } from "./erasure-delays.ts";

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import type { Logger } from "../../base/log/log.ts";
 import type { IsDeleted } from "../contract/erasure.ts";
 import type { Deletions } from "../history/deletion-marks.ts";
-import type { ErasureProgress } from "./erasure-rounds.ts";
+import type { ErasureProgress } from "../log/erasure-progress.ts";
 
 export interface NodeFilesPorts {
   /** The node's `storage.directory`. */

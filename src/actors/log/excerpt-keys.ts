@@ -7,8 +7,8 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { JsonRecord, type Storage } from "../../storage/index.ts";
-import type { ErasureProgress } from "../erasure/erasure-rounds.ts";
+import type { Storage } from "../../storage/index.ts";
+import { PROGRESS } from "./erasure-progress.ts";
 
 const MAGIC = Buffer.from("CXK1");
 const CIPHER = "aes-256-gcm";
@@ -17,8 +17,6 @@ const HASH_END = MAGIC.length + 32;
 const NONCE_BYTES = 12;
 const NONCE_END = HASH_END + NONCE_BYTES;
 const TAG_BYTES = 16;
-
-const PROGRESS = new JsonRecord<ErasureProgress>("erasure/progress");
 
 export type KeyStorage = Pick<Storage, "blobs" | "records" | "scrubber">;
 

@@ -7,8 +7,8 @@ import { Erasure, type ErasurePorts } from "../../../../src/actors/erasure/erasu
 import {
   ErasureRounds,
   type ErasureRoundsPorts,
-  readProgress,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
+import { readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import {
   type DeletionMark,
   DeletionMarks,
