@@ -13,9 +13,12 @@ import { type ServerProcess, startServerProcess } from "../support/server.ts";
 const SOURCES = [...CARRIED, ...REFUSED].map(([source]) => source);
 const PACKAGE = `
 export class Marker { describe() {} }
-export class Secret { #a = 1; read() { return this.#a; } }`;
+export class Secret { #a = 1; read() { return this.#a; } }
+export const made = () => new (class { #a = 1; read() { return this.#a; } })();
+export const old = () => new (function () {})();
+var m=class{#e=1;r(){return this.#e}},n=1;export{m as Minified};`;
 const PROGRAM = `
-import { Marker, Secret } from "kinds";
+import { made, Marker, Minified, old, Secret } from "kinds";
 const values = [${SOURCES.map((source) => `() => (${source})`).join(",\n")}];
 const seen = [];
 export function onSocketMessage(socket, message) {
@@ -27,8 +30,10 @@ export async function onMessage(message, ctx) {
   const value = values[at]?.();
   if (order === "seen") return seen.splice(0);
   if (order === "numbers") return Float32Array.of(0.5, 2);
-  if (order === "marker") return [new Marker()];
+  if (order === "marker") return [new Marker(), old()];
   if (order === "secret") return [new Secret()];
+  if (order === "made") return [made()];
+  if (order === "minified") return [new Minified()];
   if (order === "deep") return JSON.parse(message.text);
   if (order === "return") return value;
   if (order === "typed") return ctx.reply(new Blob(["a"], { type: "a/b" }), { contentType: "c/d" });
@@ -122,9 +127,10 @@ test("sends a typed array of numbers as JSON, and as bytes from a page", async (
   expect(await seenBy("room")).toEqual(["cd"]);
 });
 
-test("refuses an object of a package without fields only if it has private ones", async () => {
-  expect((await order("marker")).text).toBe("[{}]");
-  await expect(order("secret", "", "secret")).rejects.toThrow("make it {}");
+test("refuses an object of a package without fields if it may have private ones", async () => {
+  expect((await order("marker")).text).toBe("[{},{}]");
+  for (const name of ["secret", "made", "minified"])
+    await expect(order(name, "", name), name).rejects.toThrow("make it {}");
 });
 
 test("carries a content that is 3,000 levels deep", async () => {

@@ -38,7 +38,10 @@ const EXTENSION_BYTES_MAX = 0xffff;
 
 classes.mayHavePrivateFields = (Class) => {
   const shape = shapes.get(Class)?.();
-  return shape === undefined ? offerOf(Class)?.isClosed === true : shape.privates.length > 0;
+  if (shape !== undefined) return shape.privates.length > 0;
+  // Nothing is known of a class that a package has minified or made in a function. Only `class` gives a read-only prototype.
+  const isClass = Object.getOwnPropertyDescriptor(Class, "prototype")?.writable === false;
+  return offerOf(Class)?.isClosed ?? isClass;
 };
 
 /** Creates a draft. `performative` is the code of the performative that is used if the options contain none. */
