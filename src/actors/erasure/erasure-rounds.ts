@@ -66,8 +66,9 @@ export class ErasureRounds {
     };
     const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
     if (!isCopy) await this.#dropMarks(deletions, progress, save);
+    // The round of a copy does not wait for the spacing, because the copied round may have no key.
     const next = await (isCopy
-      ? this.#begin(deletions, progress, 0)
+      ? this.#begin(deletions, { ...progress, beganMs: 0 }, 0)
       : this.#advance(deletions, progress));
     if (next !== undefined) faultPoint(`erasure.before-${next.stage.kind}`);
     await save(next);
@@ -96,7 +97,14 @@ export class ErasureRounds {
         this.#expiredRound = (await this.#hasExpired(stage)) ? round : 0;
         if (!hadExpired || this.#expiredRound === 0) return undefined;
         await this.#ports.eraseStreams(deletions);
-        if (now.key !== undefined) await storage.blobs.delete(now.key, stage.begun);
+        if (now.key !== undefined) {
+          await storage.blobs.delete(now.key, stage.begun);
+          // A running backup postpones deletions, and `finish` would store the key and the expired excerpts again.
+          if ((await storage.blobs.get(now.key)) !== undefined) {
+            this.#expiredRound = 0;
+            return undefined;
+          }
+        }
         await storage.scrubber?.finish(stage.begun);
         log.info({ round }, "erased the data of deleted actors");
         return { ...now, key: undefined, stage: { kind: "done" } };

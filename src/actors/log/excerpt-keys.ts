@@ -8,7 +8,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
-import { PROGRESS } from "./erasure-progress.ts";
+import { readProgress } from "./erasure-progress.ts";
 
 const MAGIC = Buffer.from("CXK1");
 const CIPHER = "aes-256-gcm";
@@ -31,7 +31,7 @@ export async function storeRoundKey(
 
 /** Returns the hash of the running round's key, if it has one. */
 export async function roundKey(storage: Pick<Storage, "records">): Promise<string | undefined> {
-  return (await PROGRESS.read(storage)).value?.key;
+  return (await readProgress(storage)).key;
 }
 
 /** Returns the bytes to store for an excerpt that begins after this frame: `content` itself, or its encrypted form. */
@@ -41,13 +41,12 @@ export async function protect(
   content: Buffer,
 ): Promise<Buffer> {
   if (storage.scrubber?.leavesLaterBlobs !== true) return content;
-  const { value: progress } = await PROGRESS.read(storage);
-  if (progress === undefined || progress.stage.kind === "done") return content;
-  const { stage } = progress;
+  const { stage, key } = await readProgress(storage);
+  if (stage.kind === "done") return content;
   if (stage.kind === "expire" && stateFrameNo >= stage.starts[partition]!) return content;
   const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, await readKey(storage.blobs, progress.key), nonce);
-  const head = [MAGIC, Buffer.from(progress.key!, "hex"), nonce];
+  const cipher = createCipheriv(CIPHER, await readKey(storage.blobs, key), nonce);
+  const head = [MAGIC, Buffer.from(key!, "hex"), nonce];
   return Buffer.concat([...head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
 }
 
@@ -65,7 +64,7 @@ export async function readProtected(
   return Buffer.concat([decipher.update(blob.subarray(NONCE_END, -TAG_BYTES)), decipher.final()]);
 }
 
-/** A round that began before cluster version 8 has no key. */
+/** Rejects if the key is deleted, or if the round has none because it began before cluster version 8. */
 async function readKey(
   blobs: Pick<Storage["blobs"], "get">,
   sha256: string | undefined,

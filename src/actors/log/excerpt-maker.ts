@@ -57,6 +57,8 @@ export class ExcerptMaker {
   readonly #ports: ExcerptMakerPorts;
   /** Estimated size of each namespace's entries and copied states in as much history as the bound holds. */
   readonly #written = new Map<string, number>();
+  /** For each partition, the start of the stretch that was counted last. A repeated attempt must not count again. */
+  readonly #counted = new Map<number, number>();
 
   constructor(ports: ExcerptMakerPorts) {
     this.#ports = ports;
@@ -139,8 +141,10 @@ export class ExcerptMaker {
   #count(
     written: ExcerptParts["written"],
     parts: ExcerptParts["parts"],
-    { stretch, bytesMax, keepMs }: ExcerptOrder,
+    { partition, stretch, bytesMax, keepMs }: ExcerptOrder,
   ): void {
+    if (this.#counted.get(partition) === stretch.start.stateFrameNo) return;
+    this.#counted.set(partition, stretch.start.stateFrameNo);
     const fading = Math.exp(-stretch.bytes / bytesMax);
     for (const namespace of new Set([...this.#written.keys(), ...keepMs.keys()])) {
       const added = (written.get(namespace) ?? 0) + (parts.get(namespace)?.stateBytes ?? 0);
@@ -183,7 +187,7 @@ export class ExcerptMaker {
     if (head === undefined) return undefined;
     const content = Buffer.concat([head, part.chunk]);
     const blob = await protect(storage, { ...to, partition }, content);
-    // A round of erasure waits only for history that is kept. If it has ended since the data was read, `protect` has not seen it.
+    // A round of erasure does not wait for dropped history. The round may have ended, so that `protect` left erased data unencrypted.
     if (!isKept()) return undefined;
     const sha256 = await storage.blobs.put(blob);
     stored.push(sha256);

@@ -419,4 +419,6 @@ export interface RecoveredPartition {
   readonly checkpointBytes: number;
   /** Number of turns that the partition had run when its newest checkpoint was written. */
   readonly turnsBefore: number;
+  /** Whether the log has changes after the checkpoint with which the recovery has begun. */
+  readonly hasChanges: boolean;
 }

@@ -119,8 +119,8 @@ export class Checkpointer {
     this.turnsBefore = recovered.turnsBefore;
     // Spreads the first checkpoints of the node's partitions over the checkpoint interval.
     this.sinceMs = ports.nowMs() - (config.intervalMs * state.id) / state.partitions;
-    // The epoch frame does not count as a change.
-    this.frameBefore = frames.frameNo;
+    // The epoch frame does not count as a change, but the replayed entries do.
+    this.frameBefore = recovered.hasChanges ? 0 : frames.frameNo;
     this.limitSize(recovered.checkpointBytes);
     // The log may have deletions after that checkpoint, and refused messages cause no new one.
     this.isRequested = state.sizeRefusal !== undefined;
@@ -307,7 +307,7 @@ export class Checkpointer {
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
         frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, (isAlone) => {
-          // The checkpoint's own frame is no change. Any other since its beginning needs the next checkpoint.
+          // The checkpoint's own frame is no change. Any other frame since the checkpoint began needs the next one.
           if (isAlone && frames.committedFrameNo === this.frameBefore + 1) this.frameBefore++;
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);

@@ -82,6 +82,8 @@ export class PartitionRecovery implements EntryVisitor {
   /** Hash of the newest checkpoint that recovery has found. */
   private checkpointSha256: string | undefined;
   private turnsBefore = 0;
+  /** Number of the applied entries, and of those among them that a checkpoint writes about itself. */
+  private readonly entries = { all: 0, ofCheckpoints: 0 };
   /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
   readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
 
@@ -131,7 +133,9 @@ export class PartitionRecovery implements EntryVisitor {
   applyNext(entries: EntryCursor): boolean {
     const { offset } = entries;
     try {
-      return entries.next(this);
+      const isApplied = entries.next(this);
+      if (isApplied) this.entries.all++;
+      return isApplied;
     } catch (cause) {
       if (!(cause instanceof InvariantError)) throw cause;
       const text = `Partition ${this.state.id}: the entry at offset ${offset} of frame ${this.lastFrameNo} does not fit the state before it (${cause.message}).`;
@@ -188,7 +192,8 @@ export class PartitionRecovery implements EntryVisitor {
     const { checkpointFrameNo, checkpointSha256, turnsBefore } = this;
     const log = { lastFrameNo, lastCrc, epoch };
     const checkpointBytes = this.base.checkpoint?.blobs[0]![1] ?? 0;
-    return { log, checkpointFrameNo, checkpointSha256, checkpointBytes, turnsBefore };
+    const hasChanges = this.entries.all > this.entries.ofCheckpoints;
+    return { log, checkpointFrameNo, checkpointSha256, checkpointBytes, turnsBefore, hasChanges };
   }
 
   accepted(
@@ -320,7 +325,10 @@ export class PartitionRecovery implements EntryVisitor {
   control(json: string): void {
     const { state } = this;
     const control = decodeControl(json);
-    if (control.kind === "digest") this.compare(control.digest);
+    if (control.kind === "digest") {
+      this.entries.ofCheckpoints++;
+      this.compare(control.digest);
+    }
     const isOld = !supports(state.clusterVersion, "loggedLimits");
     this.hasUnloggedChanges ||= isOld && state.lastSeq > 0;
     if (isOld && control.kind === "dead-letter-retry") {
@@ -357,6 +365,7 @@ export class PartitionRecovery implements EntryVisitor {
 
   /** Records the checkpoint that a log entry references. The entry does not change the state. */
   checkpoint({ sha256 }: CheckpointFields): void {
+    this.entries.ofCheckpoints++;
     // A restored log has entries for checkpoints that were not restored. The headers of their frames reference an older one.
     if (this.checkpointFrameNo === this.lastFrameNo) this.checkpointSha256 = sha256;
   }

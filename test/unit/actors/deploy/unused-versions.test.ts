@@ -99,15 +99,13 @@ test("removes versions that nothing needs while the node runs", async () => {
 });
 
 test("removes versions that nothing needs after a restart", async () => {
-  await withNode(NEVER_MS, async ({ kernel }) => {
+  const before = await withNode(NEVER_MS, async ({ kernel }) => {
     await deployThree(kernel);
     await deploy(kernel, "echo", "newest");
   });
   // Without a checkpoint recovery needs all of them.
+  expect(before).toEqual([1, 2, 3, 4]);
   const after = await withNode(SOON_MS, async ({ kernel, storage }) => {
-    expect(await revisions(storage)).toEqual([1, 2, 3, 4]);
-    await kernel.agents.suspend("default", "echo", "a change");
-    await kernel.agents.resume("default", "echo");
     await until(async () => !(await revisions(storage)).includes(3));
     expect(await add(kernel)).toBe("2 2");
   });

@@ -8,13 +8,15 @@ import {
   ErasureRounds,
   type ErasureRoundsPorts,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
-import { readProgress } from "../../../../src/actors/log/erasure-progress.ts";
+import { NO_ROUND, PROGRESS, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import {
   type DeletionMark,
   DeletionMarks,
   keptIdOf,
   markIdOf,
 } from "../../../../src/actors/history/deletion-marks.ts";
+import type { Storage } from "../../../../src/storage/index.ts";
+import { StorageHold } from "../../../../src/storage/storage-hold.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 import type { Query } from "../../../../src/actors/partition/queries.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
@@ -110,4 +112,29 @@ test("a deletion in each second begins a round only after the spacing, and each 
   }
   expect(rewrites.map((atMs) => atMs - rewrites[0]!)).toEqual([0, 20_000, 40_000, 60_000]);
   expect((await marks.read()).marks.size).toBe(0);
+});
+
+test("a round does not end while a backup postpones the deletion of its key", async () => {
+  const blobs = new Map([["key", Buffer.from("secret")]]);
+  const atFinish: string[][] = [];
+  const hold = new StorageHold({
+    ...{ records: recordsInMemory(), log: {} },
+    blobs: { get: (name: string) => blobs.get(name), delete: (name: string) => blobs.delete(name) },
+    scrubber: { isTrimmed: () => true, finish: () => atFinish.push([...blobs.keys()]) },
+  } as unknown as Storage);
+  const { storage } = hold;
+  const stage = { kind: "expire", begun: 1, frames: [1], starts: [1] } as const;
+  await PROGRESS.write(storage, { ...NO_ROUND, round: 1, dataId: "data", key: "key", stage }, 0);
+  const marks = new DeletionMarks(storage);
+  const rounds = new ErasureRounds({
+    ...{ storage, marks, dataId: "data", partitions: { ids: [0] }, log: pino({ level: "silent" }) },
+    ...{ faultPoint: () => undefined, eraseStreams: () => Promise.resolve() },
+  } as unknown as ErasureRoundsPorts);
+  const step = async () => (await rounds.step(await marks.read())).stage.kind;
+
+  const backup = hold.hold();
+  for (let i = 0; i < 4; i++) expect(await step()).toBe("expire");
+  await backup.end();
+  expect([await step(), await step()]).toEqual(["expire", "done"]);
+  expect(atFinish).toEqual([[]]);
 });

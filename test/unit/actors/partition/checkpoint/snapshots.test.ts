@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { AgentShareInfo } from "../../../../../src/actors/partition/queries.ts";
+import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
 
 const module = (name: string) =>
@@ -72,6 +73,17 @@ describe("a checkpoint", () => {
       driver.checkpoint();
       expect(driver.trims, `after ${steps} steps`).toHaveLength(2);
       expect(driver.trims[1]!.checkpoint.logFloor).toBeGreaterThan(lastChange);
+    }
+  });
+
+  test("is taken after a start that has replayed changes, and not after the next start", () => {
+    const driver = new ShardDriver([adder]);
+    driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+    driver.ask(address(1), "1");
+    for (let start = 0; start < 3; start++) {
+      driver.restart();
+      driver.checkpoint();
+      expect(driver.trims).toHaveLength(1);
     }
   });
 
