@@ -169,8 +169,10 @@ export function asCaxtonError(thrown: unknown): CaxtonError {
 
 /** Whether an ask has ended without the agent's verdict. If its message was accepted, it may still be handled. */
 export function isInconclusive(error: CaxtonError): boolean {
-  const { grpc } = ERRORS[error.code];
-  return isPassing(error) || grpc === "UNAVAILABLE" || grpc === "INTERNAL" || grpc === "DATA_LOSS";
+  const { grpc, retryable } = ERRORS[error.code];
+  // An operator can make a message run that waits, but not one that was refused.
+  if (!retryable && isPassing(error)) return error.isAfterEffect;
+  return retryable || grpc === "UNAVAILABLE" || grpc === "INTERNAL" || grpc === "DATA_LOSS";
 }
 
 /** Whether the client of a WebSocket or of server-sent events should connect again after this error. */

@@ -255,6 +255,13 @@ test("work that waits for a suspended agent is not reported as failed, nor as sa
       content: [{ text: expect.stringContaining("may still run") }],
       _meta: { "caxton/error": { code: "AGENT_SUSPENDED", noEffect: false } },
     });
+    // New work is refused, and never runs.
+    expect(await a2a.sendMessage(order("ida", "nothing"))).toMatchObject({
+      status: { state: TaskState.TASK_STATE_FAILED },
+    });
+    const refused = JSON.stringify(await mcp.callTool(call));
+    expect(refused).toMatch(/AGENT_SUSPENDED.*agent resume/);
+    expect(refused).not.toContain("may still run");
   } finally {
     await caxton.agents.resumeAgent(shop);
     caxton.close();

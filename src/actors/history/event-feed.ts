@@ -195,7 +195,7 @@ export class EventFeed implements EventOperations {
     const saves = [...active.partitions].map(([each, delivery]) =>
       this.save(active, each, delivery),
     );
-    // Waits for all, so that a failure of one lets no later save overtake another.
+    // Waits for all saves, so that the next run can't overlap one of them.
     await Promise.allSettled(saves);
     await Promise.all(saves);
   }

@@ -141,11 +141,11 @@ function failureOf(error: CaxtonError, hasId: boolean): JsonObject {
   const { code, message, findings } = error;
   const facts = retryFactsOf(error);
   const mayRunTwice = !hasId && !facts.noEffect && isInconclusive(error);
-  const hint = mayRunTwice
-    ? "The tool may have run, or may still run. Check that before you call it again."
-    : (error.hint ?? ERRORS[code].hint);
+  const hints = mayRunTwice && facts.retryable ? [] : [error.hint ?? ERRORS[code].hint];
+  if (mayRunTwice)
+    hints.push("The tool may have run, or may still run. Check that before you call it again.");
   const places = findings.map((finding) => `${finding.at}: ${finding.message}`);
-  const text = [`${code}: ${message}`, ...places, hint].join("\n");
+  const text = [`${code}: ${message}`, ...places, ...hints].join("\n");
   return {
     content: [{ type: "text", text }],
     isError: true,

@@ -243,7 +243,8 @@ export class ClientIntake {
       this.acceptedAfterCommit(requestId, true, entry?.frame ?? 0);
     } else if (entry?.outcome === undefined) {
       const refusal = unansweredOf(this.processor, envelope);
-      if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
+      // This is no refusal, because the first message still waits.
+      if (refusal) this.answer({ kind: "failure", requestId, duplicate: true, ...refusal });
       else if (isImpatient && entry) this.acceptedAfterCommit(requestId, true, entry.frame);
       else this.await(key, { requestId, duplicate: true });
     } else {

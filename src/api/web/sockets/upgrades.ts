@@ -9,7 +9,14 @@ import {
   SOCKET_UNKNOWN,
   STATUS_HEADER,
 } from "../../../actors/index.ts";
-import { asCaxtonError, CaxtonError, ERRORS, hasCode, retryFactsOf } from "../../../base/errors.ts";
+import {
+  asCaxtonError,
+  CaxtonError,
+  ERRORS,
+  hasCode,
+  isInconclusive,
+  retryFactsOf,
+} from "../../../base/errors.ts";
 import { countAsWebSocket } from "../../http/connection-limit.ts";
 import { AGENT_ROUTE, type ApiContext, nodeIsStopping, RequestRecord } from "../../request.ts";
 import { PROBLEM_TYPE, problemOf } from "../../rest/problem.ts";
@@ -209,11 +216,12 @@ export class Upgrades {
 
 /** Whether the actor may have handled an ask that has failed, or may still do so. */
 function mayBeHandled(error: CaxtonError): boolean {
-  // Refusals for load don't count, or strangers could fill the table of sockets.
+  // Refusals for load don't count, or anonymous callers could fill the table of sockets.
   const wasPassedOn = ["ABORTED", "DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(
     ERRORS[error.code].grpc,
   );
-  return wasPassedOn && !retryFactsOf(error).noEffect;
+  const waits = error.isAfterEffect && isInconclusive(error);
+  return waits || (wasPassedOn && !retryFactsOf(error).noEffect);
 }
 
 /** Completes a handshake. Returns undefined if the client has left. */

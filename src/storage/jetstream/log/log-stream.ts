@@ -67,7 +67,7 @@ export class LogStream {
 
   /**
    * Raises the floor of a partition. Resolves after old messages are deleted, or at once if there is too little to
-   * delete.
+   * delete. A failure is logged, and the deletion is tried again later.
    */
   trim(partition: LogPartition, belowSequence: number): Promise<void> {
     const { index } = partition;
