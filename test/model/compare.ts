@@ -50,6 +50,7 @@ export async function compare(compared: Compared): Promise<void> {
     { lists: Object.fromEntries(lists), busy: [], page: hasPage && model.actors.get(ROOM)!.items },
     waitMsMax,
   );
+  if (hasPage) page.mayReset = false;
   await compareLetters(compared);
   const keys = model.actors.keys().filter(hasKnownTurns);
   await Promise.all(keys.map((key) => compareVersion(compared, key)));

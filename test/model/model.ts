@@ -15,6 +15,7 @@ export interface ModelActor {
 export interface Item {
   readonly key: string;
   readonly item: string;
+  readonly isOfSocket?: true;
 }
 
 export interface Model {
@@ -49,13 +50,14 @@ export function actorOf(model: Model, key: string): ModelActor {
 }
 
 /** Accepts a message, and handles it unless the agent is suspended. */
-export function accept(model: Model, { key, item }: Item): void {
-  if (model.isSuspended) return void model.waiting.push({ key, item });
+export function accept(model: Model, message: Item): void {
+  const { key, item } = message;
+  if (model.isSuspended) return void model.waiting.push(message);
   const actor = actorOf(model, key);
   actor.before ??= actor.items;
   const isFirstTry = item.startsWith("flaky") && !actor.items.includes(`tried ${item}`);
   actor.items = [...actor.items, isFirstTry ? `tried ${item}` : item];
-  if (isFirstTry) model.deadLetters.push({ key, item });
+  if (isFirstTry) model.deadLetters.push(message);
   const [next, rest] = item.split(":");
   if (rest !== undefined) accept(model, { key: next!, item: rest });
 }

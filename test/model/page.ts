@@ -9,6 +9,9 @@ export class Page {
   #items: string[] | undefined;
   #resetsDue = 0;
   #resets = 0;
+  /** Set from `expectReset` until the page agrees with the model. Another reset would hide frames that were lost or doubled. */
+  mayReset = false;
+  #hadWrongReset = false;
 
   constructor(nodes: Nodes) {
     // A node has another port after each start.
@@ -26,6 +29,7 @@ export class Page {
       onreset: () => {
         this.#items = undefined;
         this.#resets++;
+        this.#hadWrongReset ||= !this.mayReset;
       },
     });
   }
@@ -37,9 +41,11 @@ export class Page {
 
   expectReset(due = this.nextReset): void {
     this.#resetsDue = due;
+    this.mayReset = true;
   }
 
   get shown(): string[] | string {
+    if (this.#hadWrongReset) return "unexpected reset";
     if (this.#resets < this.#resetsDue) return "no reset";
     return this.room.isOpen && this.#items !== undefined ? this.#items : "not connected";
   }

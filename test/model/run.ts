@@ -1,4 +1,5 @@
 /** Runs operations on a real server and on the model. */
+import { once } from "node:events";
 import { expect } from "vitest";
 import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
 import { manifest } from "../support/wire.ts";
@@ -20,6 +21,8 @@ import { Page } from "./page.ts";
 const ACTORS_MAX = 2;
 /** Time for which the server may differ from the model after an operation. */
 const WAIT_MS_MAX = 60_000;
+/** Further time after which an operation counts as hanging. */
+const HANG_MS = 120_000;
 const WHILE_SUSPENDED = new Set([
   "send",
   "batch",
@@ -40,6 +43,11 @@ export interface Failure {
 const failedWith = (error: unknown, code: string): boolean =>
   error instanceof CaxtonError && error.code === code;
 
+async function inTime(step: Promise<void>, msMax: number): Promise<void> {
+  const hangs = once(AbortSignal.timeout(msMax), "abort").then(() => "hangs");
+  expect(await Promise.race([step, hangs]), "the operation").toBeUndefined();
+}
+
 /** Ends at the first operation after which the server differs from the model. */
 export async function failureOf(
   operations: readonly Operation[],
@@ -52,9 +60,9 @@ export async function failureOf(
     await run.begin();
     for (const operation of operations) {
       count++;
-      await run.step(operation);
+      await inTime(run.step(operation), waitMsMax + HANG_MS);
     }
-    await run.end();
+    await inTime(run.end(), waitMsMax + HANG_MS);
     return undefined;
   } catch (error) {
     return { count, error };
@@ -129,7 +137,7 @@ class Run {
       case "stream":
         return this.#stream(this.#item(operation.key));
       case "socket":
-        return this.#sendOnSocket(this.#item(ROOM, operation.isFlaky));
+        return this.#sendOnSocket({ ...this.#item(ROOM, operation.isFlaky), isOfSocket: true });
       case "kill":
         return this.#kill(operation);
       case "retry":
@@ -168,7 +176,7 @@ class Run {
 
   #items({ keys, via }: Batch): Item[] {
     if (via === undefined) return keys.map((key) => this.#item(key));
-    // Its sends would overlap with messages that wait.
+    // The sends of the actor `via` would overlap with messages that wait.
     if (this.#model.isSuspended) return [];
     const reachable = keys.filter((key) => !this.#mayRefuse(key));
     return reachable.map((key) => ({ key: via, item: `${key}:${this.#item(key).item}` }));
@@ -190,7 +198,7 @@ class Run {
     }
   }
 
-  #sendOne({ key, item }: Item): Promise<unknown> {
+  #sendOne({ key, item }: Item): Promise<{ duplicate: boolean }> {
     return this.#client.send(addressOf(key), item, { id: item.replace(":", "-") });
   }
 
@@ -244,7 +252,7 @@ class Run {
     try {
       await this.#client.deadLetters.retryDeadLetter({ id });
     } catch (error) {
-      if (failedWith(error, "SOCKET_EXPIRED") && letter.key === ROOM) return;
+      if (failedWith(error, "SOCKET_EXPIRED") && letter.isOfSocket) return;
       throw error;
     }
     model.deadLetters.splice(index, 1);
@@ -258,17 +266,19 @@ class Run {
     const nodes = this.#nodes;
     const [items, index] = [this.#items(operation), operation.node % nodes.count];
     // A quota may refuse the first attempt, and accept a later message to the same actor.
-    const early = items
-      .filter(({ key }) => !this.#mayRefuse(key))
-      .map((each) => this.#sendOne(each));
+    const tried = items.filter(({ key }) => !this.#mayRefuse(key));
+    const early = tried.map((each) => this.#sendOne(each));
     const ended = Promise.allSettled(early);
     if (early.length > 0) await Promise.race(early);
     await nodes.kill(index);
-    await ended;
+    const outcomes = await ended;
     if (nodes.count === 1) {
       this.#hadQuota = this.#model.hasQuota;
       await nodes.start(index, operation.limits);
     }
+    // Checked first, because the repeat of all items would deliver a lost one again.
+    for (const each of tried.filter((_, i) => outcomes[i]!.status === "fulfilled"))
+      expect(await this.#sendOne(each), each.item).toMatchObject({ duplicate: true });
     await this.#send(items);
     if (nodes.count > 1) await nodes.start(index, operation.limits);
     // A partition that moves to such a node evicts dead letters.
@@ -322,6 +332,8 @@ class Run {
     const to = model.canary === undefined ? model.previous : model.stable;
     if (to === undefined) return;
     const due = this.#page?.nextReset;
+    // The reset may come before the answer.
+    if (restores) this.#page?.expectReset(0);
     const answer = await this.#client.releases.rollBackAgent({ ...AGENT, restore: restores });
     Object.assign(model, { stable: to, previous: to, canary: undefined });
     expect(this.#versions.get(answer.version)).toBe(to);

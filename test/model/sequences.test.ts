@@ -1,4 +1,4 @@
-/** Fixed sequences for the model: one in which each operation takes effect, and shrunk ones that have found bugs. */
+/** Fixed sequences for the model: one with each operation, and shrunk ones that have found bugs. */
 import { expect, test } from "vitest";
 import { ROOM } from "./agent.ts";
 import type { Operation } from "./operations.ts";
@@ -16,6 +16,7 @@ const ALL: Operation[] = [
   { kind: "promote" },
   { kind: "send", key: "a", isFlaky: true },
   { kind: "ask", key: "a", isFlaky: true },
+  { kind: "send", key: "a", isFlaky: true },
   { kind: "backup" },
   { kind: "suspend" },
   { kind: "retry", index: 0 },
@@ -27,6 +28,7 @@ const ALL: Operation[] = [
   { kind: "delete", key: "c" },
   { kind: "quota", isSet: true },
   { kind: "restore" },
+  { kind: "deploy" },
   { kind: "stream", key: "b" },
   { kind: "delete", key: ROOM },
 ];
