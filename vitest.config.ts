@@ -115,7 +115,8 @@ export default defineConfig({
         // full-disk-unseen needs a server that is silent after a failed write. The oldest one reports the error.
         exclude: ["**/{script,nats-documents,full-disk-unseen}.test.ts"],
         testTimeout: 120_000,
-        maxWorkers: 5,
+        // Has one of STEADY_CLUSTERS.
+        maxWorkers: 2,
         isolate: false,
       }),
       project("releases", {

@@ -16,10 +16,10 @@ export interface Count {
 
 const FAILURE_LINES_MAX = 12;
 const FAILURE_LINE_CHARS_MAX = 300;
-const MAY_BE_SKIPPED = readFileSync(
-  join(import.meta.dirname, "../test/skipped-tests.txt"),
-  "utf8",
-).split("\n");
+const MAY_BE_SKIPPED =
+  process.env["SUITES_SKIPS"] === "none"
+    ? []
+    : readFileSync(join(import.meta.dirname, "../test/skipped-tests.txt"), "utf8").split("\n");
 
 export default class CountReporter implements Reporter {
   #file = "";
@@ -47,7 +47,7 @@ export default class CountReporter implements Reporter {
       ...unhandled.map((error) => failure("outside any test", [error])),
       ...unlisted.map(
         (test) =>
-          `${nameOf(test)}\n    It was skipped, but test/skipped-tests.txt does not list it.`,
+          `${nameOf(test)}\n    It was skipped. Only the tests of test/skipped-tests.txt may be, and none at night.`,
       ),
     ];
     const [passed, skipped] = [

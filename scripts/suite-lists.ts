@@ -240,7 +240,7 @@ const SLOW: readonly Suite[] = [
   // Builds its nats-server with Go, which takes a third of the budget on a new machine.
   {
     name: "oldest-nats",
-    budgetS: 400,
+    budgetS: 700,
     cores: 2,
     tests: usual("oldest-nats"),
     inMemory: true,
@@ -261,6 +261,13 @@ const MORE_ROUNDS = {
 /** Everything that CI has no time for. */
 const NIGHTLY: readonly Suite[] = [
   ...SLOW,
+  // CI skips it without root.
+  {
+    name: "power-loss",
+    budgetS: 300,
+    cores: 1,
+    tests: { project: "cluster-cases", only: ["test/cluster-cases/power-loss.test.ts"] },
+  },
   // Downloads HAProxy and nginx if the machine has none.
   { name: "proxies", budgetS: 90, cores: 2, tests: usual("proxies") },
   // Tests the benchmarks, not the product.

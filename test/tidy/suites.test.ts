@@ -6,7 +6,7 @@ import { listFiles, readText } from "./files.ts";
 
 const { scripts } = JSON.parse(readText("package.json")) as { scripts: Record<string, string> };
 const guarantees = readText("docs/guarantees.md");
-/** Those in examples/ and sdk/ test agents, and run as parts of these. */
+/** The test files in examples/ and sdk/ test agents, and run as parts of these. */
 const testFiles = listFiles("test").filter((path) => path.endsWith(".test.ts"));
 
 const captures = (text: string, pattern: RegExp): string[] => [
