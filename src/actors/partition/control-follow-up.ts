@@ -77,9 +77,11 @@ export function removeActors(
   follow: ControlFollowUp,
 ): void {
   const letters: { readonly sender: string; readonly message: PendingMessage }[] = [];
+  const withCallbacks: string[] = [];
   for (const actor of share.actors) {
     const sender = actor.address;
     dropRestorePoint(actor);
+    if (actor.hasPromises && actor.timersFired > 0) withCallbacks.push(sender);
     const handlers = [...actor.handlers.values()];
     for (const message of state.removeActor(actor)) letters.push({ sender, message });
     for (const { root, replied } of handlers) {
@@ -99,4 +101,5 @@ export function removeActors(
     else state.completeClient(rootOf(message), { kind: "failure", code, reason });
     follow.failures.push({ sender, root: rootOf(message), code, reason });
   }
+  for (const address of withCallbacks) state.deadLetters.loseCallbacks(address);
 }

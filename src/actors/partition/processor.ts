@@ -40,7 +40,7 @@ import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { Replacements } from "./replacement/replacements.ts";
 import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
-import { socketRetryRefusal } from "./intake/socket-admission.ts";
+import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
@@ -392,8 +392,8 @@ export class PartitionProcessor {
     if (control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop") {
       const record = this.state.deadLetters.get(control.seq);
       if (record === undefined || control.kind === "dead-letter-drop") return record === undefined;
-      // The socket may have changed since the caller's check.
-      return socketRetryRefusal(this.state, record.envelope) !== undefined;
+      // The actor may have changed since the caller's check.
+      return futileRetryRefusal(this.state, record.envelope) !== undefined;
     }
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);

@@ -31,7 +31,7 @@ import {
   waitsOf,
 } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
-import { socketRetryRefusal } from "./intake/socket-admission.ts";
+import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import type { QuotaQuery } from "./quota-reports.ts";
 import type { ReplacementQuery } from "./replacement/replacements.ts";
@@ -256,7 +256,7 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
         record && {
           ...deadLetter(processor, record),
           retryRefusal:
-            socketRetryRefusal(state, record.envelope) ?? retryRefusal(state, record.envelope),
+            futileRetryRefusal(state, record.envelope) ?? retryRefusal(state, record.envelope),
         }
       );
     }

@@ -233,6 +233,14 @@ export const REQUEST_ERRORS = define({
     text: "No dead letter has that id.",
     hint: "List them with 'caxton dead-letter list'.",
   },
+  DEAD_LETTER_OUTDATED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    effect: "none",
+    text: "The dead letter is a timer or an answer that its actor can no longer use.",
+    hint: "The dead letter stays. If its work is still needed, begin that with an ordinary message, and drop the dead letter.",
+  },
   SCHEDULE_NOT_FOUND: {
     grpc: "NOT_FOUND",
     http: 404,

@@ -1,14 +1,19 @@
 /** The dead letters of a partition. The store has no limits: the owner chooses the letters to evict, and logs them. */
+import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
-import { envelopeParts } from "../../message/envelope.ts";
+import { FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+
+/** Flag of a dead letter's envelope. No actor gets it, because such a letter is not retried. */
+const FLAG_CALLBACK_LOST = 128;
 
 /**
  * A message that could not be handled. It is kept so that the operator can inspect, retry or drop it.
  */
 export interface DeadLetterRecord {
   readonly seq: number;
-  readonly envelope: Buffer;
+  envelope: Buffer;
   /** Position of the message in the log. */
   readonly logPosition: number;
   readonly code: string;
@@ -19,6 +24,17 @@ export interface DeadLetterRecord {
 
 export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBytesMax">;
 
+/** Whether the message is of a timer whose callback is no longer in the actor's memory. */
+export function hasLostCallback(envelope: Buffer): boolean {
+  return (envelopeFlags(envelope, 0) & FLAG_CALLBACK_LOST) !== 0;
+}
+
+export function withLostCallback(envelope: Buffer): Buffer {
+  const copy = ownCopyOf(envelope, 0, envelope.length);
+  copy.writeUInt16LE(envelopeFlags(copy, 0) | FLAG_CALLBACK_LOST, AT_FLAGS);
+  return copy;
+}
+
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   private bytes = 0;
@@ -27,6 +43,8 @@ export class DeadLetterStore {
   readonly countByAgent = new Map<string, number>();
   /** The records of each namespace, oldest first. */
   private readonly byNamespace = new Map<string, Set<DeadLetterRecord>>();
+  /** The records of timers, by their actor, unless the callback is lost. */
+  private readonly ofTimers = new Map<string, Set<DeadLetterRecord>>();
   /** Number of dead letters that were added since the store was created. */
   added = 0;
   evicted = 0;
@@ -83,10 +101,18 @@ export class DeadLetterStore {
     if (this.remove(seq) !== undefined) this.evicted++;
   }
 
+  /** Called when an actor loses the memory with the callbacks of its timers. A later timer may get the same id. */
+  loseCallbacks(address: string): void {
+    for (const record of this.ofTimers.get(address) ?? [])
+      record.envelope = withLostCallback(record.envelope);
+    this.ofTimers.delete(address);
+  }
+
   private count(record: DeadLetterRecord, sign: 1 | -1): void {
     const { envelope } = record;
     const { receiver, extensions } = envelopeParts(envelope, 0);
-    const agent = agentOf(envelope.toString("latin1", receiver, extensions));
+    const address = envelope.toString("latin1", receiver, extensions);
+    const agent = agentOf(address);
     const namespace = namespaceOf(agent);
     this.bytes += sign * envelope.length;
     const count = (this.countByAgent.get(agent) ?? 0) + sign;
@@ -97,9 +123,14 @@ export class DeadLetterStore {
       if (bytes === 0) this.bytesByName.delete(name);
       else this.bytesByName.set(name, bytes);
     }
-    const records = this.byNamespace.get(namespace) ?? new Set();
-    if (sign > 0) this.byNamespace.set(namespace, records.add(record));
-    else if (records.delete(record) && records.size === 0) this.byNamespace.delete(namespace);
+    const index = (groups: Map<string, Set<DeadLetterRecord>>, name: string): void => {
+      const records = groups.get(name) ?? new Set();
+      if (sign > 0) groups.set(name, records.add(record));
+      else if (records.delete(record) && records.size === 0) groups.delete(name);
+    };
+    index(this.byNamespace, namespace);
+    const isOfTimer = (envelopeFlags(envelope, 0) & FLAG_TIMER) !== 0;
+    if (isOfTimer && !hasLostCallback(envelope)) index(this.ofTimers, address);
   }
 
   remove(seq: number): DeadLetterRecord | undefined {

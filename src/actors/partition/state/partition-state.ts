@@ -593,6 +593,7 @@ export class PartitionState {
    */
   resetMemory(actor: Actor): void {
     actor.forgetMemory();
+    if (actor.hasPromises) this.deadLetters.loseCallbacks(actor.address);
     // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
     const endsAll = actor.hasPromises && supports(this.clusterVersion, "resetEndsPromises");
     if (endsAll) for (const ask of actor.asks.values()) this.takeAsk(ask);

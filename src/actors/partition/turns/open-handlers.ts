@@ -7,6 +7,7 @@
  *    for.
  */
 import { invariant } from "../../../base/assert.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_HANDLER,
@@ -24,6 +25,7 @@ import {
 import { AT_CORRELATION } from "../../message/envelope.ts";
 import { Handler, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
+import { withLostCallback } from "../state/dead-letter-store.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { recordCrash } from "../state/supervision.ts";
@@ -78,6 +80,7 @@ export function failHandler(
   attempts: number,
   atMs: number,
 ): BrokenPromise | undefined {
+  const envelope = letterOf(state, actor, handler);
   close(state, actor, handler);
   for (const ask of actor.asks.values()) {
     if (ask.rootSeq === handler.rootSeq) state.takeAsk(ask);
@@ -86,11 +89,21 @@ export function failHandler(
     if (timer.rootSeq === handler.rootSeq) state.takeTimer(actor, timer.id);
   }
   const { root } = handler;
-  const isKept = !actor.agent.isEphemeral && (root.flags & FLAG_TIMER) === 0;
-  if (isKept) state.keepDeadLetter({ ...root, code, reason, attempts, atMs });
+  if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs });
   if (handler.replied) return undefined;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
+}
+
+/** Returns the envelope of a failed handler's dead letter, if it gets one. An interval gets none, because it fires again. */
+function letterOf(state: PartitionState, actor: Actor, { root }: Handler): Buffer | undefined {
+  const { envelope, flags } = root;
+  if (actor.agent.isEphemeral) return undefined;
+  if ((flags & FLAG_TIMER) === 0) return envelope;
+  const ticks = actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION))?.dueMs === Infinity;
+  if (ticks || !supports(state.clusterVersion, "timerLetters")) return undefined;
+  // The handler's first turn has used up the callback.
+  return actor.hasPromises ? withLostCallback(envelope) : envelope;
 }
 
 /** Fails all open handlers of an actor. Returns the failures to send instead of the expected replies. */
@@ -153,6 +166,10 @@ export function abandonMessage(
 export function isTick(actor: Actor, message: PendingMessage): boolean {
   if ((message.flags & FLAG_TIMER) === 0) return false;
   return actor.timers.get(correlationOf(message))?.dueMs === Infinity;
+}
+
+export function cancelsAll(message: PendingMessage): boolean {
+  return (message.flags & FLAG_CANCEL) !== 0 && Number(correlationOf(message)) === ALL_HANDLERS;
 }
 
 export function correlationOf({ bytes, offset }: PendingMessage): bigint {

@@ -17,6 +17,7 @@ import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
 import { requestReceiverOf } from "../../agent/request-receiver.ts";
 import { REQUESTS_TO_CONFIG } from "../../message/large-bodies.ts";
+import { cancelsAll } from "../../partition/turns/open-handlers.ts";
 import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
@@ -70,8 +71,11 @@ export class HostCalls {
     }
     const { actor } = turn;
     const isNew = !actor.timers.has(BigInt.asUintN(64, id));
+    // The turn after an upgrade sets the imported timers again, also if the new version has a lower limit.
+    const importsAll = actor.timers.size === 0 && cancelsAll(turn.message);
     if (
       isNew &&
+      !importsAll &&
       turn.replayState === undefined &&
       actor.timers.size + actor.timersFired + actor.timersDraft++ >= limits.timersMax
     ) {
