@@ -66,8 +66,8 @@ export const SINCE = {
   turnLimitCode: 8,
   /** Nodes mark the messages of WebSockets that their agent does not store. */
   unlistedSockets: 8,
-  /** The failed handler of a timer that fires once leaves a dead letter. */
-  timerLetters: 8,
+  /** An open handler also leaves a dead letter if a timer has begun it, and when its agent is deleted. */
+  handlerLetters: 8,
   /** The record of a partition's history lists the parts that namespaces keep of deleted history. */
   historyExcerpts: 8,
 } as const;

@@ -82,8 +82,12 @@ async function compareLetters({ nodes, model, mayEvict }: Compared): Promise<voi
   const wanted = model.deadLetters.map(({ item }) => item).sort();
   const found = (await lettersOf(nodes.client)).map(({ item }) => item).sort();
   expect(found, "dead letters").toEqual(wanted.filter((item) => !mayEvict || found.includes(item)));
-  expect(found.length > 0, "a dead letter is left").toBe(wanted.length > 0);
-  model.deadLetters = model.deadLetters.filter(({ item }) => found.includes(item));
+  // Only a new letter evicts one.
+  const known = model.deadLetters.filter(({ wasListed }) => wasListed).length;
+  expect(found.length, "dead letters").toBeGreaterThanOrEqual(known || Math.min(wanted.length, 1));
+  model.deadLetters = model.deadLetters
+    .filter(({ item }) => found.includes(item))
+    .map((letter) => ({ ...letter, wasListed: true }));
 }
 
 async function compareVersion(compared: Compared, key: string): Promise<void> {

@@ -21,7 +21,7 @@ export interface Item {
 export interface Model {
   actors: Map<string, ModelActor>;
   /** Oldest first. */
-  deadLetters: Item[];
+  deadLetters: (Item & { wasListed?: true })[];
   /** Accepted messages that wait for the end of a suspension. */
   waiting: Item[];
   isSuspended: boolean;

@@ -153,7 +153,10 @@ export class Checks {
     for (const processor of processors) {
       this.compare(processor, "state compared live");
       const { deadLetters } = processor.state;
-      promise(!deadLetters.exceeds(processor.ports.limits), () => "too many dead letters");
+      promise(
+        !deadLetters.exceeds(processor.ownerLimits.deadLetterLimits),
+        () => "too many dead letters",
+      );
       const { evicted } = deadLetters;
       if (evicted > 0) this.ports.coverage.hit("dead letter evicted", evicted);
     }

@@ -14,7 +14,7 @@ import type {
   PastDeletions,
 } from "../contract/erasure.ts";
 import type { ActorOperations, DeadLetter } from "../contract/kernel.ts";
-import { escapeAddress } from "../message/address.ts";
+import { agentOf, escapeAddress } from "../message/address.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import {
   type DeletionMark,
@@ -161,7 +161,10 @@ export class Erasure implements ErasureOperations {
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
     const { marks, partitions } = this.#ports;
-    if ((await marks.read()).of(address).length > 0) return true;
+    const deletions = await marks.read();
+    // An agent that was deleted without erasure has left the traces and log lines of its actors.
+    if (deletions.of(address).length > 0 || deletions.marks.has(keptIdOf(agentOf(address))))
+      return true;
     const query = {
       kind: "dead-letters",
       partition,

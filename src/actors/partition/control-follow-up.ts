@@ -69,7 +69,7 @@ export function resetActor(
   follow.wake.push(actor);
 }
 
-/** Removes all actors of an agent. Their messages become dead letters, and their open handlers fail. */
+/** Removes all actors of an agent. Their open handlers fail, and their messages become dead letters. */
 export function removeActors(
   state: PartitionState,
   share: AgentShare,
@@ -82,6 +82,10 @@ export function removeActors(
     const sender = actor.address;
     dropRestorePoint(actor);
     if (actor.hasPromises && actor.timersFired > 0) withCallbacks.push(sender);
+    if (supports(state.clusterVersion, "handlerLetters")) {
+      for (const { handler } of failHandlers(state, actor, { code, reason }, state.time.lastNowMs))
+        follow.failures.push({ sender, root: handler.root, code, reason });
+    }
     const handlers = [...actor.handlers.values()];
     for (const message of state.removeActor(actor)) letters.push({ sender, message });
     for (const { root, replied } of handlers) {

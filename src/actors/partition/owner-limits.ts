@@ -8,6 +8,7 @@ import { supports } from "../../base/cluster-version.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import type { PartitionProcessor } from "./processor.ts";
+import type { DeadLetterLimits } from "./state/dead-letter-store.ts";
 import { stateSettingsOf } from "./state/state-settings.ts";
 
 /** Upper bound for the entry of one eviction. */
@@ -16,12 +17,24 @@ const EVICTION_BYTES = 128;
 export class OwnerLimits {
   readonly #processor: PartitionProcessor;
   #isEvicting = false;
+  /** The node's limits, or what the partition had when it was opened if that is more. So a smaller node deletes nothing by taking over. */
+  deadLetterLimits: DeadLetterLimits = { deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
 
   constructor(processor: PartitionProcessor) {
     this.#processor = processor;
   }
 
-  /** Called when the partition takes up work, and when its cluster version has risen. */
+  /** Called when the partition takes up work. */
+  opened(): void {
+    const { state, ports } = this.#processor;
+    this.deadLetterLimits = {
+      deadLettersMax: Math.max(ports.limits.deadLettersMax, state.deadLetters.size),
+      deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, state.deadLetters.bytes),
+    };
+    this.applySettings();
+  }
+
+  /** Called again when the partition's cluster version has risen. */
   applySettings(): void {
     const processor = this.#processor;
     const settings = stateSettingsOf(processor.ports.limits);
@@ -32,14 +45,15 @@ export class OwnerLimits {
 
   /** Called in each round of the worker's loop while the partition is open, before its frame is sealed, and before each retry. */
   evictDeadLetters(): void {
-    const { state, frames, ports } = this.#processor;
-    if (this.#isEvicting || !state.deadLetters.exceeds(ports.limits)) return;
+    const { state, frames } = this.#processor;
+    const limits = this.deadLetterLimits;
+    if (this.#isEvicting || !state.deadLetters.exceeds(limits)) return;
     this.#isEvicting = true;
     // Chooses the letters only now, because a retry or a drop may have waited for space too.
     frames.whenSpace(SMALL_ENTRY_BYTES, () => {
       this.#isEvicting = false;
       const countMax = Math.floor(frames.writer.freeBytes / EVICTION_BYTES);
-      for (const seq of state.deadLetters.excess(ports.limits, countMax)) {
+      for (const seq of state.deadLetters.excess(limits, countMax)) {
         frames.writer.control(encodeControl({ kind: "dead-letter-drop", seq, isEvicted: true }));
         state.deadLetters.evict(seq);
       }

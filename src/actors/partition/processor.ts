@@ -160,7 +160,7 @@ export class PartitionProcessor {
    * having crashed the server.
    */
   resume(wasClean: boolean): void {
-    this.ownerLimits.applySettings();
+    this.ownerLimits.opened();
     this.ports.mailboxLevels.clear(this.id);
     this.oldWork.opened();
     if (!wasClean) this.crashSuspects.suspectPending();

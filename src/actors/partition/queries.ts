@@ -243,9 +243,11 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
         .map(([key, value]) => stateEntry(processor, keyOf(key), value));
     }
     case "dead-letters":
-      return state.deadLetters
-        .values()
+      // A message that was tried again, or whose handler was open, fails after later ones.
+      return [...state.deadLetters.values()]
         .filter(({ seq }) => seq > query.after)
+        .sort((a, b) => a.seq - b.seq)
+        .values()
         .map((record) => deadLetter(processor, record))
         .filter(({ message }) => selects(query, message.receiver))
         .take(query.max)

@@ -233,12 +233,17 @@ const limitsSchema = z
       4 * DAY_MS,
       "Time for which an answered webhook is remembered. Its sender gets the same answer again.",
     ),
-    deadLettersMax: count(1, 1_000_000, 10_000, "Dead letters kept per partition."),
+    deadLettersMax: count(
+      1,
+      1_000_000,
+      10_000,
+      "Dead letters kept per partition. Each further one replaces an old one. A partition that opens with more keeps that many.",
+    ),
     deadLetterBytesMax: memoryShare(
       MIB,
       GIB,
       32 * MIB,
-      "Size of the dead letters kept per partition.",
+      "Size of the dead letters kept per partition. A partition that opens with more keeps that much.",
     ),
     outboxBytesMax: memoryShare(
       MIB,

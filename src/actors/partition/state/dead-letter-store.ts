@@ -2,7 +2,7 @@
 import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
-import { FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 
 /** Flag of a dead letter's envelope. No actor gets it, because such a letter is not retried. */
@@ -37,12 +37,12 @@ export function withLostCallback(envelope: Buffer): Buffer {
 
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
-  private bytes = 0;
+  bytes = 0;
   /** Bytes by the agent and by the namespace of the receiver. */
   private readonly bytesByName = new Map<string, number>();
   readonly countByAgent = new Map<string, number>();
-  /** The records of each namespace, oldest first. */
-  private readonly byNamespace = new Map<string, Set<DeadLetterRecord>>();
+  /** The records that count for each namespace in an eviction, oldest first, and their bytes. */
+  private readonly shares = new Map<string, { records: Set<DeadLetterRecord>; bytes: number }>();
   /** The records of timers, by their actor, unless the callback is lost. */
   private readonly ofTimers = new Map<string, Set<DeadLetterRecord>>();
   /** Number of dead letters that were added since the store was created. */
@@ -77,8 +77,8 @@ export class DeadLetterStore {
    * most. The name decides between equal namespaces.
    */
   excess({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits, countMax: number): number[] {
-    const namespaces = Array.from(this.byNamespace, ([name, records]) => {
-      return { name, count: records.size, bytes: this.bytesOf(name), oldest: records.values() };
+    const namespaces = Array.from(this.shares, ([name, { records, bytes }]) => {
+      return { name, count: records.size, bytes, oldest: records.values() };
     });
     const seqs: number[] = [];
     let { bytes } = this;
@@ -123,14 +123,28 @@ export class DeadLetterStore {
       if (bytes === 0) this.bytesByName.delete(name);
       else this.bytesByName.set(name, bytes);
     }
-    const index = (groups: Map<string, Set<DeadLetterRecord>>, name: string): void => {
-      const records = groups.get(name) ?? new Set();
-      if (sign > 0) groups.set(name, records.add(record));
-      else if (records.delete(record) && records.size === 0) groups.delete(name);
-    };
-    index(this.byNamespace, namespace);
-    const isOfTimer = (envelopeFlags(envelope, 0) & FLAG_TIMER) !== 0;
-    if (isOfTimer && !hasLostCallback(envelope)) index(this.ofTimers, address);
+    this.countShare(record, sign, namespace);
+    if ((envelopeFlags(envelope, 0) & FLAG_TIMER) === 0 || hasLostCallback(envelope)) return;
+    const timers = this.ofTimers.get(address) ?? new Set();
+    if (sign > 0) this.ofTimers.set(address, timers.add(record));
+    else if (timers.delete(record) && timers.size === 0) this.ofTimers.delete(address);
+  }
+
+  /** A message without a receiver counts for the actor that has sent it, which could otherwise invent namespaces. */
+  private countShare(record: DeadLetterRecord, sign: 1 | -1, ofReceiver: string): void {
+    const { envelope, code } = record;
+    const { sender, receiver } = envelopeParts(envelope, 0);
+    const isOfSender =
+      code === "AGENT_NOT_FOUND" && (envelopeFlags(envelope, 0) & FLAG_CLIENT) === 0;
+    const name = isOfSender
+      ? namespaceOf(envelope.toString("latin1", sender, receiver))
+      : ofReceiver;
+    const share = this.shares.get(name) ?? { records: new Set(), bytes: 0 };
+    share.bytes += sign * envelope.length;
+    if (sign > 0) share.records.add(record);
+    else share.records.delete(record);
+    if (share.records.size === 0) this.shares.delete(name);
+    else this.shares.set(name, share);
   }
 
   remove(seq: number): DeadLetterRecord | undefined {

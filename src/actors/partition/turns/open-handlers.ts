@@ -101,7 +101,7 @@ function letterOf(state: PartitionState, actor: Actor, { root }: Handler): Buffe
   if (actor.agent.isEphemeral) return undefined;
   if ((flags & FLAG_TIMER) === 0) return envelope;
   const ticks = actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION))?.dueMs === Infinity;
-  if (ticks || !supports(state.clusterVersion, "timerLetters")) return undefined;
+  if (ticks || !supports(state.clusterVersion, "handlerLetters")) return undefined;
   // The handler's first turn has used up the callback.
   return actor.hasPromises ? withLostCallback(envelope) : envelope;
 }

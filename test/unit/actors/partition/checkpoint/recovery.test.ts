@@ -89,9 +89,19 @@ describe.each([7, 8])("at cluster version %i", (version) => {
       restartWith(driver, limits);
       driver.control({ kind: "resume", agent: AGENT });
       expect(sumOf(driver)).toBe(11);
-      expect(lettersOf(driver)).toEqual([4]);
+      expect(lettersOf(driver)).toEqual([3, 4]);
     },
   );
+
+  test("a node with a lower limit keeps the dead letters, and a new one replaces only one", () => {
+    const driver = withLetters(version);
+    restartWith(driver, { deadLettersMax: 1 });
+    expect(lettersOf(driver)).toEqual([1, 2, 3, 4]);
+    driver.relay(1, 5, driver.addressIn(0, "absent"), "");
+    driver.settle();
+    expect(lettersOf(driver)).toHaveLength(4);
+    expect(lettersOf(driver)).toContain(5);
+  });
 
   test("a retry of an evicted dead letter is not logged, so a later recovery does not apply it", () => {
     const driver = withLetters(version, { deadLettersMax: 2 });
@@ -115,10 +125,13 @@ describe.each([7, 8])("at cluster version %i", (version) => {
 });
 
 test("evicts more dead letters than one frame holds", () => {
-  const driver = withLetters(8);
-  for (let n = 5; n <= 500; n++) driver.relay(1, n, driver.addressIn(0, "absent"), "");
+  const driver = withLetters(8, { deadLettersMax: 2 });
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  for (let n = 5; n <= 500; n++) driver.relay(1, n, actorOf(driver), "");
   driver.settle();
-  restartWith(driver, { deadLettersMax: 2, frameBytesMax: 8192 });
+  restartWith(driver, { frameBytesMax: 8192 });
+  driver.control({ kind: "remove", agent: AGENT });
+  driver.settle();
   restartWith(driver, { deadLettersMax: 1000 });
   expect(lettersOf(driver)).toEqual([499, 500]);
 });

@@ -29,6 +29,19 @@ test.each([
   },
 );
 
+test("dead letters to invented namespaces count for their sender", () => {
+  const store = new DeadLetterStore();
+  for (let seq = 0; seq < 10; seq++) {
+    const [receiver, code] =
+      seq < 2 ? ["small/a/k", "AGENT_FAILED"] : [`x${seq}/a/k`, "AGENT_NOT_FOUND"];
+    const content = Buffer.alloc(0);
+    const envelope = encodeEnvelope({ flags: 0, id: "", sender: "flood/a/k", receiver, content });
+    store.add({ seq, envelope, logPosition: 0, code, reason: "", attempts: 1, atMs: 0 });
+  }
+  const limits = { deadLettersMax: 5, deadLetterBytesMax: Infinity };
+  expect(store.excess(limits, 100)).toEqual([2, 3, 4, 5, 6]);
+});
+
 test("the last tenth of the client ids is left to namespaces that have few", () => {
   const ids = clientIdsWith(100, 1_000_000, 1000);
   for (let i = 0; !ids.isOverShare("flood") && i < 100; i++) {

@@ -1,4 +1,4 @@
-/** The work of a timer is done or leaves a dead letter, and a retry of that letter runs no other work. */
+/** Work that is not done leaves a dead letter, and a retry of that letter runs no other work. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
@@ -88,4 +88,25 @@ test("imported timers stay set although the new version has a lower timersMax", 
   expect(await node.ask("many/a", "0")).toBe("2");
   expect(await node.ask("many/a", "1")).toBe("TURN_LIMIT_EXCEEDED");
   expect(await node.kernel.actors.get("default/many/a")).toMatchObject({ timers: 10 });
+});
+
+test("the open handlers of a deleted agent leave dead letters, which pages of any size list", async () => {
+  const source = `export const onMessage = ({ text }, ctx) => text === "wait" ? ctx.sleep(${DAY_MS}) : missing();`;
+  await node.deploy("gone", source, { attemptsMax: 1, reentrant: true });
+  const waiting = node.ask("gone/a", "wait");
+  expect(await node.ask("gone/a", "fail")).toBe("AGENT_FAILED");
+  await node.kernel.agents.delete("default", "gone");
+  expect(await waiting).toBe("AGENT_NOT_FOUND");
+
+  const texts = [];
+  for (let pageToken: string | undefined, isFirst = true; isFirst || pageToken; isFirst = false) {
+    const filter = { namespace: "default", agent: "gone" };
+    const page = await node.kernel.deadLetters.list(filter, { pageSize: 1, pageToken });
+    texts.push(...page.items.map(({ message }) => Buffer.from(message.content).toString()));
+    pageToken = page.nextPageToken;
+  }
+  expect(texts).toEqual(["wait", "fail"]);
+
+  await node.deploy("gone", source);
+  expect(await node.kernel.erasure.deleteActor("default/gone/a")).toMatchObject({ existed: false });
 });
