@@ -11,7 +11,8 @@ export async function laterErasures({ backups }: CaxtonClient): Promise<string[]
     pages.push(report!.laterErasures);
     hasMore = report!.moreErasures;
   }
-  return pages.flat();
+  // The restore of a server that is still paused may add names again.
+  return [...new Set(pages.flat())];
 }
 
 export async function erase(client: CaxtonClient, names: readonly string[]): Promise<void> {
