@@ -59,6 +59,7 @@ test("a retry is refused when the actor has lost the callback, and the dead lett
   await node.ask("biller/waits", "long wait");
   await until(async () => (await node.kernel.actors.get("default/biller/waits")).status === "open");
   ids.push(await letterAfter(() => node.deploy("biller", biller(2), SPEC)));
+  await expect(retry(ids[1]!)).rejects.toMatchObject(OUTDATED);
   expect(await node.ask("biller/upgraded", "mend")).toBe("2");
   ids.push(await failedTimerOf("deleted"));
   await node.restart();
@@ -72,6 +73,26 @@ test("a retry is refused when the actor has lost the callback, and the dead lett
   expect((await node.deadLetters("biller")).map(({ id }) => id)).toEqual(
     expect.arrayContaining(ids),
   );
+});
+
+test("a retry before an upgrade that imports the timers runs the new callback, and no other", async () => {
+  const version = (isMended: boolean) => `
+    const billed = [];
+    const bill = (who) => { if (!${isMended}) throw new Error("bug"); billed.push(who); };
+    export function onMessage({ text }) {
+      if (text === "set") [clearTimeout(setTimeout(bill)), setTimeout(bill, 1, "ann"), setTimeout(bill, ${DAY_MS}, "bob")];
+      return billed.join();
+    }
+    export const exportState = () => null;
+    export const importState = () => {};
+    export const importTimers = (all) => all.forEach(({ args, dueMs }) => setTimeout(bill, dueMs - Date.now(), ...args));`;
+  await node.deploy("importer", version(false), { attemptsMax: 1 });
+  await node.ask("importer/a", "set");
+  await until(async () => (await node.deadLetters("importer")).length > 0);
+  await node.deploy("importer", version(true));
+  await retry((await node.deadLetters("importer"))[0]!.id);
+  await until(async () => (await node.ask("importer/a")).includes("ann"));
+  expect(await node.ask("importer/a")).toBe("ann");
 });
 
 test("imported timers stay set although the new version has a lower timersMax", async () => {
@@ -108,5 +129,7 @@ test("the open handlers of a deleted agent leave dead letters, which pages of an
   expect(texts).toEqual(["wait", "fail"]);
 
   await node.deploy("gone", source);
-  expect(await node.kernel.erasure.deleteActor("default/gone/a")).toMatchObject({ existed: false });
+  expect(await node.kernel.erasure.deleteActor("default/gone/without-letters")).toMatchObject({
+    existed: false,
+  });
 });

@@ -403,8 +403,8 @@ export class Ledger {
 
   /**
    * Returns true if a message may be handled twice. This is allowed for a client message that was accepted twice, and
-   * for the message of a retried dead letter. It is also allowed for a message that results from a repeated client
-   * message, if the agent of its sender was removed in between. The sender then numbers its messages from the start
+   * for the message of a retried dead letter. It is also allowed for a message that results from one of
+   * these, if the agent of its sender was removed in between. The sender then numbers its messages from the start
    * again.
    */
   private mayRecur(token: string, note: Note): boolean {
@@ -412,7 +412,9 @@ export class Ledger {
     if (this.retries > 0 && this.opened.has(token)) return true;
     if (this.repeated.has(token)) return true;
     if (this.books.some(({ replacements }) => replacements.mayRecur(note.token))) return true;
-    return this.repeated.has(rootOf(token)) && this.hasStartedOver(note.sender);
+    return (
+      (this.repeated.has(rootOf(token)) || this.retries > 0) && this.hasStartedOver(note.sender)
+    );
   }
 
   private hasStartedOver(actor: string): boolean {

@@ -31,7 +31,7 @@ test("starts on a log with a retry that has kept the earlier release from starti
 
   const { wire } = await startNode({ directory: options.directory, sets: LOW });
   expect(await askKeeper(wire, ACTOR, "show")).toMatchObject({ count: 1 });
-  expect((await deadLettersOf(wire)).map(({ id }) => id)).toEqual(ids.slice(1));
+  expect((await deadLettersOf(wire)).map(({ id }) => id)).toEqual(ids.slice(3));
 });
 
 test("handles the messages whose retries the earlier release has skipped before it wrote on", async () => {

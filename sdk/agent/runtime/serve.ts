@@ -121,7 +121,7 @@ function answer(agent: AgentModule, { kind }: { kind: string }): Uint8Array {
   if (kind === "describe") return host.encode(JSON.stringify({ migrations }));
   return loadExporting().exportVariables({
     migrations,
-    timers: timersText(),
+    timers: timersText(setTimers()),
     lastTimer: skipTimerIds(),
   });
 }
@@ -149,7 +149,9 @@ function packed(state: unknown): Uint8Array {
   if (state instanceof Promise) throw new TypeError("exportState must not be async");
   const isBytes = state instanceof Uint8Array;
   const content = isBytes ? state : host.encode(stateText(state));
-  const timers = host.encode(timersText());
+  // Each timer has the highest id, because earlier runtimes read nothing but a list of timers here.
+  const lastId = skipTimerIds();
+  const timers = host.encode(timersText(setTimers().map((timer) => ({ ...timer, lastId }))));
   const bytes = new Uint8Array(HEADER_BYTES + timers.length + content.length);
   bytes[0] = isBytes ? AS_BYTES : AS_TEXT;
   new DataView(bytes.buffer).setUint32(1, timers.length, true);
@@ -158,8 +160,7 @@ function packed(state: unknown): Uint8Array {
   return bytes;
 }
 
-function timersText(): string {
-  const timers = setTimers();
+function timersText(timers: readonly SetTimer[]): string {
   try {
     return stateText(timers);
   } catch {
@@ -172,8 +173,13 @@ function unpacked(bytes: Uint8Array): { state: unknown; timers: readonly SetTime
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const contentAt = HEADER_BYTES + view.getUint32(1, true);
   const content = bytes.subarray(contentAt);
+  const text = host.decode(bytes.subarray(HEADER_BYTES, contentAt));
+  const timers = stateFrom(text) as (SetTimer & { lastId?: number })[];
+  // The message of an old timer may still be in the mailbox. It would fire a new timer with the same id.
+  skipTimerIds(timers[0]?.lastId);
+  for (const timer of timers) delete timer.lastId;
   return {
     state: bytes[0] === AS_BYTES ? content.slice() : stateFrom(host.decode(content)),
-    timers: stateFrom(host.decode(bytes.subarray(HEADER_BYTES, contentAt))) as SetTimer[],
+    timers,
   };
 }

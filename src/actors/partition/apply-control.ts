@@ -26,6 +26,7 @@ import { dropRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
+import { AGENT_DELETED } from "./state/dead-letter-store.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
 import { countUsage } from "./state/flags/flag-counting.ts";
@@ -195,7 +196,7 @@ function resume(state: PartitionState, name: string, follow: ControlFollowUp): v
 function remove(state: PartitionState, name: string, follow: ControlFollowUp): void {
   const share = state.agents.get(name);
   if (share === undefined) return;
-  removeActors(state, share, { code: "AGENT_NOT_FOUND", reason: "the agent was deleted" }, follow);
+  removeActors(state, share, { code: "AGENT_NOT_FOUND", reason: AGENT_DELETED }, follow);
   state.clients.forgetAgent(name);
   state.agents.delete(name);
 }

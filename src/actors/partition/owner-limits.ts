@@ -27,18 +27,22 @@ export class OwnerLimits {
   /** Called when the partition takes up work. */
   opened(): void {
     const { state, ports } = this.#processor;
+    // An earlier release may have evicted the surplus without an entry, and would skip a retry of it.
+    const isLogged = supports(state.clusterVersion, "loggedLimits");
+    const { size, bytes } = isLogged ? state.deadLetters : { size: 0, bytes: 0 };
     this.deadLetterLimits = {
-      deadLettersMax: Math.max(ports.limits.deadLettersMax, state.deadLetters.size),
-      deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, state.deadLetters.bytes),
+      deadLettersMax: Math.max(ports.limits.deadLettersMax, size),
+      deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, bytes),
     };
     this.applySettings();
   }
 
-  /** Called again when the partition's cluster version has risen. */
+  /** Called when the partition is opened, and when its cluster version has risen. */
   applySettings(): void {
     const processor = this.#processor;
     const settings = stateSettingsOf(processor.ports.limits);
     const isLogged = supports(processor.state.clusterVersion, "loggedLimits");
+    if (isLogged) processor.state.deadLetters.countForSenders();
     if (isLogged) processor.control({ kind: "settings", settings });
     else processor.state.clients.configure(settings);
   }

@@ -239,7 +239,7 @@ export const REQUEST_ERRORS = define({
     retryable: false,
     effect: "none",
     text: "The dead letter is a timer or an answer that its actor can no longer use.",
-    hint: "The dead letter stays. If its work is still needed, begin that with an ordinary message, and drop the dead letter.",
+    hint: "The dead letter stays. If its work is still needed and importTimers has not run it, begin that with an ordinary message. Then drop the dead letter.",
   },
   SCHEDULE_NOT_FOUND: {
     grpc: "NOT_FOUND",

@@ -1,7 +1,9 @@
 /** Refuses the retry of a dead letter that would run nothing, or other work than its own. The letter stays. */
-import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { hasSameMemory } from "../../agent/agent-revision.ts";
+import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags } from "../../message/envelope.ts";
 import { receiverAt } from "../mail/over-quota.ts";
+import { hasPromises } from "../state/actor.ts";
 import { hasLostCallback } from "../state/dead-letter-store.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { Refusal } from "./admission.ts";
@@ -17,10 +19,20 @@ function whyOutdated(state: PartitionState, envelope: Buffer): string | undefine
   const flags = envelopeFlags(envelope, 0);
   if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0 && state.awaited(envelope, 0) === undefined)
     return "it is an answer for which its actor no longer waits";
+  if ((flags & FLAG_CANCEL) !== 0) return "it is about a handler that has ended";
   if ((flags & FLAG_TIMER) === 0) return undefined;
-  if (hasLostCallback(envelope)) return "its actor no longer has the callback of the timer";
+  const { actor, share } = receiverAt(state, envelope, 0);
+  const needsCallback = share !== undefined && hasPromises(actor?.revision ?? share.revision);
+  // Earlier releases have not marked their letters.
+  if (hasLostCallback(envelope) || (needsCallback && actor?.hasMemory !== true))
+    return "its actor no longer has the callback of the timer";
+  if (actor === undefined) return undefined;
+  const { revision, target, failedUpgrade } = actor;
+  const isReplaced = !hasSameMemory(revision, target) && failedUpgrade === undefined;
+  if (needsCallback && isReplaced && target.importsTimers !== true)
+    return "its actor is about to get a version that does not import timers";
   // The retry would take the place of that timer.
-  if (receiverAt(state, envelope, 0).actor?.timers.has(envelope.readBigUInt64LE(AT_CORRELATION)))
+  if (actor.timers.has(envelope.readBigUInt64LE(AT_CORRELATION)))
     return "its actor has set another timer with the same id";
   return undefined;
 }

@@ -154,6 +154,11 @@ export interface LiveMemory {
 /** Shared by all actors without open handlers, so that their turns need not read a map of their own. Never changed. */
 const NO_HANDLERS: ReadonlyMap<number, Handler> = new Map();
 
+/** See `Actor.hasPromises`. */
+export function hasPromises({ guestKind = "" }: AgentRevision): boolean {
+  return guestKind === "python" || guestKind.startsWith("quickjs");
+}
+
 export class Actor {
   readonly address: string;
   readonly hash: number;
@@ -360,8 +365,7 @@ export class Actor {
    * can handle.
    */
   get hasPromises(): boolean {
-    const { guestKind = "" } = this.revision;
-    return guestKind === "python" || guestKind.startsWith("quickjs");
+    return hasPromises(this.revision);
   }
 
   /** Whether the actor has work that its target could not continue, also if no handler awaits it. */

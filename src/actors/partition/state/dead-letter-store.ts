@@ -5,8 +5,11 @@ import { agentOf, namespaceOf } from "../../message/address.ts";
 import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 
-/** Flag of a dead letter's envelope. No actor gets it, because such a letter is not retried. */
+/** Flag of a dead letter's envelope. Only earlier releases have retried such a letter. */
 const FLAG_CALLBACK_LOST = 128;
+
+/** Reason of the letters that the deletion of their agent has made. */
+export const AGENT_DELETED = "the agent was deleted";
 
 /**
  * A message that could not be handled. It is kept so that the operator can inspect, retry or drop it.
@@ -43,6 +46,7 @@ export class DeadLetterStore {
   readonly countByAgent = new Map<string, number>();
   /** The records that count for each namespace in an eviction, oldest first, and their bytes. */
   private readonly shares = new Map<string, { records: Set<DeadLetterRecord>; bytes: number }>();
+  private countsForSenders = false;
   /** The records of timers, by their actor, unless the callback is lost. */
   private readonly ofTimers = new Map<string, Set<DeadLetterRecord>>();
   /** Number of dead letters that were added since the store was created. */
@@ -123,22 +127,32 @@ export class DeadLetterStore {
       if (bytes === 0) this.bytesByName.delete(name);
       else this.bytesByName.set(name, bytes);
     }
-    this.countShare(record, sign, namespace);
+    this.countShare(record, sign);
     if ((envelopeFlags(envelope, 0) & FLAG_TIMER) === 0 || hasLostCallback(envelope)) return;
     const timers = this.ofTimers.get(address) ?? new Set();
     if (sign > 0) this.ofTimers.set(address, timers.add(record));
     else if (timers.delete(record) && timers.size === 0) this.ofTimers.delete(address);
   }
 
-  /** A message without a receiver counts for the actor that has sent it, which could otherwise invent namespaces. */
-  private countShare(record: DeadLetterRecord, sign: 1 | -1, ofReceiver: string): void {
-    const { envelope, code } = record;
-    const { sender, receiver } = envelopeParts(envelope, 0);
-    const isOfSender =
-      code === "AGENT_NOT_FOUND" && (envelopeFlags(envelope, 0) & FLAG_CLIENT) === 0;
-    const name = isOfSender
-      ? namespaceOf(envelope.toString("latin1", sender, receiver))
-      : ofReceiver;
+  /**
+   * From now on, a message to a missing agent counts for the actor that has sent it, which could otherwise invent namespaces.
+   * Called when no node is left that evicts by the earlier rule.
+   */
+  countForSenders(): void {
+    if (this.countsForSenders) return;
+    this.countsForSenders = true;
+    this.shares.clear();
+    for (const record of this.records.values()) this.countShare(record, 1);
+  }
+
+  private countShare(record: DeadLetterRecord, sign: 1 | -1): void {
+    const { envelope, code, reason } = record;
+    const { sender, receiver, extensions } = envelopeParts(envelope, 0);
+    const isStray = code === "AGENT_NOT_FOUND" && reason !== AGENT_DELETED;
+    const isOfActor = (envelopeFlags(envelope, 0) & FLAG_CLIENT) === 0;
+    const [from, to] =
+      this.countsForSenders && isStray && isOfActor ? [sender, receiver] : [receiver, extensions];
+    const name = namespaceOf(envelope.toString("latin1", from, to));
     const share = this.shares.get(name) ?? { records: new Set(), bytes: 0 };
     share.bytes += sign * envelope.length;
     if (sign > 0) share.records.add(record);

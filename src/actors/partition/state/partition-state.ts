@@ -32,7 +32,7 @@ import {
   isClientAsk,
 } from "../../message/envelope.ts";
 import { messageIdPrefix } from "../../message/message-id.ts";
-import { IDLE, rootOf } from "./actor.ts";
+import { hasPromises, IDLE, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
@@ -593,7 +593,8 @@ export class PartitionState {
    */
   resetMemory(actor: Actor): void {
     actor.forgetMemory();
-    if (actor.hasPromises) this.deadLetters.loseCallbacks(actor.address);
+    if (actor.hasPromises || hasPromises(actor.target))
+      this.deadLetters.loseCallbacks(actor.address);
     // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
     const endsAll = actor.hasPromises && supports(this.clusterVersion, "resetEndsPromises");
     if (endsAll) for (const ask of actor.asks.values()) this.takeAsk(ask);

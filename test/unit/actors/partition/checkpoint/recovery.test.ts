@@ -89,19 +89,9 @@ describe.each([7, 8])("at cluster version %i", (version) => {
       restartWith(driver, limits);
       driver.control({ kind: "resume", agent: AGENT });
       expect(sumOf(driver)).toBe(11);
-      expect(lettersOf(driver)).toEqual([3, 4]);
+      expect(lettersOf(driver)).toEqual(version === 7 ? [4] : [3, 4]);
     },
   );
-
-  test("a node with a lower limit keeps the dead letters, and a new one replaces only one", () => {
-    const driver = withLetters(version);
-    restartWith(driver, { deadLettersMax: 1 });
-    expect(lettersOf(driver)).toEqual([1, 2, 3, 4]);
-    driver.relay(1, 5, driver.addressIn(0, "absent"), "");
-    driver.settle();
-    expect(lettersOf(driver)).toHaveLength(4);
-    expect(lettersOf(driver)).toContain(5);
-  });
 
   test("a retry of an evicted dead letter is not logged, so a later recovery does not apply it", () => {
     const driver = withLetters(version, { deadLettersMax: 2 });
@@ -122,6 +112,16 @@ describe.each([7, 8])("at cluster version %i", (version) => {
     driver.control({ kind: "resume", agent: AGENT });
     expect(driver.ask(actorOf(driver), "0")?.text).toMatch(/ 2$/);
   });
+});
+
+test("a node with a lower limit keeps the dead letters, and a new one replaces only one", () => {
+  const driver = withLetters(8);
+  restartWith(driver, { deadLettersMax: 1 });
+  expect(lettersOf(driver)).toEqual([1, 2, 3, 4]);
+  driver.relay(1, 5, driver.addressIn(0, "absent"), "");
+  driver.settle();
+  expect(lettersOf(driver)).toHaveLength(4);
+  expect(lettersOf(driver)).toContain(5);
 });
 
 test("evicts more dead letters than one frame holds", () => {

@@ -38,6 +38,7 @@ test("dead letters to invented namespaces count for their sender", () => {
     const envelope = encodeEnvelope({ flags: 0, id: "", sender: "flood/a/k", receiver, content });
     store.add({ seq, envelope, logPosition: 0, code, reason: "", attempts: 1, atMs: 0 });
   }
+  store.countForSenders();
   const limits = { deadLettersMax: 5, deadLetterBytesMax: Infinity };
   expect(store.excess(limits, 100)).toEqual([2, 3, 4, 5, 6]);
 });
