@@ -61,10 +61,12 @@ function printPlan(printer: Printer, address: string, plan: RevertActorResponse)
   const { sends, events, httpCalls, replies, effects, openHandlers, openAsks } = plan;
   const copied = plan.copied!;
   const taken = many(Math.max(0, plan.newestTurn - copied.turn), "turn");
+  const alsoReset =
+    plan.undoAtMs !== undefined && plan.undoAtMs > copied.atMs ? " and a reset or restore" : "";
   const done = [many(sends, "send"), many(events, "event"), many(httpCalls, "HTTP call")];
   const left = sends + events + httpCalls - effects.length;
   printer.lines([
-    `A revert of ${address} to turn ${copied.turn} (${timeText(copied.atMs)}) takes back ${taken}.`,
+    `A revert of ${address} to turn ${copied.turn} (${timeText(copied.atMs)}) takes back ${taken}${alsoReset}.`,
     `These stay done: ${done.join(", ")} and ${replies} ${replies === 1 ? "reply" : "replies"}.`,
     ...(left > 0
       ? [`The list leaves out the oldest ${left}; 'caxton actor history' has all.`]
@@ -87,14 +89,15 @@ function upgradeLines({ upgradedFrom }: CopiedState): string[] {
 }
 
 function revertedLines(address: string, result: RevertActorResponse): string[] {
-  const { copied, duplicate, newestTurn, undoTurn } = result;
+  const { copied, duplicate, newestTurn, undoTurn, undoAtMs } = result;
+  const to = undoAtMs === undefined ? undoTurn : new Date(undoAtMs).toISOString();
   const undo =
     undoTurn === newestTurn
       ? "To undo it"
       : "The actor was busy. To return to its last turn at rest";
   return [
     `${address} ${duplicate ? "was already" : "is"} reverted to turn ${copied!.turn}. The revert is its turn ${newestTurn + 1}.`,
-    `${undo}: caxton actor revert ${shellWord(address)} --to ${undoTurn}`,
+    `${undo}: caxton actor revert ${shellWord(address)} --to ${to}`,
   ];
 }
 

@@ -18,6 +18,9 @@ import { addForkCommand, addRevertCommand } from "./actor-revert.ts";
 
 const ROWS_DEFAULT = 1000;
 
+const RESTORES =
+  ". A rollback with --restore gives it its earlier state, and it loses what it has done since its upgrade";
+
 const STATUSES: Readonly<Record<string, ActorStatus>> = {
   idle: "ACTOR_STATUS_IDLE",
   ready: "ACTOR_STATUS_READY",
@@ -140,12 +143,15 @@ function addAddressCommands(command: Command): void {
     .option("--version <version>", "a kept version (default: the one it runs)", versionPrefix)
     .action((address: string, { version = "" }: { version?: string }, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        const { actor } = await client.releases.pinActor({ address, version });
+        const { actor, restores } = await client.releases.pinActor({ address, version });
         const runs = actor!.version.startsWith(version);
         const to = runs
           ? actor!.version.slice(0, 12)
           : `${version}, and gets it with its next message`;
-        printer.sentence(`${actor!.address} is pinned to version ${to}`, actor);
+        printer.sentence(
+          `${actor!.address} is pinned to version ${to}${restores ? RESTORES : ""}`,
+          actor,
+        );
       }),
     );
   command
@@ -154,8 +160,8 @@ function addAddressCommands(command: Command): void {
     .argument(...argument)
     .action((address: string, _: object, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        const { actor } = await client.releases.unpinActor({ address });
-        printer.sentence(`${actor!.address} is not pinned`, actor);
+        const { actor, restores } = await client.releases.unpinActor({ address });
+        printer.sentence(`${actor!.address} is not pinned${restores ? RESTORES : ""}`, actor);
       }),
     );
   command

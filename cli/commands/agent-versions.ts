@@ -68,7 +68,7 @@ function rollbackLines(
       ? `${agent} runs version ${now} instead of ${before}`
       : `${agent} runs version ${now} already${further}`,
     `  actors that go to it: ${actorsReturning}`,
-    ...(restore ? restoreLines(answer.restore) : []),
+    ...(restore ? restoreLines(answer.restore, changed) : []),
     ...staying.map(stayingLine),
     ...(canRestore
       ? [
@@ -78,18 +78,25 @@ function rollbackLines(
   ];
 }
 
-function restoreLines(restore: RestoredActors | undefined): string[] {
+function restoreLines(restore: RestoredActors | undefined, isNew: boolean): string[] {
   if (restore === undefined) {
     return [
       "  The server can't tell which actors were restored. Those without an earlier state keep theirs.",
     ];
   }
-  const { restored, unrestored, unrestoredExamples } = restore;
-  const lines = [`  actors that get their earlier state: ${restored}`];
+  const { restored, unrestored, unrestoredExamples, restoredAtUnpin } = restore;
+  const lines = [
+    isNew
+      ? `  actors that get their earlier state: ${restored}`
+      : `  a repeated call restores nothing more; actors that the first one has counted: ${restored}`,
+  ];
   if (unrestored === 0) return [...lines, "  all others keep their state"];
   return [
     ...lines,
     `  not restored: ${actorsText(unrestored, unrestoredExamples)}`,
     "  These are pinned or have no earlier state. 'caxton actor revert' takes an actor back to one of its turns.",
+    ...(restoredAtUnpin > 0
+      ? [`  pinned actors that get their earlier state when you unpin them: ${restoredAtUnpin}`]
+      : []),
   ];
 }

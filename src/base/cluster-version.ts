@@ -56,7 +56,7 @@ export const SINCE = {
   /** Ephemeral actors are removed, without dead letters, when their agent is deleted or made durable. */
   unloggedActorsRemoved: 8,
   stateDigests: 8,
-  /** A restore point serves only the rollback of the deployment that has made it. */
+  /** A restore point serves only the rollback of the deployment that has made it. An announced restore outlasts deployments. */
   restorePointsByDeployment: 8,
   /** Actors wait only for a limited time on their way back to an earlier version. */
   boundedWayBack: 8,

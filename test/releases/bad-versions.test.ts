@@ -158,8 +158,79 @@ test("counts the actors that a restore changes, and names those that it does not
   await deploy("named", code("B"));
   await Promise.all(["named/upgraded", "named/new"].map((address) => ask(address)));
   const restore = () => caxton("agent", "rollback", "named", "--restore", "--yes");
-  const said = "get their earlier state: 1\n  not restored: 1 actor (default/named/new)\n";
-  expect([await restore(), await restore()]).toEqual(Array(2).fill(expect.stringContaining(said)));
+  const said = ": 1\n  not restored: 1 actor (default/named/new)\n";
+  expect(await restore()).toContain(`get their earlier state${said}`);
+  expect(await restore()).toContain(`nothing more; actors that the first one has counted${said}`);
   await deploy("named", code("A"), { config: { price: "500" } });
   expect(await restore()).toMatch(/earlier state: 0\n {2}not restored: \d actors/);
+});
+
+/** Adds each text to a variable and to the key-value state, and answers with both. */
+const notes = (label: string) =>
+  `let seen = "", kept = ""; ${handler(`kept = (ctx.state.getText("kept") ?? "") + message.text; seen += message.text;
+    ctx.state.put("kept", kept); if (message.text === "b") ctx.state.put("bad", "yes");
+    return "${label} " + seen + " " + kept;`)}`;
+
+/** Has the actors note "a" with a good version, and "b" with a bad one. Returns the good version. */
+async function spoil(name: string, keys: string[]) {
+  const { agent } = await deploy(name, notes("A"));
+  await Promise.all(keys.map((key) => ask(`${name}/${key}`, "a")));
+  await deploy(name, notes("B"));
+  await Promise.all(keys.map((key) => ask(`${name}/${key}`, "b")));
+  return agent!.version;
+}
+
+test("says what a restore does to actors that are pinned or were reset", async () => {
+  const version = await spoil("kinds", ["bad", "good", "reset"]);
+  await client.releases.pinActor({ address: "default/kinds/bad" });
+  await client.releases.pinActor({ address: "default/kinds/good", version });
+  await client.actors.resetActor({ address: "default/kinds/reset" });
+  expect(await ask("kinds/good", "c")).toBe("A abc abc");
+  const said = await caxton("agent", "rollback", "kinds", "--restore", "--yes");
+  expect(said).toContain("earlier state: 0\n  not restored: 3 actors");
+  expect(said).toContain("when you unpin them: 1");
+  await deploy("kinds", notes("C"));
+  expect(await caxton("actor", "unpin", "default/kinds/good")).not.toContain("earlier state");
+  expect(await caxton("actor", "unpin", "default/kinds/bad")).toContain("earlier state");
+  expect([await ask("kinds/good"), await ask("kinds/bad")]).toEqual(["C abc abc", "C a a"]);
+});
+
+test.for(["operator", "deployment"])(
+  "a pending restore outlasts a reset of the memory: %s",
+  async (name) => {
+    const [agent, address] = [{ namespace: "default", name }, `default/${name}/x`];
+    await spoil(name, ["x"]);
+    await client.agents.suspendAgent(agent);
+    await client.releases.rollBackAgent({ ...agent, restore: true });
+    if (name === "operator") await client.actors.resetActor({ address });
+    else await deploy(name, notes("C"), {}, { resetMemory: true });
+    await client.agents.resumeAgent(agent);
+    expect(await ask(`${name}/x`, "c")).toMatch(/^[AC] c ac$/);
+    // The replay for an expression begins with the restored key-value state.
+    expect(await caxton("actor", "eval", address, "kept")).toContain("ac");
+  },
+);
+
+test("lists the changes of a restore, and undoes a revert that follows a restore or a reset", async () => {
+  await spoil("undone", ["restored", "reset"]);
+  await client.actors.resetActor({ address: "default/undone/reset" });
+  await caxton("agent", "rollback", "undone", "--restore", "--yes");
+  const address = "default/undone/restored";
+  const changes = async (pageToken = ""): Promise<string[]> => {
+    const page = await client.state.listStateChanges({ address, pageSize: 1, pageToken });
+    const own = page.changes.map(
+      ({ key, value, deleted, sender }) =>
+        `${sender === "restore" ? "restore " : ""}${key}=${deleted ? "-" : Buffer.from(value).toString()}`,
+    );
+    return page.nextPageToken === "" ? own : [...own, ...(await changes(page.nextPageToken))];
+  };
+  await expect
+    .poll(changes)
+    .toEqual(["kept=a", "kept=ab", "bad=yes", "restore bad=-", "restore kept=a"]);
+  for (const [key, answer] of Object.entries({ restored: "A a a", reset: "A  ab" })) {
+    const said = await caxton("actor", "revert", `default/undone/${key}`, "--to", "2", "--yes");
+    expect(said).toContain("takes back 0 turns and a reset or restore.");
+    await caxton(.../To undo it: caxton (.*)/.exec(said)![1]!.split(" "), "--yes");
+    expect(await ask(`undone/${key}`)).toBe(answer);
+  }
 });

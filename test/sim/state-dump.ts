@@ -153,8 +153,15 @@ function pointDiffers(
   { restorePoint: logged }: Actor,
 ): string | undefined {
   if (live === undefined) return undefined;
-  const text = ({ saved, replacedBy, untilMs }: RestorePoint): string =>
-    [saved.revision.id, replacedBy, untilMs, stateText(saved.state), ...saved.timers.keys()].join();
+  const text = ({ saved, replacedBy, untilMs, announced }: RestorePoint): string =>
+    [
+      saved.revision.id,
+      replacedBy,
+      untilMs,
+      announced,
+      stateText(saved.state),
+      ...saved.timers.keys(),
+    ].join();
   if (logged === undefined || text(live) !== text(logged)) return "its restore point differs";
   return turnsDiffer(live.saved, logged.saved);
 }

@@ -1107,7 +1107,9 @@ type RevertActorResponse struct {
 	// Number of handlers that fail.
 	OpenHandlers int64 `protobuf:"varint,11,opt,name=open_handlers,json=openHandlers,proto3" json:"open_handlers,omitempty"`
 	// Number of asks, HTTP calls and events for which the actor no longer waits.
-	OpenAsks      int64 `protobuf:"varint,12,opt,name=open_asks,json=openAsks,proto3" json:"open_asks,omitempty"`
+	OpenAsks int64 `protobuf:"varint,12,opt,name=open_asks,json=openAsks,proto3" json:"open_asks,omitempty"`
+	// Set if the actor was reset or restored after `undo_turn`. A revert to this time then undoes the revert, and one to that turn does not.
+	UndoAtMs      *int64 `protobuf:"varint,13,opt,name=undo_at_ms,json=undoAtMs,proto3,oneof" json:"undo_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1224,13 @@ func (x *RevertActorResponse) GetOpenHandlers() int64 {
 func (x *RevertActorResponse) GetOpenAsks() int64 {
 	if x != nil {
 		return x.OpenAsks
+	}
+	return 0
+}
+
+func (x *RevertActorResponse) GetUndoAtMs() int64 {
+	if x != nil && x.UndoAtMs != nil {
+		return *x.UndoAtMs
 	}
 	return 0
 }
@@ -1603,7 +1612,7 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1c\n" +
 	"\aif_turn\x18\x04 \x01(\x03H\x00R\x06ifTurn\x88\x01\x01B\n" +
 	"\n" +
-	"\b_if_turn\"\xa6\x03\n" +
+	"\b_if_turn\"\xd8\x03\n" +
 	"\x13RevertActorResponse\x12&\n" +
 	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12.\n" +
 	"\x06copied\x18\x02 \x01(\v2\x16.caxton.v1.CopiedStateR\x06copied\x12\x1c\n" +
@@ -1619,7 +1628,10 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\aeffects\x18\n" +
 	" \x03(\v2\x18.caxton.v1.LastingEffectR\aeffects\x12#\n" +
 	"\ropen_handlers\x18\v \x01(\x03R\fopenHandlers\x12\x1b\n" +
-	"\topen_asks\x18\f \x01(\x03R\bopenAsks\"\xb9\x01\n" +
+	"\topen_asks\x18\f \x01(\x03R\bopenAsks\x12!\n" +
+	"\n" +
+	"undo_at_ms\x18\r \x01(\x03H\x00R\bundoAtMs\x88\x01\x01B\r\n" +
+	"\v_undo_at_ms\"\xb9\x01\n" +
 	"\vCopiedState\x12\x12\n" +
 	"\x04turn\x18\x01 \x01(\x03R\x04turn\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12#\n" +
@@ -1764,6 +1776,7 @@ func file_caxton_v1_actor_proto_init() {
 	file_caxton_v1_past_point_proto_init()
 	file_caxton_v1_actor_proto_msgTypes[1].OneofWrappers = []any{}
 	file_caxton_v1_actor_proto_msgTypes[12].OneofWrappers = []any{}
+	file_caxton_v1_actor_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -415,8 +415,10 @@ type RestoredActors struct {
 	Unrestored int64 `protobuf:"varint,2,opt,name=unrestored,proto3" json:"unrestored,omitempty"`
 	// The addresses of up to 100 of these.
 	UnrestoredExamples []string `protobuf:"bytes,3,rep,name=unrestored_examples,json=unrestoredExamples,proto3" json:"unrestored_examples,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Those of `unrestored` that are pinned to a version that is taken back, and are restored when they are unpinned.
+	RestoredAtUnpin int64 `protobuf:"varint,4,opt,name=restored_at_unpin,json=restoredAtUnpin,proto3" json:"restored_at_unpin,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RestoredActors) Reset() {
@@ -468,6 +470,13 @@ func (x *RestoredActors) GetUnrestoredExamples() []string {
 		return x.UnrestoredExamples
 	}
 	return nil
+}
+
+func (x *RestoredActors) GetRestoredAtUnpin() int64 {
+	if x != nil {
+		return x.RestoredAtUnpin
+	}
+	return 0
 }
 
 type ListVersionsRequest struct {
@@ -646,7 +655,7 @@ type RollBackAgentResponse struct {
 	// Actors that ran another version, and run this one from their next message on.
 	ActorsReturning int64            `protobuf:"varint,4,opt,name=actors_returning,json=actorsReturning,proto3" json:"actors_returning,omitempty"`
 	Staying         []*StayingActors `protobuf:"bytes,5,rep,name=staying,proto3" json:"staying,omitempty"`
-	// Unset without a restore, and if a node can't tell what the restore has done.
+	// Unset without a restore, and if a node can't tell what the restore has done. Unless `changed`, it describes the earlier call.
 	Restore       *RestoredActors `protobuf:"bytes,6,opt,name=restore,proto3" json:"restore,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1266,8 +1275,10 @@ func (x *PinActorRequest) GetVersion() string {
 }
 
 type PinActorResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Actor         *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Whether the actor now gets its state from before an upgrade, because of an earlier rollback with `restore`.
+	Restores      bool `protobuf:"varint,2,opt,name=restores,proto3" json:"restores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1307,6 +1318,13 @@ func (x *PinActorResponse) GetActor() *Actor {
 		return x.Actor
 	}
 	return nil
+}
+
+func (x *PinActorResponse) GetRestores() bool {
+	if x != nil {
+		return x.Restores
+	}
+	return false
 }
 
 type UnpinActorRequest struct {
@@ -1354,8 +1372,10 @@ func (x *UnpinActorRequest) GetAddress() string {
 }
 
 type UnpinActorResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Actor         *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Whether the actor now gets its state from before an upgrade, because of an earlier rollback with `restore`.
+	Restores      bool `protobuf:"varint,2,opt,name=restores,proto3" json:"restores,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1397,6 +1417,13 @@ func (x *UnpinActorResponse) GetActor() *Actor {
 	return nil
 }
 
+func (x *UnpinActorResponse) GetRestores() bool {
+	if x != nil {
+		return x.Restores
+	}
+	return false
+}
+
 var File_caxton_v1_release_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_release_proto_rawDesc = "" +
@@ -1435,13 +1462,14 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\bexamples\x18\x04 \x03(\tR\bexamples\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12#\n" +
 	"\vwait_ms_max\x18\x06 \x01(\x03H\x00R\twaitMsMax\x88\x01\x01B\x0e\n" +
-	"\f_wait_ms_max\"}\n" +
+	"\f_wait_ms_max\"\xa9\x01\n" +
 	"\x0eRestoredActors\x12\x1a\n" +
 	"\brestored\x18\x01 \x01(\x03R\brestored\x12\x1e\n" +
 	"\n" +
 	"unrestored\x18\x02 \x01(\x03R\n" +
 	"unrestored\x12/\n" +
-	"\x13unrestored_examples\x18\x03 \x03(\tR\x12unrestoredExamples\"G\n" +
+	"\x13unrestored_examples\x18\x03 \x03(\tR\x12unrestoredExamples\x12*\n" +
+	"\x11restored_at_unpin\x18\x04 \x01(\x03R\x0frestoredAtUnpin\"G\n" +
 	"\x13ListVersionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"K\n" +
@@ -1487,13 +1515,15 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\astaying\x18\x02 \x03(\v2\x18.caxton.v1.StayingActorsR\astaying\"E\n" +
 	"\x0fPinActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\":\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"V\n" +
 	"\x10PinActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"-\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12\x1a\n" +
+	"\brestores\x18\x02 \x01(\bR\brestores\"-\n" +
 	"\x11UnpinActorRequest\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"<\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"X\n" +
 	"\x12UnpinActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor2\xb6\t\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12\x1a\n" +
+	"\brestores\x18\x02 \x01(\bR\brestores2\xb6\t\n" +
 	"\x0eReleaseService\x12\x83\x01\n" +
 	"\fListVersions\x12\x1e.caxton.v1.ListVersionsRequest\x1a\x1f.caxton.v1.ListVersionsResponse\"2\x82\xd3\xe4\x93\x02,\x12*/api/v1/agents/{namespace}/{name}/versions\x12\x89\x01\n" +
 	"\rRollBackAgent\x12\x1f.caxton.v1.RollBackAgentRequest\x1a .caxton.v1.RollBackAgentResponse\"5\x82\xd3\xe4\x93\x02/:\x01*\"*/api/v1/agents/{namespace}/{name}:rollback\x12v\n" +

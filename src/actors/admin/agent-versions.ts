@@ -149,6 +149,8 @@ function sumRestores(shares: readonly AgentShareInfo[]): RestoredActors | undefi
   return {
     restored: parts.reduce((sum, part) => sum + part.restored, 0),
     unrestored: parts.reduce((sum, part) => sum + part.unrestored, 0),
+    // Nodes of earlier releases don't count these.
+    restoredAtUnpin: parts.reduce((sum, part) => sum + (part.restoredAtUnpin || 0), 0),
     unrestoredExamples: parts
       .flatMap((part) => part.unrestoredExamples)
       .slice(0, UNRESTORED_NAMES_MAX),

@@ -5,6 +5,7 @@ import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { ActorInfo, ActorOperations } from "../contract/kernel.ts";
 import type {
   AgentName,
+  PinResult,
   ReleaseOperations,
   RollbackRequest,
   RollbackResult,
@@ -154,7 +155,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     return info;
   }
 
-  async pin(address: string, version: string | undefined): Promise<ActorInfo> {
+  async pin(address: string, version: string | undefined): Promise<PinResult> {
     const { registry, partitions, actors } = this.#ports;
     const { actor, record } = await this.#actorOf(address);
     let revision: number | undefined;
@@ -170,13 +171,13 @@ export class ReleaseAdmin implements ReleaseOperations {
       }
     }
     await partitions.control(actor.partition, { kind: "pin", actor: actor.address, revision });
-    return actors.get(address);
+    return pinResult(actor, await actors.get(address));
   }
 
-  async unpin(address: string): Promise<ActorInfo> {
+  async unpin(address: string): Promise<PinResult> {
     const { actor } = await this.#actorOf(address);
     await this.#ports.partitions.control(actor.partition, { kind: "unpin", actor: actor.address });
-    return this.#ports.actors.get(address);
+    return pinResult(actor, await this.#ports.actors.get(address));
   }
 
   async #actorOf(address: string): Promise<{ actor: ActorInfo; record: AgentRecord }> {
@@ -192,6 +193,10 @@ export class ReleaseAdmin implements ReleaseOperations {
   #recordOf({ namespace, name }: AgentName): AgentRecord {
     return this.#ports.registry.get(namespace, name);
   }
+}
+
+function pinResult({ pendingRestore }: ActorInfo, actor: ActorInfo): PinResult {
+  return { actor, restores: pendingRestore !== undefined && actor.pendingRestore !== "at-unpin" };
 }
 
 /** An ephemeral version would drop the memory of durable actors. */

@@ -238,6 +238,8 @@ export interface ActorInfo {
   readonly turnFrame?: number;
   /** Time until which a rollback can restore the state that the actor had before its last upgrade. */
   readonly restorableUntilMs?: number | undefined;
+  /** Set if a rollback has yet to restore the actor. */
+  readonly pendingRestore?: "due" | "at-unpin" | undefined;
   /** Number of turns that were committed since the actor was created. */
   readonly turns: number;
   readonly mailboxMessages: number;

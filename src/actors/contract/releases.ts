@@ -47,6 +47,14 @@ export interface RestoredActors {
   /** Actors that ran a newer version and keep their state, because they have no earlier one or are pinned. */
   readonly unrestored: number;
   readonly unrestoredExamples: readonly string[];
+  /** Those of `unrestored` that are restored when they are unpinned. */
+  readonly restoredAtUnpin: number;
+}
+
+export interface PinResult {
+  readonly actor: ActorInfo;
+  /** Whether the actor now gets its earlier state, because of an earlier rollback. */
+  readonly restores: boolean;
 }
 
 export interface RollbackResult {
@@ -75,6 +83,6 @@ export interface ReleaseOperations {
   /** Called by entrances that keep an ask waiting after its caller's timeout. Counts against the actor's version in a rollout. */
   countTimeout(address: string): void;
   /** `version` is the beginning of a hash. Without it, the actor keeps the version that it runs. */
-  pin(address: string, version: string | undefined): Promise<ActorInfo>;
-  unpin(address: string): Promise<ActorInfo>;
+  pin(address: string, version: string | undefined): Promise<PinResult>;
+  unpin(address: string): Promise<PinResult>;
 }

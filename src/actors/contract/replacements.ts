@@ -32,6 +32,8 @@ export interface TakenBack {
   readonly newestTurn: number;
   /** The newest one to which the actor can be reverted later. */
   readonly undoTurn: number;
+  /** Time of the last reset or restore after `undoTurn`. Only that time has the state to return to. */
+  readonly undoAtMs: number | undefined;
   readonly counts: Readonly<Record<LastingEffect["kind"], number>>;
   /** The newest effects, oldest first. Replies are only counted. */
   readonly effects: readonly LastingEffect[];

@@ -11,6 +11,7 @@ import type { EntryVisitor } from "../../storage/frame-entries.ts";
 import type { StateChange } from "../contract/history.ts";
 import type { ScannedFrame } from "./log-scan.ts";
 import { keyedEffect } from "./logged-effects.ts";
+import { decodeControl } from "../partition/control.ts";
 import { type Replacement, ReplacementParts } from "../partition/replacement/replacement.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import {
@@ -24,23 +25,27 @@ import { decodeMessage, envelopeParts } from "../message/envelope.ts";
 
 type Cause = Pick<StateChange, "messageId" | "sender" | "performative">;
 
+/** The log entry of a restore has no state, so its changes must be looked up in the actor's past. */
+export interface LoggedRestore {
+  readonly position: number;
+  readonly atMs: number;
+  readonly frame: number;
+}
+
+type Listener = (change: StateChange | LoggedRestore) => void;
+
 export class StateHistory {
   private readonly address: Buffer;
   private readonly prefix: string;
   private readonly from: number;
-  private readonly onChange: (change: StateChange) => void;
+  private readonly onChange: Listener;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
   private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
   /** `onChange` is called for each change of a key that begins with `prefix`, by messages from the position `from` on. */
-  constructor(
-    address: string,
-    prefix: string,
-    from: number,
-    onChange: (change: StateChange) => void,
-  ) {
+  constructor(address: string, prefix: string, from: number, onChange: Listener) {
     this.from = from;
     this.address = Buffer.from(address, "utf8");
     this.prefix = prefix;
@@ -62,6 +67,12 @@ export class StateHistory {
     },
     moved: (_seq, frame, offset) => {
       this.addMessage(frame, offset);
+    },
+    control: (json, entry) => {
+      const { frameNo: frame, timeMs: atMs } = this.header!;
+      const [control, position] = [decodeControl(json), logPosition(frame, entry)];
+      if (control.kind !== "restore" || control.actor !== this.address.toString()) return;
+      if (position >= this.from) this.onChange({ position, atMs, frame });
     },
     upgrade: (fields, address, frame, entry, from, to) => {
       if (fields.isReplacement !== true || address !== this.address.toString()) return;

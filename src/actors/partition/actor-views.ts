@@ -2,6 +2,7 @@
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActorInfo, ActorStatus } from "../contract/kernel.ts";
 import { envelopeParts } from "../message/envelope.ts";
+import { pendingRestore } from "./state/restore-point.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
 import { byAddress } from "./state/actor-index.ts";
@@ -55,6 +56,7 @@ export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInf
     upgradeWaitsFor: upgradeWaitsFor(actor),
     turnFrame: actor.turns.lastSequence,
     restorableUntilMs: actor.restorePoint?.untilMs,
+    pendingRestore: pendingRestore(actor),
     turns: actor.turnsTotal,
     mailboxMessages: actor.pendingMessages,
     stateKeys: actor.state.size,

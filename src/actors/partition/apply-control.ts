@@ -22,7 +22,7 @@ import {
   removeActors,
   resetActor,
 } from "./control-follow-up.ts";
-import { dropRestorePoint } from "./state/restore-point.ts";
+import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
@@ -113,7 +113,11 @@ function changeRules(
 ): void {
   if (control.kind === "settings") state.setSettings(control.settings);
   else if (control.kind === "namespaces") state.setNamespaces(control);
-  else state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
+  else {
+    state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
+    // Restores from before the feature may be pending.
+    for (const actor of state.actors) announceRestore(state, actor);
+  }
 }
 
 function changeStream(
@@ -231,7 +235,7 @@ function changeActor(
       return;
     case "reset":
       if (actor.pin?.isByManifest === true) actor.pin = undefined;
-      dropRestorePoint(actor);
+      resetRestorePoint(actor);
       resetActor(state, actor, "the actor was reset", follow);
       return;
   }

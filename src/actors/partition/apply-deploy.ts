@@ -8,9 +8,12 @@ import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import {
+  announceRestore,
   applyRestorePoint,
-  dropRestorePoint,
   dropStaleRestorePoint,
+  mustRestore,
+  pinRestore,
+  resetRestorePoint,
 } from "./state/restore-point.ts";
 import { RestoreOutcome } from "./state/restore-outcome.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
@@ -60,13 +63,14 @@ export function deploy(
   for (const [actor, { id }] of before) {
     if (control.resetMemory && isNew) {
       actor.pin = undefined;
-      dropRestorePoint(actor);
+      resetRestorePoint(actor);
       resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
       continue;
     }
     dropStaleRestorePoint(state, actor, newestBefore, share.newest.id);
     const assigned = share.assignedTo(actor);
     if (assigned.id !== id) reassign(actor, assigned, follow);
+    announceRestore(state, actor);
     share.restoreOutcome?.count(actor);
     moveToTarget(state, actor, follow);
   }
@@ -110,7 +114,7 @@ function moveToTarget(state: PartitionState, actor: Actor, follow: ControlFollow
     resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
   }
   // A busy actor may have a deadline that no longer applies.
-  const mayChange = actor.isOutdated || actor.agent.restoreAtMs !== undefined;
+  const mayChange = actor.isOutdated || mustRestore(actor);
   if (mayChange || actor.isBusy) follow.outdated.push(actor);
 }
 
@@ -130,9 +134,15 @@ export function changeVersion(
   if (control.kind === "restore") {
     resetActor(state, actor, "the actor got its state from before an upgrade", follow);
     applyRestorePoint(state, actor);
+    // A manifest that was deployed after the rollback has pinned the bad version in place of the restored one.
+    if (actor.pin?.isByManifest === true) {
+      const isCurrent = hasSameMemory(actor.revision, actor.agent.assignedTo(actor));
+      actor.pin = isCurrent ? undefined : { ...actor.pin, revision: actor.revision };
+    }
   } else if (control.kind === "pin") {
     const revision = control.revision === undefined ? actor.revision : revisionOf(control.revision);
     state.revisions.add(revision.id);
+    pinRestore(actor, revision);
     actor.pin = { revision, isByManifest: false };
   } else actor.pin = undefined;
   if (control.kind !== "restore")

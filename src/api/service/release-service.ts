@@ -53,11 +53,13 @@ export function releaseService({ kernel }: ApiContext): Methods<ReleaseServiceSe
     },
     pinActor: async ({ address, version }: PinActorRequest) => {
       checkRequired("address", address);
-      return { actor: encodeActor(await releases.pin(address, version || undefined)) };
+      const { actor, restores } = await releases.pin(address, version || undefined);
+      return { actor: encodeActor(actor), restores };
     },
     unpinActor: async ({ address }: UnpinActorRequest) => {
       checkRequired("address", address);
-      return { actor: encodeActor(await releases.unpin(address)) };
+      const { actor, restores } = await releases.unpin(address);
+      return { actor: encodeActor(actor), restores };
     },
   };
 }

@@ -27,10 +27,10 @@ export function replacementMethods(
         refuse([{ at: "ifTurn", message: "must not be negative" }]);
       const input = { address, to: decodePoint(to, "to"), dryRun, ifTurn };
       const result = await replacements.revert(input);
-      const { counts, effects, newestTurn, undoTurn, openHandlers, openAsks } = result;
+      const { counts, effects, newestTurn, undoTurn, undoAtMs, openHandlers, openAsks } = result;
       return {
         ...encodeResult(result),
-        ...{ newestTurn, undoTurn, openHandlers, openAsks },
+        ...{ newestTurn, undoTurn, undoAtMs, openHandlers, openAsks },
         ...{
           sends: counts.send,
           replies: counts.reply,

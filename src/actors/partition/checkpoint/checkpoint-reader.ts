@@ -25,6 +25,7 @@ import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
 import { PendingMessage } from "../state/pending-message.ts";
+import { PENDING_RESTORES } from "../state/restore-point.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
 import type { StateSettings } from "../state/state-settings.ts";
@@ -215,7 +216,9 @@ class CheckpointReader {
       const saved = state.actors.createSaved(actor, this.readRevision());
       this.memory(saved, packs);
       for (const timer of this.timers(saved)) saved.timers.set(timer.id, timer);
-      return { saved, replacedBy, untilMs };
+      const announced =
+        this.version >= 11 ? this.optional(() => PENDING_RESTORES[reader.u8()]) : undefined;
+      return { saved, replacedBy, untilMs, announced };
     });
   }
 

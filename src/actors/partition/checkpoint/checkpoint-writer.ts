@@ -13,6 +13,7 @@ import { type GradualContent, GradualWriter } from "./gradual-writer.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { Outbox } from "../state/outbox.ts";
+import { PENDING_RESTORES } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
@@ -157,12 +158,14 @@ class CheckpointWriter {
       writer.u8(pin.isByManifest ? 1 : 0);
     });
     this.optional(actor.failedUpgrade, (reason) => writer.utf8(reason));
-    this.optional(actor.restorePoint, ({ saved, replacedBy, untilMs }) => {
+    this.optional(actor.restorePoint, ({ saved, replacedBy, untilMs, announced }) => {
       writer.u32(replacedBy);
       writer.f64(untilMs);
       this.revision(saved);
       this.memory(saved, packIndex);
       this.timers(saved);
+      if (this.has("restorePointsByDeployment"))
+        this.optional(announced, (some) => writer.u8(PENDING_RESTORES.indexOf(some)));
     });
   }
 

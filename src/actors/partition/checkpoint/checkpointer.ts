@@ -24,7 +24,7 @@ import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
-import { dropRestorePoint, mustRestore } from "../state/restore-point.ts";
+import { dropRestorePoint, pendingRestore } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PartitionProcessor, RecoveredPartition } from "../processor.ts";
 
@@ -252,7 +252,9 @@ export class Checkpointer {
   private hasExpiredPoint(actor: Actor): boolean {
     const { restorePoint } = actor;
     return (
-      restorePoint !== undefined && restorePoint.untilMs < this.clock.nowMs() && !mustRestore(actor)
+      restorePoint !== undefined &&
+      restorePoint.untilMs < this.clock.nowMs() &&
+      pendingRestore(actor) === undefined
     );
   }
 

@@ -109,3 +109,14 @@ export function replayReplacement(
   executor.startReplay(actor, idPrefix, { revision, memory: bytes, state, handlers: new Map() });
   return { kind: "ok" };
 }
+
+/** Returns the keys that are deleted or get another value when one key-value state replaces another. */
+export function keysThatDiffer(
+  before: ReadonlyMap<string, Buffer>,
+  after: ReadonlyMap<string, Buffer>,
+): string[] {
+  return [
+    ...before.keys().filter((key) => !after.has(key)),
+    ...after.keys().filter((key) => before.get(key)?.equals(after.get(key)!) !== true),
+  ];
+}

@@ -19,6 +19,7 @@ import { ALL_HANDLERS } from "../turns/open-handlers.ts";
 import { applyReplacement } from "./apply-replacement.ts";
 import {
   encodeReplacement,
+  keysThatDiffer,
   type PackedMemory,
   type Replacement,
   type ReplacementOrigin,
@@ -199,10 +200,7 @@ export class Replacements {
     const isSocket = ([key]: [string, unknown]): boolean => key.startsWith(SOCKET_KEY_PREFIX);
     const state = new Map([...before].filter(isSocket));
     for (const entry of copy.state) if (!isSocket(entry)) state.set(entry[0], asBuffer(entry[1]));
-    const changedKeys = [
-      ...before.keys().filter((key) => !state.has(key)),
-      ...state.keys().filter((key) => before.get(key)?.equals(state.get(key)!) !== true),
-    ];
+    const changedKeys = keysThatDiffer(before, state);
     const [nowMs, elapsedMs] = [clock.nowMs(), clock.elapsedMs()];
     // The order in which overdue timers fire stays the same.
     const timers = copy.timers.map(({ id, isOfActor, dueAtMs, everyMs, payload }) => ({

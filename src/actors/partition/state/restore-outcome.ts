@@ -1,7 +1,7 @@
 /** Counts what a rollback with a restore does to the actors of a partition. It is in no checkpoint. */
 import type { RestoredActors } from "../../contract/releases.ts";
 import type { Actor } from "./actor.ts";
-import { mustRestore } from "./restore-point.ts";
+import { isRestoreAsked, pendingRestore } from "./restore-point.ts";
 
 /** Maximum number of actors that a rollback names because it could not restore them. docs/limits.md has it. */
 export const UNRESTORED_NAMES_MAX = 100;
@@ -9,12 +9,15 @@ export const UNRESTORED_NAMES_MAX = 100;
 export class RestoreOutcome {
   #restored = 0;
   #unrestored = 0;
+  #restoredAtUnpin = 0;
   readonly #examples: Actor[] = [];
 
   /** Called when the agent has its new revision, and the actor still has its old one. */
   count(actor: Actor): void {
-    if (mustRestore(actor)) this.#restored++;
-    else if (actor.hasMemory && actor.revision.id > actor.agent.revision.id) {
+    const pending = isRestoreAsked(actor) ? pendingRestore(actor) : undefined;
+    if (pending === "due") this.#restored++;
+    else if (pending === "at-unpin" || mayKeepBadState(actor)) {
+      if (pending === "at-unpin") this.#restoredAtUnpin++;
       if (this.#unrestored++ < UNRESTORED_NAMES_MAX) this.#examples.push(actor);
     }
   }
@@ -24,7 +27,14 @@ export class RestoreOutcome {
     return {
       restored: this.#restored,
       unrestored: this.#unrestored,
+      restoredAtUnpin: this.#restoredAtUnpin,
       unrestoredExamples: existing.map(({ address }) => address),
     };
   }
+}
+
+/** A reset leaves the key-value state, and an operator's pin may have taken the actor back with its state. */
+function mayKeepBadState({ hasMemory, state, revision, agent, pin }: Actor): boolean {
+  if (!hasMemory && state.size === 0) return false;
+  return revision.id > agent.revision.id || pin?.isByManifest === false;
 }

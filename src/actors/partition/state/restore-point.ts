@@ -17,7 +17,13 @@ export interface RestorePoint {
   readonly replacedBy: number;
   /** Time of the wall clock after which no rollback restores the point. */
   readonly untilMs: number;
+  /** Set by a rollback that restores the point. Later deployments don't change it. */
+  announced?: PendingRestore | undefined;
 }
+
+/** A restore is `due` before the actor runs another version, unless a pin to a version that was taken back delays it. */
+export const PENDING_RESTORES = ["due", "at-unpin"] as const;
+export type PendingRestore = (typeof PENDING_RESTORES)[number];
 
 /**
  * Moves the actor's memory to a restore point. Called before the actor gets the revision `next`. `nowMs` is undefined if the
@@ -29,6 +35,7 @@ export function keepRestorePoint(
   next: AgentRevision,
   nowMs: number | undefined,
 ): void {
+  if (actor.restorePoint?.announced !== undefined) return;
   const isExact = supports(state.clusterVersion, "restorePointsByDeployment");
   // A rollback keeps the point from before the version that it takes back.
   if (next.id < actor.revision.id && (isExact || nowMs !== undefined)) return;
@@ -74,6 +81,7 @@ export function dropStaleRestorePoint(
 ): void {
   const { restorePoint: point, revision } = actor;
   if (point === undefined || !supports(state.clusterVersion, "restorePointsByDeployment")) return;
+  if (point.announced !== undefined) return;
   const isFollowedNow = point.replacedBy > before && after > before && revision.id !== after;
   // Earlier releases have kept such points.
   const wasFollowed = revision.id < point.replacedBy && point.replacedBy < before;
@@ -89,11 +97,49 @@ export function dropRestorePoint(actor: Actor): void {
   actor.restorePoint = undefined;
 }
 
-/** Whether a rollback has asked for the actor's state from before the version that it takes back. */
-export function mustRestore(actor: Actor): boolean {
-  const { restorePoint: point, agent } = actor;
+/** Called when an operator resets the actor's memory. A reset keeps the key-value state, so that part of a restore still takes place. */
+export function resetRestorePoint(actor: Actor): void {
+  const point = actor.restorePoint;
+  dropRestorePoint(actor);
+  if (point?.announced === undefined) return;
+  const { saved } = point;
+  saved.timers.clear();
+  saved.baseState = saved.state.size > 0 ? new Map(saved.state) : undefined;
+  actor.restorePoint = point;
+}
+
+/** Whether the agent's newest deployment is a rollback that asks for the actor's restore point. */
+export function isRestoreAsked({ restorePoint: point, agent }: Actor): boolean {
   if (point === undefined || agent.restoreAtMs === undefined) return false;
-  if (actor.pin !== undefined || point.untilMs < agent.restoreAtMs) return false;
-  const { id } = actor.target;
+  if (point.untilMs < agent.restoreAtMs) return false;
+  const { id } = agent.revision;
   return point.saved.revision.id <= id && id < point.replacedBy;
+}
+
+/** Decides once whether the agent's rollback restores the actor. */
+export function announceRestore(state: PartitionState, actor: Actor): void {
+  if (!supports(state.clusterVersion, "restorePointsByDeployment")) return;
+  const { restorePoint: point, pin, agent } = actor;
+  if (!isRestoreAsked(actor) || point!.announced !== undefined) return;
+  // An actor that is pinned to a good version keeps its work, also when the pin ends.
+  if (pin !== undefined && pin.revision.id <= agent.revision.id) dropRestorePoint(actor);
+  else point!.announced = pin === undefined ? "due" : "at-unpin";
+}
+
+/** Called before an operator's pin is set. Only a pin that keeps the actor on its bad version delays a restore. */
+export function pinRestore(actor: Actor, { id }: AgentRevision): void {
+  const point = actor.restorePoint;
+  if (point?.announced === undefined) return;
+  const isBad = id >= point.replacedBy || pendingRestore(actor) === "at-unpin";
+  point.announced = id === actor.revision.id && isBad ? "at-unpin" : "due";
+}
+
+export function pendingRestore(actor: Actor): PendingRestore | undefined {
+  // Below cluster version 8 nothing is announced, and a restore lasts until the next deployment.
+  const pending = actor.restorePoint?.announced ?? (isRestoreAsked(actor) ? "at-unpin" : undefined);
+  return pending !== undefined && actor.pin === undefined ? "due" : pending;
+}
+
+export function mustRestore(actor: Actor): boolean {
+  return pendingRestore(actor) === "due";
 }

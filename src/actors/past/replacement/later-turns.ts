@@ -8,6 +8,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { ReplacementOrigin } from "../../partition/replacement/replacement.ts";
 import type { Past } from "../past.ts";
+import type { LoggedStep } from "../steps.ts";
 import { isAtRest } from "./copy-actor.ts";
 
 const LISTED_EFFECTS_MAX = 100;
@@ -26,10 +27,17 @@ export async function* takenBack(
   const counts = { send: 0, reply: 0, event: 0, http: 0 };
   const effects: LastingEffect[] = [];
   let undoTurn = turn;
-  while (walk.turn < newestTurn && (await walk.nextTurn())) {
-    const { step } = walk;
-    if (isAtRest(walk.actor)) undoTurn = walk.turn;
-    if (step?.kind !== "turn") continue;
+  let undoAtMs: number | undefined;
+  let lastTurn = turn;
+  const changesState = (step: LoggedStep): boolean => walk.turn !== lastTurn || isReset(step);
+  while ((await walk.next({}, changesState)) !== undefined && walk.turn <= newestTurn) {
+    const step = walk.step!;
+    lastTurn = walk.turn;
+    if (isAtRest(walk.actor)) {
+      undoTurn = walk.turn;
+      undoAtMs = isReset(step) ? walk.timeMs : undefined;
+    }
+    if (step.kind !== "turn") continue;
     for (const at of effectOffsets(step.effects)) {
       const effect = lastingEffect(step.effects, at);
       if (effect === undefined) continue;
@@ -39,7 +47,15 @@ export async function* takenBack(
       if (effects.length > LISTED_EFFECTS_MAX) effects.shift();
     }
   }
-  yield { newestTurn, undoTurn, counts, effects };
+  yield { newestTurn, undoTurn, undoAtMs, counts, effects };
+}
+
+/** Whether the step replaces the actor's state without being a turn. */
+function isReset(step: LoggedStep): boolean {
+  if (step.kind !== "control") return false;
+  const { control } = step;
+  if (control.kind === "deploy") return control.resetMemory;
+  return control.kind === "reset" || control.kind === "restore";
 }
 
 function lastingEffect(

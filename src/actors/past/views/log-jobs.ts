@@ -1,11 +1,13 @@
 /** Jobs that scan the log and rebuild no actor: traces, and the changes of key-value state. */
 import { systemClock } from "../../../base/clock.ts";
+import { hasCode } from "../../../base/errors.ts";
 import type { StateChange, Trace, TraceRoot, TraceSearch } from "../../contract/history.ts";
 import { type DeletionMark, Deletions } from "../../history/deletion-marks.ts";
 import { type ScannedFrame, scanInTimeOrder, type ScanRange } from "../../history/log-scan.ts";
 import { MessageTrace } from "../../history/message-trace.ts";
 import { type Search, searchBackwards } from "../../history/search-backwards.ts";
-import { StateHistory } from "../../history/state-history.ts";
+import { type LoggedRestore, StateHistory } from "../../history/state-history.ts";
+import { keysThatDiffer } from "../../partition/replacement/replacement.ts";
 import type { Past } from "../past.ts";
 import { Pace } from "./pace.ts";
 
@@ -68,18 +70,47 @@ export async function* stateChanges(
   const found: { change: StateChange; offset: ChangeOffset }[] = [];
   let [frame, ordinal] = [0, 0];
   const { position } = await past.ports.bounds(address);
-  const history = new StateHistory(address, prefix, position, (change) => {
-    ordinal = change.frame === frame ? ordinal + 1 : 0;
-    frame = change.frame;
-    const isAfter = frame > after.frame || (frame === after.frame && ordinal > after.ordinal);
-    if (isAfter) found.push({ change, offset: { frame, ordinal } });
+  const logged: (StateChange | LoggedRestore)[] = [];
+  const history = new StateHistory(address, prefix, position, (each) => {
+    if (each.frame >= after.frame) logged.push(each);
   });
   for await (const scanned of storedFrames(past, [range], [wholeLog(range)])) {
     history.add(scanned);
+    for (const each of logged.splice(0)) {
+      const changes = "position" in each ? await restoredState(past, address, each) : [each];
+      for (const change of changes.filter(({ key }) => key.startsWith(prefix))) {
+        ordinal = change.frame === frame ? ordinal + 1 : 0;
+        frame = change.frame;
+        if (frame > after.frame || ordinal > after.ordinal)
+          found.push({ change, offset: { frame, ordinal } });
+      }
+    }
     if (found.length > pageSize) break;
   }
   const items = found.slice(0, pageSize).map(({ change }) => change);
   yield { items, next: found.length > pageSize ? found[pageSize - 1]?.offset : undefined };
+}
+
+/** Returns the changes that a restore has made. There are none to show if it is older than the oldest checkpoint. */
+async function restoredState(
+  past: Past,
+  address: string,
+  { position, ...logged }: LoggedRestore,
+): Promise<StateChange[]> {
+  const before = await past
+    .open(address, { kind: "position", position })
+    .catch((error: unknown) => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+    });
+  if (before === undefined) return [];
+  await before.close();
+  const { state, restorePoint } = before.existing();
+  const restored = restorePoint!.saved.state;
+  return keysThatDiffer(state, restored).map((storedKey) => {
+    const [key, value] = [Buffer.from(storedKey, "latin1").toString(), restored.get(storedKey)];
+    const cause = { messageId: "", sender: "restore", performative: "" };
+    return { key, value: value && Uint8Array.from(value), ...logged, ...cause };
+  });
 }
 
 function wholeLog({ partition }: StoredRange): ScanRange {

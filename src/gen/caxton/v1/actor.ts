@@ -389,6 +389,8 @@ export interface RevertActorResponse {
   openHandlers: number;
   /** Number of asks, HTTP calls and events for which the actor no longer waits. */
   openAsks: number;
+  /** Set if the actor was reset or restored after `undo_turn`. A revert to this time then undoes the revert, and one to that turn does not. */
+  undoAtMs?: number | undefined;
 }
 
 /** The past state that a revert or a fork gives to an actor. */
@@ -1614,6 +1616,7 @@ function createBaseRevertActorResponse(): RevertActorResponse {
     effects: [],
     openHandlers: 0,
     openAsks: 0,
+    undoAtMs: undefined,
   };
 }
 
@@ -1654,6 +1657,9 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
     }
     if (message.openAsks !== 0) {
       writer.uint32(96).int64(message.openAsks);
+    }
+    if (message.undoAtMs !== undefined) {
+      writer.uint32(104).int64(message.undoAtMs);
     }
     return writer;
   },
@@ -1767,6 +1773,14 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
             message.openAsks = longToNumber(reader.int64());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.undoAtMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1798,6 +1812,7 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
     message.effects = object.effects?.map((e) => LastingEffect.fromPartial(e)) || [];
     message.openHandlers = object.openHandlers ?? 0;
     message.openAsks = object.openAsks ?? 0;
+    message.undoAtMs = object.undoAtMs ?? undefined;
     return message;
   },
 };

@@ -86,6 +86,8 @@ export interface RestoredActors {
   unrestored: number;
   /** The addresses of up to 100 of these. */
   unrestoredExamples: string[];
+  /** Those of `unrestored` that are pinned to a version that is taken back, and are restored when they are unpinned. */
+  restoredAtUnpin: number;
 }
 
 export interface ListVersionsRequest {
@@ -115,7 +117,7 @@ export interface RollBackAgentResponse {
   /** Actors that ran another version, and run this one from their next message on. */
   actorsReturning: number;
   staying: StayingActors[];
-  /** Unset without a restore, and if a node can't tell what the restore has done. */
+  /** Unset without a restore, and if a node can't tell what the restore has done. Unless `changed`, it describes the earlier call. */
   restore: RestoredActors | undefined;
 }
 
@@ -172,7 +174,11 @@ export interface PinActorRequest {
 }
 
 export interface PinActorResponse {
-  actor: Actor | undefined;
+  actor:
+    | Actor
+    | undefined;
+  /** Whether the actor now gets its state from before an upgrade, because of an earlier rollback with `restore`. */
+  restores: boolean;
 }
 
 export interface UnpinActorRequest {
@@ -180,7 +186,11 @@ export interface UnpinActorRequest {
 }
 
 export interface UnpinActorResponse {
-  actor: Actor | undefined;
+  actor:
+    | Actor
+    | undefined;
+  /** Whether the actor now gets its state from before an upgrade, because of an earlier rollback with `restore`. */
+  restores: boolean;
 }
 
 function createBaseAgentVersion(): AgentVersion {
@@ -710,7 +720,7 @@ export const StayingActors: MessageFns<StayingActors> = {
 };
 
 function createBaseRestoredActors(): RestoredActors {
-  return { restored: 0, unrestored: 0, unrestoredExamples: [] };
+  return { restored: 0, unrestored: 0, unrestoredExamples: [], restoredAtUnpin: 0 };
 }
 
 export const RestoredActors: MessageFns<RestoredActors> = {
@@ -723,6 +733,9 @@ export const RestoredActors: MessageFns<RestoredActors> = {
     }
     for (const v of message.unrestoredExamples) {
       writer.uint32(26).string(v!);
+    }
+    if (message.restoredAtUnpin !== 0) {
+      writer.uint32(32).int64(message.restoredAtUnpin);
     }
     return writer;
   },
@@ -764,6 +777,14 @@ export const RestoredActors: MessageFns<RestoredActors> = {
             message.unrestoredExamples.push(reader.string());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.restoredAtUnpin = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -784,6 +805,7 @@ export const RestoredActors: MessageFns<RestoredActors> = {
     message.restored = object.restored ?? 0;
     message.unrestored = object.unrestored ?? 0;
     message.unrestoredExamples = object.unrestoredExamples?.map((e) => e) || [];
+    message.restoredAtUnpin = object.restoredAtUnpin ?? 0;
     return message;
   },
 };
@@ -1818,13 +1840,16 @@ export const PinActorRequest: MessageFns<PinActorRequest> = {
 };
 
 function createBasePinActorResponse(): PinActorResponse {
-  return { actor: undefined };
+  return { actor: undefined, restores: false };
 }
 
 export const PinActorResponse: MessageFns<PinActorResponse> = {
   encode(message: PinActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.actor !== undefined) {
       Actor.encode(message.actor, writer.uint32(10).fork()).join();
+    }
+    if (message.restores !== false) {
+      writer.uint32(16).bool(message.restores);
     }
     return writer;
   },
@@ -1850,6 +1875,14 @@ export const PinActorResponse: MessageFns<PinActorResponse> = {
             message.actor = Actor.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.restores = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1868,6 +1901,7 @@ export const PinActorResponse: MessageFns<PinActorResponse> = {
   fromPartial(object: DeepPartial<PinActorResponse>): PinActorResponse {
     const message = createBasePinActorResponse();
     message.actor = (object.actor !== undefined && object.actor !== null) ? Actor.fromPartial(object.actor) : undefined;
+    message.restores = object.restores ?? false;
     return message;
   },
 };
@@ -1928,13 +1962,16 @@ export const UnpinActorRequest: MessageFns<UnpinActorRequest> = {
 };
 
 function createBaseUnpinActorResponse(): UnpinActorResponse {
-  return { actor: undefined };
+  return { actor: undefined, restores: false };
 }
 
 export const UnpinActorResponse: MessageFns<UnpinActorResponse> = {
   encode(message: UnpinActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.actor !== undefined) {
       Actor.encode(message.actor, writer.uint32(10).fork()).join();
+    }
+    if (message.restores !== false) {
+      writer.uint32(16).bool(message.restores);
     }
     return writer;
   },
@@ -1960,6 +1997,14 @@ export const UnpinActorResponse: MessageFns<UnpinActorResponse> = {
             message.actor = Actor.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.restores = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1978,6 +2023,7 @@ export const UnpinActorResponse: MessageFns<UnpinActorResponse> = {
   fromPartial(object: DeepPartial<UnpinActorResponse>): UnpinActorResponse {
     const message = createBaseUnpinActorResponse();
     message.actor = (object.actor !== undefined && object.actor !== null) ? Actor.fromPartial(object.actor) : undefined;
+    message.restores = object.restores ?? false;
     return message;
   },
 };

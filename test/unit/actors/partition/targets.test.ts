@@ -15,7 +15,7 @@ const [v1, v2] = [module("counter-v1"), module("counter-v2")];
 const AGENT = "default/counter";
 const ONE = `${AGENT}/one`;
 
-function twoVersions(spec = "", replayOnly = false) {
+function twoVersions(spec = "", replayOnly = false, version = CLUSTER_VERSION) {
   const driver = new ShardDriver([{ name: "counter", wasm: v1, replayOnly }]);
   driver.announce([{ name: "counter", wasm: v2, spec }]);
   let generation = 0;
@@ -23,14 +23,25 @@ function twoVersions(spec = "", replayOnly = false) {
     driver.control(change);
     driver.settle();
   };
-  control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  control({ kind: "cluster-version", version });
   const deploy = (revision: number, more: Partial<Extract<Control, { kind: "deploy" }>> = {}) => {
     const fields = { revision, generation: ++generation, resetMemory: false, atMs: driver.nowMs };
     control({ kind: "deploy", agent: AGENT, ...fields, ...more });
   };
   const add = (address = ONE) => driver.ask(address, "add")?.text;
   const share = () => (driver.query({ kind: "agents", partition: 0 }) as AgentShareInfo[])[0]!;
-  return { driver, control, deploy, add, share };
+  /** Announces a third version, which counts like the second. */
+  const fix = (more = "") => {
+    const wasm = Buffer.concat([v2, Buffer.from([0, 2, 1, 120])]);
+    return driver.announce([{ name: "counter", wasm, spec: more }])[0]!;
+  };
+  /** Counts to 1 with the first version, and to 11 with the second. */
+  const runBoth = () => {
+    add();
+    deploy(2);
+    add();
+  };
+  return { driver, control, deploy, add, share, fix, runBoth };
 }
 
 /** Ways in which a partition gets its state again. */
@@ -134,9 +145,8 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
   });
 
   test("a restore after a rollback spares an actor that has slept through the version", () => {
-    const { driver, control, deploy, add } = twoVersions();
-    const wasm = Buffer.concat([v2, Buffer.from([0, 2, 1, 120])]);
-    const third = driver.announce([{ name: "counter", wasm }])[0]!;
+    const { driver, control, deploy, add, fix } = twoVersions();
+    const third = fix();
     deploy(2);
     add();
     deploy(third);
@@ -161,6 +171,69 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
     control({ kind: "unpin", actor: ONE });
     expect(add()).toBe("v2: 21");
   });
+
+  test.each([
+    ["a fix", "", "v2: 11"],
+    ["a fix that pins existing actors", "upgrade: { existingActors: pin }", "v1: 2"],
+  ])("a pending restore outlasts %s", (_, spec, answer) => {
+    const { driver, control, deploy, add, fix, runBoth } = twoVersions();
+    runBoth();
+    control({ kind: "suspend", agent: AGENT, reason: "" });
+    deploy(1, { restore: true });
+    deploy(fix(spec));
+    restart(driver);
+    control({ kind: "resume", agent: AGENT });
+    expect(add()).toBe(answer);
+    restart(driver);
+    expect(add()).toBe(answer === "v1: 2" ? "v1: 3" : "v2: 21");
+  });
+
+  test.each(["unpin", "pin"] as const)(
+    "an actor that is pinned to the bad version is restored at a later %s",
+    (kind) => {
+      const { driver, control, deploy, add, share, fix, runBoth } = twoVersions(
+        "upgrade: { keepPreviousMs: 1000 }",
+      );
+      runBoth();
+      control({ kind: "pin", actor: ONE });
+      deploy(1, { restore: true });
+      expect(share().restore).toMatchObject({ unrestoredExamples: [ONE], restoredAtUnpin: 1 });
+      const revision = fix();
+      deploy(revision);
+      control({ kind: "pin", actor: ONE });
+      driver.nowMs += 1001;
+      restart(driver);
+      expect(add()).toBe("v2: 21");
+      control({ kind, actor: ONE, revision });
+      expect(add()).toBe("v2: 11");
+    },
+  );
+
+  test("a restore spares and names an actor that is pinned to a good version", () => {
+    const { driver, control, deploy, add, share, runBoth } = twoVersions();
+    runBoth();
+    // The first version imports nothing, so the actor stays where it is.
+    control({ kind: "pin", actor: ONE, revision: 1 });
+    deploy(1, { restore: true });
+    expect(share().restore).toMatchObject({ unrestoredExamples: [ONE], restoredAtUnpin: 0 });
+    expect(add()).toBe("v2: 21");
+    restart(driver);
+    control({ kind: "unpin", actor: ONE });
+    expect(add()).toBe("v2: 31");
+  });
+});
+
+test("a restore that is pending when the cluster version rises outlasts a fix", () => {
+  const { driver, control, deploy, add, fix, runBoth } = twoVersions("", false, 7);
+  runBoth();
+  control({ kind: "suspend", agent: AGENT, reason: "" });
+  deploy(1, { restore: true });
+  driver.checkpoint();
+  driver.restart();
+  control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  deploy(fix());
+  control({ kind: "resume", agent: AGENT });
+  expect(add()).toBe("v2: 11");
 });
 
 test("a late deployment of an earlier generation changes nothing", () => {

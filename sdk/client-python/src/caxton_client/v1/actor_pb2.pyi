@@ -203,7 +203,7 @@ class RevertActorRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ...) -> None: ...
 
 class RevertActorResponse(_message.Message):
-    __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks")
+    __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks", "undo_at_ms")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     COPIED_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
@@ -216,6 +216,7 @@ class RevertActorResponse(_message.Message):
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
     OPEN_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     OPEN_ASKS_FIELD_NUMBER: _ClassVar[int]
+    UNDO_AT_MS_FIELD_NUMBER: _ClassVar[int]
     actor: Actor
     copied: CopiedState
     duplicate: bool
@@ -228,7 +229,8 @@ class RevertActorResponse(_message.Message):
     effects: _containers.RepeatedCompositeFieldContainer[LastingEffect]
     open_handlers: int
     open_asks: int
-    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ...) -> None: ...
+    undo_at_ms: int
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ..., undo_at_ms: _Optional[int] = ...) -> None: ...
 
 class CopiedState(_message.Message):
     __slots__ = ("turn", "at_ms", "upgraded_from", "state_keys", "timers", "overdue_timers")

@@ -79,14 +79,16 @@ class StayingActors(_message.Message):
     def __init__(self, version: _Optional[str] = ..., reason: _Optional[str] = ..., actors: _Optional[int] = ..., examples: _Optional[_Iterable[str]] = ..., detail: _Optional[str] = ..., wait_ms_max: _Optional[int] = ...) -> None: ...
 
 class RestoredActors(_message.Message):
-    __slots__ = ("restored", "unrestored", "unrestored_examples")
+    __slots__ = ("restored", "unrestored", "unrestored_examples", "restored_at_unpin")
     RESTORED_FIELD_NUMBER: _ClassVar[int]
     UNRESTORED_FIELD_NUMBER: _ClassVar[int]
     UNRESTORED_EXAMPLES_FIELD_NUMBER: _ClassVar[int]
+    RESTORED_AT_UNPIN_FIELD_NUMBER: _ClassVar[int]
     restored: int
     unrestored: int
     unrestored_examples: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, restored: _Optional[int] = ..., unrestored: _Optional[int] = ..., unrestored_examples: _Optional[_Iterable[str]] = ...) -> None: ...
+    restored_at_unpin: int
+    def __init__(self, restored: _Optional[int] = ..., unrestored: _Optional[int] = ..., unrestored_examples: _Optional[_Iterable[str]] = ..., restored_at_unpin: _Optional[int] = ...) -> None: ...
 
 class ListVersionsRequest(_message.Message):
     __slots__ = ("namespace", "name")
@@ -211,10 +213,12 @@ class PinActorRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ..., version: _Optional[str] = ...) -> None: ...
 
 class PinActorResponse(_message.Message):
-    __slots__ = ("actor",)
+    __slots__ = ("actor", "restores")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
+    RESTORES_FIELD_NUMBER: _ClassVar[int]
     actor: _actor_pb2.Actor
-    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ...) -> None: ...
+    restores: bool
+    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: bool = ...) -> None: ...
 
 class UnpinActorRequest(_message.Message):
     __slots__ = ("address",)
@@ -223,7 +227,9 @@ class UnpinActorRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ...) -> None: ...
 
 class UnpinActorResponse(_message.Message):
-    __slots__ = ("actor",)
+    __slots__ = ("actor", "restores")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
+    RESTORES_FIELD_NUMBER: _ClassVar[int]
     actor: _actor_pb2.Actor
-    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ...) -> None: ...
+    restores: bool
+    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: bool = ...) -> None: ...
