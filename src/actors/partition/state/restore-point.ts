@@ -35,7 +35,8 @@ export function keepRestorePoint(
   next: AgentRevision,
   nowMs: number | undefined,
 ): void {
-  if (actor.restorePoint?.announced !== undefined) return;
+  // A restore that is due comes before any upgrade. So only a recovery has such a point here, and live processing had dropped it.
+  if (actor.restorePoint?.announced !== undefined && !mustRestore(actor)) return;
   const isExact = supports(state.clusterVersion, "restorePointsByDeployment");
   // A rollback keeps the point from before the version that it takes back.
   if (next.id < actor.revision.id && (isExact || nowMs !== undefined)) return;
