@@ -120,12 +120,13 @@ test("the open handlers of a deleted agent leave dead letters, which pages of an
   expect(await waiting).toBe("AGENT_NOT_FOUND");
 
   const texts = [];
-  for (let pageToken: string | undefined, isFirst = true; isFirst || pageToken; isFirst = false) {
+  let pageToken = "";
+  do {
     const filter = { namespace: "default", agent: "gone" };
     const page = await node.kernel.deadLetters.list(filter, { pageSize: 1, pageToken });
     texts.push(...page.items.map(({ message }) => Buffer.from(message.content).toString()));
-    pageToken = page.nextPageToken;
-  }
+    pageToken = page.nextPageToken ?? "";
+  } while (pageToken !== "");
   expect(texts).toEqual(["wait", "fail"]);
 
   await node.deploy("gone", source);

@@ -484,7 +484,8 @@ export class Ledger {
       case "restore": {
         coverage.hit("actor restored to before its upgrade");
         const actor = actors.get(control.actor)!;
-        actor.possible = [...actor.beforeUpgrades];
+        // After a reset, only the key-value state is restored.
+        actor.possible = actor.beforeUpgrades.flatMap((each) => [each, { ...each, turns: 0 }]);
         // The actor numbers its messages from an earlier number again, as after a removal.
         this.removed.add(agentOf(control.actor));
         return;

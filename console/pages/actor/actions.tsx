@@ -100,9 +100,10 @@ export function Revert({ address, turn }: OfActor & { readonly turn: number }): 
   const revert = (more: object) =>
     call<RevertActorResponse>(`${actorPath(address)}:revert`, { body: { to: { turn }, ...more } });
   const run = async (): Promise<string> => {
-    const { undoTurn } = await revert({ ifTurn });
+    const { undoTurn, undoAtMs } = await revert({ ifTurn });
     location.hash = actorHref(address);
-    return `Reverted to turn ${turn}. A revert to turn ${undoTurn} undoes this.`;
+    const undo = undoAtMs === undefined ? `turn ${undoTurn}` : new Date(undoAtMs).toISOString();
+    return `Reverted to turn ${turn}. A revert to ${undo} undoes this.`;
   };
   const preview = async () => {
     setIfTurn(undefined);

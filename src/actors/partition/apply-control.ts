@@ -115,8 +115,8 @@ function changeRules(
   else if (control.kind === "namespaces") state.setNamespaces(control);
   else {
     state.clusterVersion = checkClusterVersion(control.version, `Partition ${state.id}`);
-    // Restores from before the feature may be pending.
-    for (const actor of state.actors) announceRestore(state, actor);
+    // Restores from before the feature may be pending. A pinned actor may have got its point after the rollback.
+    for (const actor of state.actors) if (actor.pin === undefined) announceRestore(state, actor);
   }
 }
 
@@ -234,8 +234,7 @@ function changeActor(
       follow.hastened.push(actor);
       return;
     case "reset":
-      if (actor.pin?.isByManifest === true) actor.pin = undefined;
-      resetRestorePoint(actor);
+      resetRestorePoint(actor, actor.pin?.isByManifest === true);
       resetActor(state, actor, "the actor was reset", follow);
       return;
   }

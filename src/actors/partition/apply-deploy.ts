@@ -11,6 +11,7 @@ import {
   announceRestore,
   applyRestorePoint,
   dropStaleRestorePoint,
+  endPin,
   mustRestore,
   pinRestore,
   resetRestorePoint,
@@ -62,8 +63,7 @@ export function deploy(
   share.drainUntilMs = state.servedMs + drainMs;
   for (const [actor, { id }] of before) {
     if (control.resetMemory && isNew) {
-      actor.pin = undefined;
-      resetRestorePoint(actor);
+      resetRestorePoint(actor, true);
       resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
       continue;
     }
@@ -95,7 +95,7 @@ function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp
   }
   actor.failedUpgrade = undefined;
   if (hasSameMemory(revision, assigned)) {
-    if (pin?.isByManifest === true) actor.pin = undefined;
+    if (pin?.isByManifest === true) endPin(actor);
     return;
   }
   const pins = assigned.manifest.upgrade.existingActors === "pin" && assigned.id > revision.id;
@@ -144,7 +144,7 @@ export function changeVersion(
     state.revisions.add(revision.id);
     pinRestore(actor, revision);
     actor.pin = { revision, isByManifest: false };
-  } else actor.pin = undefined;
+  } else endPin(actor);
   if (control.kind !== "restore")
     actor.agent.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   actor.failedUpgrade = undefined;

@@ -243,15 +243,7 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
         .map(([key, value]) => stateEntry(processor, keyOf(key), value));
     }
     case "dead-letters":
-      // A message that was tried again, or whose handler was open, fails after later ones.
-      return [...state.deadLetters.values()]
-        .filter(({ seq }) => seq > query.after)
-        .sort((a, b) => a.seq - b.seq)
-        .values()
-        .map((record) => deadLetter(processor, record))
-        .filter(({ message }) => selects(query, message.receiver))
-        .take(query.max)
-        .toArray();
+      return deadLetterPage(processor, query);
     case "dead-letter": {
       const record = state.deadLetters.get(query.seq);
       return (
@@ -283,6 +275,21 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
 
 function stateEntry(processor: PartitionProcessor, key: string, value: Buffer): StateEntry {
   return { key, value: Uint8Array.from(value), frame: processor.frames.stateFrameNo };
+}
+
+function deadLetterPage(
+  processor: PartitionProcessor,
+  query: Extract<Query, { kind: "dead-letters" }>,
+): DeadLetter[] {
+  // A message that was tried again, or whose handler was open, fails after later ones.
+  return [...processor.state.deadLetters.values()]
+    .filter(({ seq }) => seq > query.after)
+    .sort((a, b) => a.seq - b.seq)
+    .values()
+    .map((record) => deadLetter(processor, record))
+    .filter(({ message }) => selects(query, message.receiver))
+    .take(query.max)
+    .toArray();
 }
 
 function deadLetter(processor: PartitionProcessor, record: DeadLetterRecord): DeadLetter {

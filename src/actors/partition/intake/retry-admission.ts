@@ -28,7 +28,8 @@ function whyOutdated(state: PartitionState, envelope: Buffer): string | undefine
     return "its actor no longer has the callback of the timer";
   if (actor === undefined) return undefined;
   const { revision, target, failedUpgrade } = actor;
-  const isReplaced = !hasSameMemory(revision, target) && failedUpgrade === undefined;
+  const isReplaced =
+    !hasSameMemory(revision, target) && failedUpgrade === undefined && !actor.isBusy;
   if (needsCallback && isReplaced && target.importsTimers !== true)
     return "its actor is about to get a version that does not import timers";
   // The retry would take the place of that timer.

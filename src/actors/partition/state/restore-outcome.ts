@@ -1,7 +1,7 @@
 /** Counts what a rollback with a restore does to the actors of a partition. It is in no checkpoint. */
 import type { RestoredActors } from "../../contract/releases.ts";
 import type { Actor } from "./actor.ts";
-import { isRestoreAsked, pendingRestore } from "./restore-point.ts";
+import { pendingRestore } from "./restore-point.ts";
 
 /** Maximum number of actors that a rollback names because it could not restore them. docs/limits.md has it. */
 export const UNRESTORED_NAMES_MAX = 100;
@@ -14,7 +14,7 @@ export class RestoreOutcome {
 
   /** Called when the agent has its new revision, and the actor still has its old one. */
   count(actor: Actor): void {
-    const pending = isRestoreAsked(actor) ? pendingRestore(actor) : undefined;
+    const pending = pendingRestore(actor);
     if (pending === "due") this.#restored++;
     else if (pending === "at-unpin" || mayKeepBadState(actor)) {
       if (pending === "at-unpin") this.#restoredAtUnpin++;

@@ -17,7 +17,7 @@ export interface RestorePoint {
   readonly replacedBy: number;
   /** Time of the wall clock after which no rollback restores the point. */
   readonly untilMs: number;
-  /** Set by a rollback that restores the point. Later deployments don't change it. */
+  /** Set by a rollback that restores the point. Only pins change it afterwards. */
   announced?: PendingRestore | undefined;
 }
 
@@ -35,7 +35,7 @@ export function keepRestorePoint(
   next: AgentRevision,
   nowMs: number | undefined,
 ): void {
-  // A restore that is due comes before any upgrade. So only a recovery has such a point here, and live processing had dropped it.
+  // A restore that waits for the end of a pin keeps its point. One that is due here is a recovery's: live processing had dropped it.
   if (actor.restorePoint?.announced !== undefined && !mustRestore(actor)) return;
   const isExact = supports(state.clusterVersion, "restorePointsByDeployment");
   // A rollback keeps the point from before the version that it takes back.
@@ -98,11 +98,16 @@ export function dropRestorePoint(actor: Actor): void {
   actor.restorePoint = undefined;
 }
 
-/** Called when an operator resets the actor's memory. A reset keeps the key-value state, so that part of a restore still takes place. */
-export function resetRestorePoint(actor: Actor): void {
+/**
+ * Called when an operator resets the actor's memory. A reset keeps the key-value state, so that part of a restore still takes place.
+ * But if the reset ends the pin that has delayed the restore, it would wipe the work of all that time without a word.
+ */
+export function resetRestorePoint(actor: Actor, endsPin: boolean): void {
   const point = actor.restorePoint;
+  const isCancelled = endsPin && pendingRestore(actor) === "at-unpin";
+  if (endsPin) endPin(actor);
   dropRestorePoint(actor);
-  if (point?.announced === undefined) return;
+  if (point?.announced === undefined || isCancelled) return;
   const { saved } = point;
   saved.timers.clear();
   saved.baseState = saved.state.size > 0 ? new Map(saved.state) : undefined;
@@ -110,7 +115,7 @@ export function resetRestorePoint(actor: Actor): void {
 }
 
 /** Whether the agent's newest deployment is a rollback that asks for the actor's restore point. */
-export function isRestoreAsked({ restorePoint: point, agent }: Actor): boolean {
+function isRestoreAsked({ restorePoint: point, agent }: Actor): boolean {
   if (point === undefined || agent.restoreAtMs === undefined) return false;
   if (point.untilMs < agent.restoreAtMs) return false;
   const { id } = agent.revision;
@@ -133,6 +138,12 @@ export function pinRestore(actor: Actor, { id }: AgentRevision): void {
   if (point?.announced === undefined) return;
   const isBad = id >= point.replacedBy || pendingRestore(actor) === "at-unpin";
   point.announced = id === actor.revision.id && isBad ? "at-unpin" : "due";
+}
+
+/** A restore that the pin has delayed stays due, also if a manifest pins the actor again. */
+export function endPin(actor: Actor): void {
+  actor.pin = undefined;
+  if (actor.restorePoint?.announced !== undefined) actor.restorePoint.announced = "due";
 }
 
 export function pendingRestore(actor: Actor): PendingRestore | undefined {

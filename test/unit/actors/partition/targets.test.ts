@@ -223,6 +223,27 @@ describe.each(Object.entries(RESTARTS))("%s", (_, restart) => {
   });
 });
 
+test("a restore that an unpin has made due outlasts a fix that pins existing actors", () => {
+  const { control, deploy, add, fix, runBoth } = twoVersions();
+  runBoth();
+  control({ kind: "pin", actor: ONE });
+  deploy(1, { restore: true });
+  control({ kind: "suspend", agent: AGENT, reason: "" });
+  control({ kind: "unpin", actor: ONE });
+  deploy(fix("upgrade: { existingActors: pin }"));
+  control({ kind: "resume", agent: AGENT });
+  expect(add()).toBe("v1: 2");
+});
+
+test("a reset that ends a pin does not bring the restore that the pin has delayed", () => {
+  const { driver, control, deploy, fix, runBoth } = twoVersions();
+  runBoth();
+  control({ kind: "pin", actor: ONE });
+  deploy(1, { restore: true });
+  deploy(fix(), { resetMemory: true });
+  expect(Buffer.concat(driver.log.get(0)!).includes('"kind":"restore"')).toBe(false);
+});
+
 test("a restore that is pending when the cluster version rises outlasts a fix", () => {
   const { driver, control, deploy, add, fix, runBoth } = twoVersions("", false, 7);
   runBoth();
