@@ -19,12 +19,17 @@ const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes
 const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7") };
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
-/** A kill leaves frames to replay, and a stop leaves a checkpoint. The first and the last release get both on both engines. */
+/**
+ * A kill leaves a checkpoint and frames to replay, whose formats are the same on both engines. Releases also get a stop on
+ * JetStream, and the first and the last get both on both engines.
+ */
 const CASES = [
-  ...[...RELEASES, ...OTHER_FORMATS].flatMap((commit) => [
-    { commit, engine: "embedded", signal: "SIGKILL" as const },
-    { commit, engine: "jetstream", signal: "SIGTERM" as const },
-  ]),
+  ...[...RELEASES, ...OTHER_FORMATS].map((commit) => ({
+    commit,
+    engine: "embedded",
+    signal: "SIGKILL" as const,
+  })),
+  ...RELEASES.map((commit) => ({ commit, engine: "jetstream", signal: "SIGTERM" as const })),
   ...[OLDEST, PREVIOUS].flatMap((commit) => [
     { commit, engine: "embedded", signal: "SIGTERM" as const },
     { commit, engine: "jetstream", signal: "SIGKILL" as const },
