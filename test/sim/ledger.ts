@@ -76,6 +76,8 @@ interface ActorBook {
   /** Counters that the actor may have. There are several between a restore and the next turn. */
   possible: readonly Counters[];
   readonly beforeUpgrades: Counters[];
+  /** Whether its memory was reset since its last restore. */
+  wasReset?: boolean;
   nowMs: number;
   readonly places: Map<string, number>;
 }
@@ -485,7 +487,12 @@ export class Ledger {
         coverage.hit("actor restored to before its upgrade");
         const actor = actors.get(control.actor)!;
         // After a reset, only the key-value state is restored.
-        actor.possible = actor.beforeUpgrades.flatMap((each) => [each, { ...each, turns: 0 }]);
+        const withoutMemory = actor.wasReset ? actor.beforeUpgrades : [];
+        actor.possible = [
+          ...actor.beforeUpgrades,
+          ...withoutMemory.map((each) => ({ ...each, turns: 0 })),
+        ];
+        actor.wasReset = false;
         // The actor numbers its messages from an earlier number again, as after a removal.
         this.removed.add(agentOf(control.actor));
         return;
@@ -558,7 +565,9 @@ function forgetMemory(
   isMeant: (address: string) => boolean,
 ): void {
   for (const [address, actor] of actors) {
-    if (isMeant(address)) actor.possible = actor.possible.map(({ count }) => ({ turns: 0, count }));
+    if (!isMeant(address)) continue;
+    actor.possible = actor.possible.map(({ count }) => ({ turns: 0, count }));
+    actor.wasReset = true;
   }
 }
 
