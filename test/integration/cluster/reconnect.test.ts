@@ -51,9 +51,9 @@ test("a node that has lost its partitions without noticing does not answer with 
   const read = async (node: typeof a, path: string): Promise<unknown> => {
     const response = await fetch(`http://127.0.0.1:${node.server.restPort}/api/v1/${path}`);
     if (response.status === 503) return "refused";
-    // Leaves out values that change without a message.
+    // Leaves out values that change without a message, for example at a checkpoint.
     return JSON.parse(await response.text(), (key, value: unknown) =>
-      ["frame", "memoryBytes", "status", "traceId"].includes(key) ? undefined : value,
+      ["frame", "memoryBytes", "status", "traceId", "turnFrame"].includes(key) ? undefined : value,
     );
   };
   const paths = [
