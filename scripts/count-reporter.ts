@@ -4,6 +4,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from "vitest/node";
 
 export interface Count {
@@ -14,7 +15,8 @@ export interface Count {
   readonly failures: readonly string[];
 }
 
-const FAILURE_LINES_MAX = 12;
+const FAILURE_LINES_MAX = 20;
+const DIFF_LINES_MAX = 10;
 const FAILURE_LINE_CHARS_MAX = 300;
 const MAY_BE_SKIPPED =
   process.env["SUITES_SKIPS"] === "none"
@@ -76,10 +78,17 @@ function preparationFailures(module: TestModule): string[] {
     );
 }
 
+/** The message of a failed comparison abbreviates objects, so it may not show the difference. */
+function changedLines(diff: unknown): string[] {
+  const lines = typeof diff === "string" ? stripVTControlCharacters(diff).split("\n") : [];
+  return lines.filter((line) => /^[+-] /.test(line)).slice(0, DIFF_LINES_MAX);
+}
+
 function failure(name: string, errors: readonly SerializedError[]): string {
-  const lines = errors.flatMap(({ stack, message }) =>
-    (stack?.includes(message) ? stack : `${message}\n${stack ?? ""}`).split("\n"),
-  );
+  const lines = errors.flatMap(({ stack, message, diff }) => [
+    ...changedLines(diff),
+    ...(stack?.includes(message) ? stack : `${message}\n${stack ?? ""}`).split("\n"),
+  ]);
   const why = lines
     .slice(0, FAILURE_LINES_MAX)
     .map((line) => `    ${line.slice(0, FAILURE_LINE_CHARS_MAX)}`);
