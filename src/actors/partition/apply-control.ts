@@ -22,7 +22,12 @@ import {
   removeActors,
   resetActor,
 } from "./control-follow-up.ts";
-import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
+import {
+  announceRestore,
+  dropRestorePoint,
+  pointsToDrop,
+  resetRestorePoint,
+} from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
@@ -46,6 +51,9 @@ export function applyControl(
     case "upgrade-failed":
     case "restore":
       changeVersion(state, control, revision, follow);
+      break;
+    case "restore-points-drop":
+      pointsToDrop(state, control).forEach(dropRestorePoint);
       break;
     case "flags":
     case "flag-usage":

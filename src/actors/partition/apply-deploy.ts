@@ -11,10 +11,11 @@ import {
   announceRestore,
   applyRestorePoint,
   dropStaleRestorePoint,
-  endPin,
+  losePin,
   mustRestore,
   pinRestore,
   resetRestorePoint,
+  unpin,
 } from "./state/restore-point.ts";
 import { RestoreOutcome } from "./state/restore-outcome.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
@@ -95,7 +96,7 @@ function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp
   }
   actor.failedUpgrade = undefined;
   if (hasSameMemory(revision, assigned)) {
-    if (pin?.isByManifest === true) endPin(actor);
+    if (pin?.isByManifest === true) losePin(actor);
     return;
   }
   const pins = assigned.manifest.upgrade.existingActors === "pin" && assigned.id > revision.id;
@@ -144,7 +145,7 @@ export function changeVersion(
     state.revisions.add(revision.id);
     pinRestore(actor, revision);
     actor.pin = { revision, isByManifest: false };
-  } else endPin(actor);
+  } else unpin(state, actor);
   if (control.kind !== "restore")
     actor.agent.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   actor.failedUpgrade = undefined;

@@ -2,6 +2,7 @@ import type { ClusterFeature } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import type { StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
+import type { RestorePointsDrop } from "./state/restore-point.ts";
 import type { StateSettings } from "./state/state-settings.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
 
@@ -56,6 +57,7 @@ export type Control =
   /** Keeps the actor on a revision, by default on its present one. */
   | { readonly kind: "pin"; readonly actor: string; readonly revision?: number | undefined }
   | { readonly kind: "unpin"; readonly actor: string }
+  | RestorePointsDrop
   /**
    * Written when the wall clock was set to another time. This entry changes no state. Its frame records the new wall
    * clock, from which the next start computes how long no node ran.
@@ -165,6 +167,7 @@ const FEATURES: Readonly<Record<Control["kind"], ClusterFeature | "always">> = {
   "dead-letters-drop": "erasure",
   settings: "loggedLimits",
   digest: "stateDigests",
+  "restore-points-drop": "restorePointsByDeployment",
 };
 
 /** Returns the feature that a partition needs for the entry, or undefined if every cluster version can store it. */

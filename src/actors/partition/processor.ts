@@ -42,7 +42,12 @@ import { Replacements } from "./replacement/replacements.ts";
 import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
-import { dropRestorePoint, mustRestore } from "./state/restore-point.ts";
+import {
+  dropRestorePoint,
+  mustRestore,
+  pointsToDrop,
+  type RestorePointsDrop,
+} from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { AfterRestore } from "../message/old-work.ts";
@@ -298,7 +303,7 @@ export class PartitionProcessor {
       this.quarantine(actor, result.code, result.reason);
       return;
     }
-    dropRestorePoint(owner);
+    this.dropRestorePoints(owner.restorePoint.untilMs, owner.address);
     this.ports.logError(
       actor.address,
       `dropped the state from before the upgrade: ${result.code}: ${result.reason}`,
@@ -310,6 +315,15 @@ export class PartitionProcessor {
   quarantine({ address }: Actor, code: string, reason: string): void {
     this.ports.logError(address, `quarantined the actor: ${code}: ${reason}`);
     this.control({ kind: "hold", actor: address, code, reason });
+  }
+
+  /** Is logged, because a recovery that still had a point would restore the actor at a rollback that has spared it. */
+  dropRestorePoints(untilMs: number, address?: string): void {
+    const control: RestorePointsDrop = { kind: "restore-points-drop", untilMs, address };
+    const actors = pointsToDrop(this.state, control);
+    if (!supports(this.state.clusterVersion, "restorePointsByDeployment"))
+      actors.forEach(dropRestorePoint);
+    else if (actors.length > 0) this.control(control);
   }
 
   /** Fails all open handlers of the actor. */

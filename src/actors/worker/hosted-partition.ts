@@ -95,6 +95,7 @@ export function hostPartition(
     trim: (checkpoint, gone) => {
       ports.trim(id, checkpoint, gone);
     },
+    dropExpiredRestorePoints: () => processor.dropRestorePoints(processor.clock.nowMs() - 1),
     warm: (actor) => {
       ports.warm(hosted, actor);
     },

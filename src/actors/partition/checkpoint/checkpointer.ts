@@ -24,7 +24,6 @@ import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
-import { dropRestorePoint, pendingRestore } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PartitionProcessor, RecoveredPartition } from "../processor.ts";
 
@@ -68,6 +67,8 @@ export interface CheckpointPorts extends BlobPorts {
   trim(checkpoint: CheckpointReport, blobs: readonly string[]): void;
   /** Restores the memory of an idle or quarantined actor, so that a later checkpoint can take an image of the actor. */
   warm(actor: Actor): void;
+  /** Called when a checkpoint begins. */
+  dropExpiredRestorePoints(): void;
 }
 
 /** Blobs that the newest finished checkpoint references. */
@@ -224,6 +225,7 @@ export class Checkpointer {
 
   private begin(): void {
     this.isRequested = false;
+    this.ports.dropExpiredRestorePoints();
     this.turnsBefore = this.state.turns;
     this.bytesBefore = this.frames.sealedBytes;
     this.sinceMs = this.ports.nowMs();
@@ -234,7 +236,6 @@ export class Checkpointer {
     const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
     this.phase = phase;
     for (const actor of this.state.actors.withSaved()) {
-      if (this.hasExpiredPoint(actor)) dropRestorePoint(actor);
       if (actor.agent.isEphemeral) continue;
       if (actor.isDirty) {
         if (actor.live !== undefined) dirty.push(actor);
@@ -247,15 +248,6 @@ export class Checkpointer {
       }
     }
     this.takeImages(phase);
-  }
-
-  private hasExpiredPoint(actor: Actor): boolean {
-    const { restorePoint } = actor;
-    return (
-      restorePoint !== undefined &&
-      restorePoint.untilMs < this.clock.nowMs() &&
-      pendingRestore(actor) === undefined
-    );
   }
 
   /**

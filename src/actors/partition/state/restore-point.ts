@@ -1,9 +1,6 @@
 /**
  * The memory, key-value state and timers that an actor had before its newest upgrade. They are kept in a second `Actor`,
  * which is in no table and gets no messages. So it is replayed, and gets an image, like any idle actor.
- *
- * Live processing may drop a restore point without a log entry. Recovery then has a point that nothing uses, because each
- * use is an entry of its own.
  */
 import { supports } from "../../../base/cluster-version.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
@@ -35,7 +32,7 @@ export function keepRestorePoint(
   next: AgentRevision,
   nowMs: number | undefined,
 ): void {
-  // A restore that waits for the end of a pin keeps its point. One that is due here is a recovery's: live processing had dropped it.
+  // A restore that waits for the end of a pin keeps its point.
   if (actor.restorePoint?.announced !== undefined && !mustRestore(actor)) return;
   const isExact = supports(state.clusterVersion, "restorePointsByDeployment");
   // A rollback keeps the point from before the version that it takes back.
@@ -98,16 +95,31 @@ export function dropRestorePoint(actor: Actor): void {
   actor.restorePoint = undefined;
 }
 
-/**
- * Called when an operator resets the actor's memory. A reset keeps the key-value state, so that part of a restore still takes place.
- * But if the reset ends the pin that has delayed the restore, it would wipe the work of all that time without a word.
- */
+/** Drops the unusable point of the actor at `address`, or else all expired points. Spares points that are kept for longer than `untilMs`. */
+export interface RestorePointsDrop {
+  readonly kind: "restore-points-drop";
+  readonly untilMs: number;
+  readonly address?: string | undefined;
+}
+
+export function pointsToDrop(
+  state: PartitionState,
+  { address, untilMs }: RestorePointsDrop,
+): Actor[] {
+  const found: Actor[] = [];
+  for (const actor of address === undefined ? state.actors : [state.actorByAddress(address)]) {
+    if (actor?.restorePoint === undefined || actor.restorePoint.untilMs > untilMs) continue;
+    if (address !== undefined || pendingRestore(actor) === undefined) found.push(actor);
+  }
+  return found;
+}
+
+/** Called when an operator resets the actor's memory. A reset keeps the key-value state, so that part of a restore still takes place. */
 export function resetRestorePoint(actor: Actor, endsPin: boolean): void {
+  if (endsPin) losePin(actor);
   const point = actor.restorePoint;
-  const isCancelled = endsPin && pendingRestore(actor) === "at-unpin";
-  if (endsPin) endPin(actor);
   dropRestorePoint(actor);
-  if (point?.announced === undefined || isCancelled) return;
+  if (point?.announced === undefined) return;
   const { saved } = point;
   saved.timers.clear();
   saved.baseState = saved.state.size > 0 ? new Map(saved.state) : undefined;
@@ -141,9 +153,20 @@ export function pinRestore(actor: Actor, { id }: AgentRevision): void {
 }
 
 /** A restore that the pin has delayed stays due, also if a manifest pins the actor again. */
-export function endPin(actor: Actor): void {
+export function unpin(state: PartitionState, actor: Actor): void {
   actor.pin = undefined;
   if (actor.restorePoint?.announced !== undefined) actor.restorePoint.announced = "due";
+  // The actor may have been pinned when the cluster version rose.
+  announceRestore(state, actor);
+}
+
+/**
+ * Ends a pin as a side effect of a reset or a deployment. Cancels the restore that the pin has delayed, which would wipe the work
+ * of all that time without a word.
+ */
+export function losePin(actor: Actor): void {
+  actor.pin = undefined;
+  if (actor.restorePoint?.announced === "at-unpin") dropRestorePoint(actor);
 }
 
 export function pendingRestore(actor: Actor): PendingRestore | undefined {

@@ -96,6 +96,8 @@ export class SortingRecovery extends PartitionRecovery {
     switch (control.kind) {
       case "flag-usage":
         return namespaceOf(control.address);
+      case "restore-points-drop":
+        return control.address === undefined ? ALL : namespaceOf(control.address);
       case "dead-letters-drop":
         return namespaceOf(control.deletedAgent);
       case "http-leaving":

@@ -6,6 +6,7 @@ import type { Control } from "../../../../src/actors/partition/control.ts";
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
+import { agentBuilder } from "../../../support/wasm-builder.ts";
 
 const module = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
@@ -255,6 +256,50 @@ test("a restore that is pending when the cluster version rises outlasts a fix", 
   deploy(fix());
   control({ kind: "resume", agent: AGENT });
   expect(add()).toBe("v2: 11");
+});
+
+test("a deployment that ends a pin does not bring the restore that the pin has delayed", () => {
+  const { driver, deploy, add, fix, runBoth } = twoVersions();
+  runBoth();
+  deploy(fix("upgrade: { existingActors: pin }"));
+  deploy(1, { restore: true });
+  expect(add()).toBe("v2: 21");
+  deploy(driver.announce([{ name: "counter", wasm: v2 }])[0]!);
+  expect(add()).toBe("v2: 31");
+});
+
+test("the restore of an actor that was pinned when the cluster version rose outlasts a fix after the unpin", () => {
+  const { control, deploy, add, fix, runBoth } = twoVersions("", false, 7);
+  runBoth();
+  control({ kind: "pin", actor: ONE });
+  deploy(1, { restore: true });
+  control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  control({ kind: "suspend", agent: AGENT, reason: "" });
+  control({ kind: "unpin", actor: ONE });
+  deploy(fix());
+  control({ kind: "resume", agent: AGENT });
+  expect(add()).toBe("v2: 11");
+});
+
+test.each([
+  ["has expired", "upgrade: { keepPreviousMs: 1000 }", v1],
+  ["can't be replayed", "", agentBuilder().build()],
+])("a recovery does not restore an actor whose earlier state %s", (_, spec, firstCode) => {
+  const { driver, deploy, add, runBoth } = twoVersions(spec);
+  const agents = (wasm: Uint8Array) => [
+    { name: "counter", wasm },
+    { name: "counter", wasm: v2, spec },
+  ];
+  runBoth();
+  const atMs = driver.nowMs;
+  driver.restart(agents(firstCode));
+  driver.holdBlobs = true;
+  driver.checkpoint();
+  // The rollback has begun while the state was still kept.
+  deploy(1, { restore: true, atMs });
+  expect(add()).toBe("v2: 21");
+  driver.restart(agents(v1));
+  expect(add()).toBe("v2: 31");
 });
 
 test("a late deployment of an earlier generation changes nothing", () => {
