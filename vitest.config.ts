@@ -67,6 +67,8 @@ const project = (
     // Worker threads refuse the flag that allows many WebAssembly memories.
     pool: "forks" as const,
     execArgv: ["--disable-wasm-trap-handler"],
+    // Node.js loads the sources itself, as in a server. That uses the compile cache, and rules out `vi.mock`.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
   },
 });
 

@@ -33,7 +33,7 @@ const NOT_COPIED = new Set([
   "lib",
 ]);
 /**
- * A test hangs if it takes HANG_MS more than HANG_FACTOR times what its file takes without the mutant. The mutant then counts as
+ * A test hangs if it takes HANG_MS more than HANG_FACTOR times what the guards' tests in its file take without the mutant. The mutant then counts as
  * caught. It is listed separately, because the machine may have become slow.
  */
 const HANG_MS = 60_000;
@@ -125,7 +125,8 @@ async function passingTests(of: readonly Mutant[]): Promise<Map<string, number>>
   // One project at a time: vitest refuses some combinations.
   for (const [project, members] of Map.groupBy(of, (mutant) => mutant.project)) {
     const files = new Set(members.map(({ file }) => file));
-    for (const [name, { status, fileMs }] of await runTests(project, [...files], BASELINE_MS)) {
+    const args = [...files, ...only(members.map(({ test }) => test))];
+    for (const [name, { status, fileMs }] of await runTests(project, args, BASELINE_MS)) {
       if (status === "passed") passed.set(name, fileMs);
     }
   }
@@ -135,8 +136,7 @@ async function passingTests(of: readonly Mutant[]): Promise<Map<string, number>>
 async function tryMutant({ name, project, file, test }: Mutant, fileMs: number): Promise<Outcome> {
   const patch = join(ROOT, PATCHES, `${name}.patch`);
   if ((await run("git", ["apply", patch])) !== 0) return "PATCH DOES NOT APPLY";
-  const pattern = `^${test.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")}$`;
-  const results = await runTests(project, [file, "-t", pattern], HANG_MS + HANG_FACTOR * fileMs);
+  const results = await runTests(project, [file, ...only([test])], HANG_MS + HANG_FACTOR * fileMs);
   if ((await run("git", ["apply", "--reverse", patch])) !== 0) {
     throw new Error(`${name}.patch can't be taken back`);
   }
@@ -144,6 +144,12 @@ async function tryMutant({ name, project, file, test }: Mutant, fileMs: number):
   const status = results.get(test)?.status;
   if (status === "passed") return "SURVIVED";
   return status === "failed" ? "caught" : "TEST DOES NOT RUN";
+}
+
+/** Returns the arguments of vitest that select tests by their full names. */
+function only(tests: readonly string[]): string[] {
+  const patterns = tests.map((test) => test.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"));
+  return ["-t", `^(${patterns.join("|")})$`];
 }
 
 /** Runs tests. Returns no results if vitest wrote no report. */
