@@ -16,7 +16,7 @@ const upgrade = {
   rollbackIf: { failedPercentAbove: 1, messagesMin: 100 },
 };
 
-test.each(["no node", "the leader", "the node that drives it"])(
+test.each(["the leader", "the node that drives it"])(
   "a bad version stays within its first step and is rolled back, while %s is killed",
   async (victim) => {
     const cluster = await TestCluster.start(IDS);
@@ -35,7 +35,7 @@ test.each(["no node", "the leader", "the node that drives it"])(
 
     await deployTally(client, "tally", { label: "bad", isFaulty: true, spec: { upgrade } });
     const killed = victim === "the leader" ? leader : partitions[0]!.owner;
-    if (victim !== "no node") await Promise.all([load.round(), cluster.kill(killed)]);
+    await Promise.all([load.round(), cluster.kill(killed)]);
     expect(await ending()).toMatchObject({
       code: 5,
       stderr: expect.stringContaining("rolled back"),

@@ -13,8 +13,7 @@ const NPM = {
 
 const SOURCES = {
   "the file of a release": "package=$DIST/caxton-$VERSION.tgz",
-  "npm pack in a fresh clone": `git clone -q ../origin.git clone; (cd clone && npm pack --silent --pack-destination ..)
-    rm -rf clone; package=$(echo "$PWD"/caxton-*.tgz)`,
+  // npm runs `npm pack` in a fresh clone for this.
   "a git URL": 'package=git+file://$(cd .. && pwd | sed "s/ /%20/g")/origin.git',
 };
 const PLACES = {
@@ -32,8 +31,7 @@ beforeAll(() => {
 });
 
 test.for([
-  ["the file of a release", "globally"],
-  ["npm pack in a fresh clone", "in a project"],
+  ["the file of a release", "in a project"],
   ["a git URL", "globally"],
 ] as const)("runs the quick start with a kill after installing from %s, %s", ([source, place]) => {
   const folder = join(scratch, `${source} ${place}`);

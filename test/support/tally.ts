@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 
@@ -67,7 +68,8 @@ export class TallyLoad {
     const state = { hasEnded: false };
     const end = () => void (state.hasEnded = true);
     work.then(end, end);
-    while (!state.hasEnded) await this.round();
+    // The pause leaves CPU time to the work.
+    while (!state.hasEnded) await this.round().then(() => delay(100));
     return work;
   }
 

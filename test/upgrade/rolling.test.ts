@@ -1,4 +1,5 @@
 /** A cluster of the previous version is upgraded one node at a time, while clients use it. */
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -10,6 +11,8 @@ import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 
 const NODES = ["a", "b", "c"];
 const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
+/** Callers without a pause would take the CPU from the node that starts. */
+const PACE_MS = 100;
 
 test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
   const previous = launcherOf(PREVIOUS);
@@ -38,6 +41,7 @@ test("nodes of two versions take partitions over from each other, and callers no
         const memory = await askKeeper(wireOf(others[count % 2]!), address, "add");
         expect(memory.count).toBe(count);
         counts.set(address, count);
+        await delay(PACE_MS);
       }
     });
     const restart = async (): Promise<void> => {
