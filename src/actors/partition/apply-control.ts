@@ -22,12 +22,7 @@ import {
   removeActors,
   resetActor,
 } from "./control-follow-up.ts";
-import {
-  announceRestore,
-  dropRestorePoint,
-  pointsToDrop,
-  resetRestorePoint,
-} from "./state/restore-point.ts";
+import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import { failHandlers } from "./turns/open-handlers.ts";
@@ -50,10 +45,8 @@ export function applyControl(
     case "unpin":
     case "upgrade-failed":
     case "restore":
-      changeVersion(state, control, revision, follow);
-      break;
     case "restore-points-drop":
-      pointsToDrop(state, control).forEach(dropRestorePoint);
+      changeVersion(state, control, revision, follow);
       break;
     case "flags":
     case "flag-usage":

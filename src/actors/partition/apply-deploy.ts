@@ -10,10 +10,12 @@ import type { PartitionState } from "./state/partition-state.ts";
 import {
   announceRestore,
   applyRestorePoint,
+  dropRestorePoint,
   dropStaleRestorePoint,
   losePin,
   mustRestore,
   pinRestore,
+  pointsToDrop,
   resetRestorePoint,
   unpin,
 } from "./state/restore-point.ts";
@@ -22,7 +24,7 @@ import { updateFlags } from "./state/flags/agent-flags.ts";
 
 export type VersionControl = Extract<
   Control,
-  { kind: "pin" | "unpin" | "upgrade-failed" | "restore" }
+  { kind: "pin" | "unpin" | "upgrade-failed" | "restore" | "restore-points-drop" }
 >;
 
 /**
@@ -125,6 +127,10 @@ export function changeVersion(
   revisionOf: (id: number) => AgentRevision,
   follow: ControlFollowUp,
 ): void {
+  if (control.kind === "restore-points-drop") {
+    pointsToDrop(state, control).forEach(dropRestorePoint);
+    return;
+  }
   const actor = state.actorByAddress(control.actor);
   if (actor === undefined) return;
   if (control.kind === "upgrade-failed") {
