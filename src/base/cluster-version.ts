@@ -68,6 +68,8 @@ export const SINCE = {
   unlistedSockets: 8,
   /** An open handler also leaves a dead letter if a timer has begun it, and when its agent is deleted. */
   handlerLetters: 8,
+  /** The message of a timer does not outlast the memory that has set it. A timeout becomes a dead letter. */
+  firedTimerLetters: 8,
   /** The record of a partition's history lists the parts that namespaces keep of deleted history. */
   historyExcerpts: 8,
 } as const;

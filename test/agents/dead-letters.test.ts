@@ -1,7 +1,9 @@
 /** Work that is not done leaves a dead letter, and a retry of that letter runs no other work. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AgentKernel } from "../support/agent-kernel.ts";
+import { ShardDriver } from "../support/shard-driver.ts";
 import { until } from "../support/until.ts";
+import { deployFiles } from "./probes.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -73,6 +75,112 @@ test("a retry is refused when the actor has lost the callback, and the dead lett
   expect((await node.deadLetters("biller")).map(({ id }) => id)).toEqual(
     expect.arrayContaining(ids),
   );
+});
+
+/** Lets a timeout of the actor `a` fail, and corrects the cause. Resolves with the id of the dead letter. */
+async function mendedLetterOf(agent: string): Promise<string> {
+  await node.ask(`${agent}/a`, "ann");
+  await until(async () => (await node.deadLetters(agent)).length > 0);
+  await node.ask(`${agent}/a`, "mend");
+  return (await node.deadLetters(agent))[0]!.id;
+}
+
+const IMPORTS = "export const importTimers = () => {};";
+const rollBack = (name: string) =>
+  node.kernel.releases.rollback({ namespace: "default", name, to: undefined, restore: true });
+
+test("a retry is refused when the deadline of a busy actor has passed", async () => {
+  await node.deploy("drained", biller(1), SPEC);
+  const id = await mendedLetterOf("drained");
+  await node.ask("drained/a", "bob");
+  await node.kernel.agents.suspend("default", "drained", "");
+  await node.deploy("drained", biller(2), SPEC);
+  await expect(retry(id)).rejects.toMatchObject(OUTDATED);
+});
+
+test("a retry is refused when a restore is due, although the version imports timers", async () => {
+  await node.deploy("restored", biller(1) + IMPORTS, SPEC);
+  await node.ask("restored/a");
+  await node.deploy("restored", biller(2), SPEC);
+  const id = await mendedLetterOf("restored");
+  await node.kernel.agents.suspend("default", "restored", "");
+  await rollBack("restored");
+  await expect(retry(id)).rejects.toMatchObject(OUTDATED);
+});
+
+/** Ways to replace the memory of the actor `a`, and the version that it runs afterwards. */
+const REPLACEMENTS = {
+  upgrade: [3, (name) => node.deploy(name, biller(3), SPEC)],
+  reset: [2, (name) => node.kernel.actors.reset(`default/${name}/a`)],
+  restore: [1, rollBack],
+  revert: [
+    2,
+    (name) => {
+      const to = { kind: "turn", turn: 1 } as const;
+      const address = `default/${name}/a`;
+      return node.kernel.replacements.revert({ address, to, dryRun: false, ifTurn: undefined });
+    },
+  ],
+} satisfies Record<string, [number, (name: string) => Promise<unknown>]>;
+
+test("a retry that waits while the memory is replaced is a dead letter again, and fires no other timer", async () => {
+  const found: Record<string, unknown> = {};
+  for (const [name, [version, replace]] of Object.entries(REPLACEMENTS)) {
+    await node.deploy(name, biller(1), SPEC);
+    await node.ask(`${name}/a`);
+    await node.deploy(name, biller(2), SPEC);
+    const id = await mendedLetterOf(name);
+    await node.kernel.agents.suspend("default", name, "");
+    // Comes first, and sets a timer that may get the id of the retried one.
+    const content = Buffer.from("bob");
+    await node.kernel.messages.send({ receiver: `default/${name}/a`, content });
+    await retry(id);
+    await replace(name);
+    await node.kernel.agents.resume("default", name);
+    expect.soft(await node.ask(`${name}/a`), name).toBe(String(version));
+    expect.soft((found[name] = await node.deadLetters(name)), name).toHaveLength(1);
+  }
+  await node.restart();
+  for (const name of Object.keys(REPLACEMENTS)) {
+    const letters = await node.deadLetters(name);
+    expect(letters).toEqual(found[name]);
+    await expect(retry(letters[0]!.id)).rejects.toMatchObject(OUTDATED);
+  }
+});
+
+test("a recovery ends a fired timer at a reset as its owner did, also below cluster version 8", async () => {
+  const wasm = await deployFiles(new Map([["index.ts", biller(1)]]));
+  const [agent, actor] = ["default/biller", "default/biller/a"];
+  for (const version of [7, 8]) {
+    const driver = new ShardDriver([{ name: "biller", wasm, guestKind: "quickjs" }]);
+    const letters = () =>
+      driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
+    driver.control({ kind: "cluster-version", version });
+    driver.ask(actor, "ann");
+    driver.control({ kind: "suspend", agent, reason: "" });
+    driver.nowMs += 10;
+    driver.tick();
+    driver.control({ kind: "reset", actor });
+    driver.control({ kind: "resume", agent });
+    expect(driver.ask(actor, "")?.text).toBe("1");
+    const live = letters();
+    expect(live).toHaveLength(version === 8 ? 1 : 0);
+    driver.restart();
+    expect([letters(), driver.ask(actor, "")?.text]).toEqual([live, "1"]);
+  }
+});
+
+test("a restore gives back a timeout that had fired when the upgrade imported it", async () => {
+  await node.deploy("fired", biller(1), SPEC);
+  const id = await mendedLetterOf("fired");
+  await node.kernel.agents.suspend("default", "fired", "");
+  await retry(id);
+  await node.deploy("fired", biller(2) + IMPORTS, SPEC);
+  await node.kernel.agents.resume("default", "fired");
+  expect(await node.ask("fired/a")).toBe("2");
+  await rollBack("fired");
+  await until(async () => (await node.ask("fired/a")) === "1,ann");
+  expect(await node.deadLetters("fired")).toEqual([]);
 });
 
 test("a retry before an upgrade that imports the timers runs the new callback, and no other", async () => {

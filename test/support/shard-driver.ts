@@ -44,6 +44,8 @@ export interface DrivenAgent {
   readonly carriesTrace?: boolean;
   /** True to treat the code as one whose memory can't be copied. */
   readonly replayOnly?: boolean;
+  /** Set to let the partition know that the code has promises. */
+  readonly guestKind?: "quickjs";
 }
 
 /** Result of a client's request. A reply includes its text. */
@@ -221,7 +223,7 @@ export class ShardDriver {
   }
 
   private announceAs(id: number, agent: DrivenAgent): void {
-    const { name, wasm, spec, carriesTrace = true } = agent;
+    const { name, wasm, spec, guestKind, carriesTrace = true } = agent;
     const metadata = JSON.stringify(splitAgent(fullName(name)));
     const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: ${metadata}\nspec: {${spec ?? ""}}`;
     const manifest = compileManifest(text, this.deployedLimits);
@@ -235,7 +237,12 @@ export class ShardDriver {
     this.handle({ kind: "module", sha256: start, module });
     const revision = { id, agent: fullName(name), version: String(id), manifest, replayOnly };
     const hooks = { exportsState: true, importsState: true };
-    const starts = { ...hooks, moduleSha256: start, templateSha256: undefined };
+    const starts = {
+      ...hooks,
+      ...(guestKind && { guestKind }),
+      moduleSha256: start,
+      templateSha256: undefined,
+    };
     this.handle({ kind: "revision", revision: { ...revision, ...starts, carriesTrace } });
   }
 

@@ -267,7 +267,7 @@ export class CrashSuspects {
   }
 
   /**
-   * Called after a control entry, which may have suspended or quarantined actors. Takes back the crash markers of
+   * Called after an entry that may have suspended or quarantined actors, or removed their messages. Takes back the crash markers of
    * messages that can't run now, and releases the lock if it is held for one of these messages.
    */
   review(): void {

@@ -407,7 +407,7 @@ export class PartitionProcessor {
       const record = this.state.deadLetters.get(control.seq);
       if (record === undefined || control.kind === "dead-letter-drop") return record === undefined;
       // The actor may have changed since the caller's check.
-      return futileRetryRefusal(this.state, record.envelope) !== undefined;
+      return futileRetryRefusal(this, record.envelope) !== undefined;
     }
     if (control.kind === "restore") {
       const actor = this.state.actorByAddress(control.actor);

@@ -250,7 +250,7 @@ export function answerQuery(processor: PartitionProcessor, query: StateQuery): u
         record && {
           ...deadLetter(processor, record),
           retryRefusal:
-            futileRetryRefusal(state, record.envelope) ?? retryRefusal(state, record.envelope),
+            futileRetryRefusal(processor, record.envelope) ?? retryRefusal(state, record.envelope),
         }
       );
     }

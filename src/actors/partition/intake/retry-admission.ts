@@ -1,21 +1,22 @@
 /** Refuses the retry of a dead letter that would run nothing, or other work than its own. The letter stays. */
-import { hasSameMemory } from "../../agent/agent-revision.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags } from "../../message/envelope.ts";
 import { receiverAt } from "../mail/over-quota.ts";
 import { hasPromises } from "../state/actor.ts";
 import { hasLostCallback } from "../state/dead-letter-store.ts";
-import type { PartitionState } from "../state/partition-state.ts";
+import { isImported } from "../state/fired-timers.ts";
+import { mustRestore } from "../state/restore-point.ts";
+import type { TurnHost } from "../turns/turn-host.ts";
 import type { Refusal } from "./admission.ts";
 import { socketRetryRefusal } from "./socket-admission.ts";
 
-export function futileRetryRefusal(state: PartitionState, envelope: Buffer): Refusal | undefined {
-  const why = whyOutdated(state, envelope);
-  if (why === undefined) return socketRetryRefusal(state, envelope);
+export function futileRetryRefusal(host: TurnHost, envelope: Buffer): Refusal | undefined {
+  const why = whyOutdated(host, envelope);
+  if (why === undefined) return socketRetryRefusal(host.state, envelope);
   return { code: "DEAD_LETTER_OUTDATED", reason: `The dead letter can't be retried: ${why}.` };
 }
 
-function whyOutdated(state: PartitionState, envelope: Buffer): string | undefined {
+function whyOutdated({ state, upgrades }: TurnHost, envelope: Buffer): string | undefined {
   const flags = envelopeFlags(envelope, 0);
   if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0 && state.awaited(envelope, 0) === undefined)
     return "it is an answer for which its actor no longer waits";
@@ -27,13 +28,13 @@ function whyOutdated(state: PartitionState, envelope: Buffer): string | undefine
   if (hasLostCallback(envelope) || (needsCallback && actor?.hasMemory !== true))
     return "its actor no longer has the callback of the timer";
   if (actor === undefined) return undefined;
-  const { revision, target, failedUpgrade } = actor;
-  const isReplaced =
-    !hasSameMemory(revision, target) && failedUpgrade === undefined && !actor.isBusy;
-  if (needsCallback && isReplaced && target.importsTimers !== true)
-    return "its actor is about to get a version that does not import timers";
+  const id = envelope.readBigUInt64LE(AT_CORRELATION);
+  if (needsCallback && upgrades.precedesMessage(actor)) {
+    if (mustRestore(actor)) return "its actor is about to get its state from before an upgrade";
+    if (!isImported(actor, actor.target, id))
+      return "its actor is about to get a version that does not import the timer";
+  }
   // The retry would take the place of that timer.
-  if (actor.timers.has(envelope.readBigUInt64LE(AT_CORRELATION)))
-    return "its actor has set another timer with the same id";
+  if (actor.timers.has(id)) return "its actor has set another timer with the same id";
   return undefined;
 }

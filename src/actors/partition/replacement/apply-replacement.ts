@@ -4,6 +4,7 @@ import { ownCopyOf } from "../../../base/bytes.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { hashAddressText, plainAddress } from "../../message/address.ts";
 import { type Actor, IDLE } from "../state/actor.ts";
+import { endFiredTimers } from "../state/fired-timers.ts";
 import { enterFlags } from "../state/flags/actor-flags.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { dropRestorePoint } from "../state/restore-point.ts";
@@ -71,6 +72,7 @@ function createActor(state: PartitionState, address: string): Actor {
  */
 function endWork(state: PartitionState, actor: Actor, nowMs: number): BrokenPromise[] {
   const broken = failHandlers(state, actor, REVERT_FAILURE, nowMs);
+  endFiredTimers(state, actor);
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);

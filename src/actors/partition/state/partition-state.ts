@@ -43,6 +43,7 @@ import type { ClientOutcome } from "./client-ids.ts";
 import { type ClientMessage, clientKeyOf } from "./client-message.ts";
 import { DeadLetterStore } from "./dead-letter-store.ts";
 import type { DeadLetterRecord } from "./dead-letter-store.ts";
+import { endFiredTimers, unfireImported } from "./fired-timers.ts";
 import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { PendingMessage } from "./pending-message.ts";
@@ -593,8 +594,10 @@ export class PartitionState {
    */
   resetMemory(actor: Actor): void {
     actor.forgetMemory();
-    if (actor.hasPromises || hasPromises(actor.target))
+    if (actor.hasPromises || hasPromises(actor.target)) {
+      endFiredTimers(this, actor);
       this.deadLetters.loseCallbacks(actor.address);
+    }
     // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
     const endsAll = actor.hasPromises && supports(this.clusterVersion, "resetEndsPromises");
     if (endsAll) for (const ask of actor.asks.values()) this.takeAsk(ask);
@@ -619,6 +622,7 @@ export class PartitionState {
     parts: readonly IndexedTurn[],
     keptAtMs: number | undefined,
   ): void {
+    unfireImported(this, actor, revision);
     keepRestorePoint(this, actor, revision, keptAtMs);
     this.resetMemory(actor);
     actor.revision = revision;

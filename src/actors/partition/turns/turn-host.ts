@@ -77,4 +77,5 @@ export interface CrashGuard {
   isCleared(actor: Actor, message: PendingMessage): boolean;
   hasResult(message: PendingMessage): void;
   postponed(actor: Actor): void;
+  review(): void;
 }

@@ -101,9 +101,15 @@ export class Upgrades {
 
   /** Whether the actor must be upgraded or restored before its next turn. */
   isDue(actor: Actor): boolean {
+    if (!this.precedesMessage(actor)) return false;
+    return actor.isBusy || mustRestore(actor) || !this.maySleep(actor);
+  }
+
+  /** Whether an upgrade or a restore would replace the actor's memory before a message that arrives now. */
+  precedesMessage(actor: Actor): boolean {
     const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
     if (!mustUpgrade && !mustRestore(actor)) return false;
-    if (!actor.isBusy) return mustRestore(actor) || !this.maySleep(actor);
+    if (!actor.isBusy) return true;
     return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
   }
 
@@ -182,6 +188,7 @@ export class Upgrades {
     // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
     if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
     turns.wake(actor);
+    this.host.crashSuspects.review();
   }
 
   private fail(actor: Actor, { revision, isLimited }: UpgradeRequest, reason: string): void {
