@@ -203,6 +203,39 @@ test("a retry before an upgrade that imports the timers runs the new callback, a
   expect(await node.ask("importer/a")).toBe("ann");
 });
 
+test.each(["variables", "hooks"])(
+  "importTimers gets no timeout whose dead letter was dropped, with %s",
+  async (way) => {
+    const version = (isMended: boolean) => `
+    const billed = [];
+    const bill = (who) => { if (!${isMended}) throw new Error("bug"); billed.push(who); };
+    export function onMessage({ text }) {
+      if (text !== "") setTimeout(bill, text === "later" ? ${DAY_MS} : 1, text);
+      return billed.join();
+    }
+    ${way === "hooks" ? "export const exportState = () => null, importState = () => {};" : ""}
+    export const importTimers = (all) => all.forEach(({ args }) => bill(...args));`;
+    const address = `default/${way}/a`;
+    await node.deploy(way, version(false), { attemptsMax: 1 });
+    for (const text of ["dropped", "kept", "retried", "later"]) await node.ask(`${way}/a`, text);
+    await until(async () => (await node.deadLetters(way)).length === 3);
+    const [dropped, , retried] = await node.deadLetters(way);
+    await node.kernel.deadLetters.drop(dropped!.id);
+    await node.ask(`${way}/a`);
+    const { turns: turn } = await node.kernel.actors.get(address);
+    await node.kernel.agents.suspend("default", way, "");
+    await retry(retried!.id);
+    await node.deploy(way, version(true));
+    await node.kernel.agents.resume("default", way);
+    expect(await node.ask(`${way}/a`)).toBe("kept,retried,later");
+
+    // A fork has none of the dead letters.
+    const at = { kind: "turn", turn } as const;
+    await node.kernel.replacements.fork({ address, key: "b", at, release: true });
+    expect(await node.ask(`${way}/b`)).toBe("later");
+  },
+);
+
 test("imported timers stay set although the new version has a lower timersMax", async () => {
   const version = (number: number) => `
     const set = () => setTimeout(() => {}, ${DAY_MS});

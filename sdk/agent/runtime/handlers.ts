@@ -16,6 +16,7 @@ import {
   INFORM,
   REQUEST,
   SLEEP_TIMER_ID_MIN,
+  WANTED_TIMERS_CONFIG,
 } from "../../../src/actors/message/envelope-codes.ts";
 import { CALL_URL } from "../../../src/actors/message/http-parts.ts";
 import { host } from "./host.ts";
@@ -365,9 +366,12 @@ export function skipTimerIds(last = 0): number {
   return (lastTimer = Math.max(lastTimer, last));
 }
 
-/** Returns the timers that are set, for a new version of the program. */
+/** Returns the timers that are set, for a new version of the program. Only the host knows whether a failed timeout is still wanted. */
 export function setTimers(): SetTimer[] {
-  return [...timers.values(), ...(waiting?.values() ?? [])].flatMap(({ set }) => {
+  const ids = host.config(WANTED_TIMERS_CONFIG);
+  const wanted = new Set(ids === undefined ? timers.keys() : (JSON.parse(ids) as number[]));
+  const started = [...timers].filter(([id]) => wanted.has(id)).map(([, timer]) => timer);
+  return [...started, ...(waiting?.values() ?? [])].flatMap(({ set }) => {
     if (set === undefined) return [];
     const { name, args, everyMs, delayMs, sinceMs } = set;
     return [{ name, args, everyMs, dueMs: sinceMs + delayMs }];

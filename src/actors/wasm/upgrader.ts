@@ -132,7 +132,10 @@ export class Upgrader {
       actor,
       { ...request, revision: actor.revision.id },
       extraFuel,
-      () => instance.adapter.exportState(asVariables ? EXPORT_VARIABLES : undefined),
+      () => {
+        this.turn.wantedTimers = request.wantedTimers;
+        return instance.adapter.exportState(asVariables ? EXPORT_VARIABLES : undefined);
+      },
     );
     if (exported === undefined) throw new HostTrap("UPGRADE_FAILED", "it exports no state");
     return exported;
@@ -187,6 +190,7 @@ export class Upgrader {
       );
     } finally {
       turn.carried = undefined;
+      turn.wantedTimers = undefined;
       turn.ring.cursor = 0;
       turn.logs.length = logLines;
       actor.dropDrafts();

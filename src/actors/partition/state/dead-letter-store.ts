@@ -3,7 +3,7 @@ import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
 import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
-import { AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import { AT_CORRELATION, AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 
 /** Flag of a dead letter's envelope. Only earlier releases have retried such a letter. */
 const FLAG_CALLBACK_LOST = 128;
@@ -103,6 +103,12 @@ export class DeadLetterStore {
 
   evict(seq: number): void {
     if (this.remove(seq) !== undefined) this.evicted++;
+  }
+
+  /** Returns the ids of the actor's timers whose dead letters have not lost their callbacks. */
+  timerIdsOf(address: string): bigint[] {
+    const records = this.ofTimers.get(address) ?? [];
+    return Array.from(records, ({ envelope }) => envelope.readBigUInt64LE(AT_CORRELATION));
   }
 
   /** Called when an actor loses the memory with the callbacks of its timers. A later timer may get the same id. */

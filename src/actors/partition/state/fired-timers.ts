@@ -24,6 +24,15 @@ export function isImported({ revision }: Actor, next: AgentRevision, id: bigint)
   return revision.guestKind === "quickjs" && next.importsTimers === true && id < SLEEP_TIMER_ID_MIN;
 }
 
+/**
+ * Returns the ids of the timers that may still run. The actor's memory also has each timeout whose dead letter is gone, because
+ * its failed turn was undone.
+ */
+export function wantedTimers({ deadLetters }: PartitionState, actor: Actor): bigint[] {
+  const fired = firedTimers(actor).map(({ id }) => id);
+  return [...actor.timers.keys(), ...fired, ...deadLetters.timerIdsOf(actor.address)];
+}
+
 /** Called before an upgrade. Sets the imported timeouts again, so that the restore point has them and they leave no dead letters. */
 export function unfireImported(state: PartitionState, actor: Actor, next: AgentRevision): void {
   if (!supports(state.clusterVersion, "firedTimerLetters")) return;

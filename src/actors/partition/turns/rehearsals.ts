@@ -75,7 +75,7 @@ export class Rehearsals {
       const reason = turns.hostFailures.replayFailureOf(actor);
       return reason === undefined ? undefined : failedInHost(reason);
     }
-    const request = upgrades.requestFor(revision);
+    const request = upgrades.requestFor(actor, revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
     return outcome instanceof HostFailure ? failedInHost(outcome.reason) : outcome;
   }

@@ -282,6 +282,8 @@ export interface ReplayImport {
 export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   /** True while nodes of earlier releases may replay the upgrade. They know only small states from `exportState`. */
   readonly isLimited: boolean;
+  /** Ids of the timers that the old code may pass on. By default, all. */
+  readonly wantedTimers?: readonly bigint[];
 }
 
 export interface UpgradeFailure {

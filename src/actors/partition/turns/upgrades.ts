@@ -16,6 +16,7 @@ import { drainBackMs } from "../../agent/upgrade-settings.ts";
 import { interruptStream } from "../mail/reader-mail.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
+import { wantedTimers } from "../state/fired-timers.ts";
 import { mustRestore } from "../state/restore-point.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
@@ -129,17 +130,18 @@ export class Upgrades {
   }
 
   /** Returns the data for an upgrade that happens now. */
-  requestFor({ id }: AgentRevision): UpgradeRequest {
+  requestFor(actor: Actor, { id }: AgentRevision): UpgradeRequest {
     const { state, clock, ports } = this.host;
     const isLimited = !supports(state.clusterVersion, "upgradesInParts");
-    return { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id, isLimited };
+    const inputs = { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id };
+    return { ...inputs, isLimited, wantedTimers: wantedTimers(state, actor) };
   }
 
   /** Upgrades an actor whose memory is live. Writes the log entries of the upgrade when frames have space for them. */
   run(actor: Actor): void {
     const { ports, frames } = this.host;
     const { target, addressBytes } = actor;
-    const request = this.requestFor(target);
+    const request = this.requestFor(actor, target);
     const outcome = orHostFailure(() => ports.executor.upgrade(actor, request));
     if (outcome instanceof HostFailure) {
       this.host.turns.hostFailures.postpone(actor, outcome.reason);

@@ -154,7 +154,10 @@ function upgrade(
   if (wayBetween(from, to) === undefined) throw refusal("the code has no way to pass on its state");
   actor.pin = { revision: to, isByManifest: false };
   if (actor.isBusy) throw refusal("it had timers that an upgrade would end");
-  const outcome = executor.upgrade(actor, { revision: to.id, nowMs, seed, isLimited: false });
+  // A copy has no dead letters, so it gets no timeout that has failed.
+  const wantedTimers = timersOf(actor, point).map(({ id }) => id);
+  const request = { revision: to.id, nowMs, seed, isLimited: false, wantedTimers };
+  const outcome = executor.upgrade(actor, request);
   if (outcome.kind === "failed") throw refusal(outcome.reason);
   return outcome.state;
 }

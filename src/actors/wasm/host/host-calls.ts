@@ -16,6 +16,7 @@ import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
 import { requestReceiverOf } from "../../agent/request-receiver.ts";
+import { WANTED_TIMERS_CONFIG } from "../../message/envelope-codes.ts";
 import { REQUESTS_TO_CONFIG } from "../../message/large-bodies.ts";
 import { cancelsAll } from "../../partition/turns/open-handlers.ts";
 import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
@@ -111,6 +112,8 @@ export class HostCalls {
     const start = turn.range(key, keyLen, "config_get");
     const name = turn.memory.bytes.toString("utf8", start, start + (keyLen >>> 0));
     if (turn.carried !== undefined && name === CARRIED_NAME) return this.carried(bufferLen);
+    if (turn.wantedTimers !== undefined && name === WANTED_TIMERS_CONFIG)
+      return Buffer.from(`[${turn.wantedTimers.join()}]`);
     const { config } = turn.revision.manifest;
     if (Object.hasOwn(config, name)) return Buffer.from(config[name]!);
     if (name === REQUESTS_TO_CONFIG) return Buffer.from(requestReceiverOf(turn.revision));

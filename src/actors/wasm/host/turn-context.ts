@@ -127,6 +127,8 @@ export class TurnContext {
   unchargedFuel = 0;
   /** The part of an exported state that the importing runtime has not read yet. Undefined outside of an import. */
   carried: Buffer | undefined;
+  /** Ids of the timers that the exporting runtime may pass on. Undefined outside of an export. */
+  wantedTimers: readonly bigint[] | undefined;
   /** False while a module is initialised. The module then belongs to no actor and can't use state or effects. */
   hasMessage = false;
   private logLinesLeft = LOG_LINES_PER_TURN_MAX;
