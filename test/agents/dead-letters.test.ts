@@ -252,6 +252,32 @@ test("imported timers stay set although the new version has a lower timersMax", 
   expect(await node.kernel.actors.get("default/many/a")).toMatchObject({ timers: 10 });
 });
 
+test("an actor that holds more than its lowered limits is refused only growth", async () => {
+  const source = `
+    const set = (ms = ${DAY_MS}) => setTimeout(() => void (last = set()), ms);
+    let last;
+    export function onMessage({ text }, ctx) {
+      const [command, count] = text.split(" ");
+      if (command === "put") ctx.state.put("key", "v".repeat(count));
+      if (command === "swap") clearTimeout(last);
+      for (let i = 0; command !== "put" && i < count; i++) last = set(command === "swap" ? 1 : undefined);
+      return String(last);
+    }`;
+  const ask = (text: string) => node.ask("lowered/a", text);
+  await node.deploy("lowered", source);
+  await ask("put 1000");
+  const last = await ask("set 10");
+  const limits = { stateBytesMax: 100, timersMax: 5 };
+  await node.deploy("lowered", source, { attemptsMax: 1, limits });
+  for (const size of [1000, 500]) expect.soft(await ask(`put ${size}`)).toBe(last);
+  expect(await ask("put 501")).toBe("STATE_TOO_LARGE");
+  expect(await ask("swap 2")).toBe("TURN_LIMIT_EXCEEDED");
+  expect(await ask("swap 1")).toBe(String(+last + 1));
+  // The callback of the new timeout sets the next one.
+  await until(async () => (await ask("")) === String(+last + 2));
+  expect(await node.kernel.actors.get("default/lowered/a")).toMatchObject({ timers: 10 });
+});
+
 test("the open handlers of a deleted agent leave dead letters, which pages of any size list", async () => {
   const source = `export const onMessage = ({ text }, ctx) => text === "wait" ? ctx.sleep(${DAY_MS}) : missing();`;
   await node.deploy("gone", source, { attemptsMax: 1, reentrant: true });

@@ -172,8 +172,7 @@ export class Solo {
     turn.replayState = undefined;
     turn.begin(actor, message, handler, this.revision);
     turn.memory = this.instance;
-    actor.asksDraft = actor.timersDraft = actor.stateDraftBytes = 0;
-    actor.stateDraft = undefined;
+    actor.dropDrafts();
     this.instance.begin(this.fuel);
   }
 

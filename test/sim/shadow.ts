@@ -8,6 +8,7 @@ import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts"
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
+import { envelopeFlags } from "../../src/actors/message/envelope.ts";
 import { promise } from "./failure.ts";
 import { tokenOf } from "./plan.ts";
 import { clientIds } from "./state-dump.ts";
@@ -28,6 +29,8 @@ export class Shadow {
   /** Erased keys of the ids whose window has ended. Live processing dates a deletion before its frame, and may renew them. */
   readonly lapsed = new Set<string>();
   private readonly recovery: PartitionRecovery;
+  /** A retry is not refused for `timersMax`, and its turn may set a timer in its place. */
+  private retriedTimers = 0;
 
   constructor(
     id: number,
@@ -45,6 +48,11 @@ export class Shadow {
       const { bytes, offset, crashMarkers } = message;
       this.deadLettered.set(tokenOf(bytes, offset), { code: rest[2], crashMarkers });
       deadLetter(message, ...rest);
+    };
+    const deliver = state.deliver.bind(state);
+    state.deliver = (bytes, offset, length, log, isRetried, overQuota) => {
+      if (isRetried && (envelopeFlags(bytes, offset) & FLAG_TIMER) !== 0) this.retriedTimers++;
+      return deliver(bytes, offset, length, log, isRetried, overQuota);
     };
     if (!swarm.hasDeletions) return;
     const expire = state.clients.expire.bind(state.clients);
@@ -82,7 +90,8 @@ export class Shadow {
         actor.stateBytes <= manifest.limits.stateBytesMax,
         () => `${actor.address} has ${actor.stateBytes} bytes of state`,
       );
-      promise(actor.timers.size <= manifest.limits.timersMax, () => `${actor.address}: timers`);
+      const timersMax = manifest.limits.timersMax + this.retriedTimers;
+      promise(actor.timers.size <= timersMax, () => `${actor.address}: timers`);
       promise(actor.asks.size <= manifest.limits.asksPendingMax, () => `${actor.address}: asks`);
       const { next } = { next: actor.next() };
       promise(

@@ -218,6 +218,8 @@ export class Actor {
   /** Numbers of asks and timers that the actor has added in the batch of turns that is running now. */
   asksDraft = 0;
   timersDraft = 0;
+  /** Whether the running batch has last set or cancelled a timer, by its id. */
+  timerChanges: Map<bigint, boolean> | undefined = undefined;
 
   readonly timers = new Map<bigint, PendingTimer>();
   /**
@@ -403,6 +405,7 @@ export class Actor {
     this.stateDraftBytes = 0;
     this.asksDraft = 0;
     this.timersDraft = 0;
+    this.timerChanges = undefined;
   }
 
   /** Exchanges the turns and images from which the memory of two actors is restored. */

@@ -16,9 +16,9 @@ import { HOST_FUEL, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
 import { requestReceiverOf } from "../../agent/request-receiver.ts";
-import { WANTED_TIMERS_CONFIG } from "../../message/envelope-codes.ts";
+import { FLAG_TIMER, WANTED_TIMERS_CONFIG } from "../../message/envelope-codes.ts";
 import { REQUESTS_TO_CONFIG } from "../../message/large-bodies.ts";
-import { cancelsAll } from "../../partition/turns/open-handlers.ts";
+import { cancelsAll, isTick } from "../../partition/turns/open-handlers.ts";
 import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
@@ -70,19 +70,7 @@ export class HostCalls {
     if (length > limits.messageBytesMax) {
       trap("MESSAGE_TOO_LARGE", `a timer's ${String(length)} bytes pass the limit`);
     }
-    const { actor } = turn;
-    const isNew = !actor.timers.has(BigInt.asUintN(64, id));
-    // The turn after an upgrade sets the imported timers again, also if the new version has a lower limit.
-    const importsAll = actor.timers.size === 0 && cancelsAll(turn.message);
-    if (
-      isNew &&
-      !importsAll &&
-      turn.replayState === undefined &&
-      actor.timers.size + actor.timersFired + actor.timersDraft++ >= limits.timersMax
-    ) {
-      const text = `the actor has ${String(limits.timersMax)} timers already`;
-      trap("OVERLOADED", `${text}: clear those that it no longer needs, or raise limits.timersMax`);
-    }
+    this.countTimer(id, true);
     const bytes = EFFECT_TIMER_HEADER_BYTES + length;
     const at = turn.reserve(EFFECT_TIMER_SET, isOfActor ? 1 : 0, length, bytes);
     turn.ring.view.setBigUint64(at + EFFECT_TIMER_AT_ID, BigInt.asUintN(64, id), true);
@@ -94,8 +82,27 @@ export class HostCalls {
   timerCancel(id: bigint): void {
     const { turn } = this;
     turn.requireMessage("timer_cancel");
+    this.countTimer(id, false);
     const at = turn.reserve(EFFECT_TIMER_CANCEL, 0, 0, EFFECT_TIMER_AT_ID + 8);
     turn.ring.view.setBigUint64(at + EFFECT_TIMER_AT_ID, BigInt.asUintN(64, id), true);
+  }
+
+  /** Counts a timer that is set or cancelled. Traps if the actor's timers would grow above their limit. */
+  private countTimer(signedId: bigint, isSet: boolean): void {
+    const { actor, message, replayState, revision } = this.turn;
+    const id = BigInt.asUintN(64, signedId);
+    if (replayState !== undefined) return;
+    if (isSet === (actor.timerChanges?.get(id) ?? actor.timers.has(id))) return;
+    (actor.timerChanges ??= new Map()).set(id, isSet);
+    actor.timersDraft += isSet ? 1 : -1;
+    const { timersMax } = revision.manifest.limits;
+    if (!isSet || actor.timers.size + actor.timersFired + actor.timersDraft <= timersMax) return;
+    // A new timer may take the place of the one that this turn handles.
+    const ended = (message.flags & FLAG_TIMER) !== 0 && !isTick(actor, message) ? 1 : 0;
+    // The turn after an upgrade sets the imported timers again, also if the new version has a lower limit.
+    if (actor.timersDraft <= ended || (actor.timers.size === 0 && cancelsAll(message))) return;
+    const text = `the actor has ${String(timersMax)} timers already`;
+    trap("OVERLOADED", `${text}: clear those that it no longer needs, or raise limits.timersMax`);
   }
 
   /** Fails the turn. The message is retried after `AGENT_FAILED`, but not after `AGENT_REFUSED`. */

@@ -63,7 +63,7 @@ export class HostState {
     turn.ring.bytes.write(name, at + EFFECT_KEYED_HEADER_BYTES, "latin1");
   }
 
-  /** Counts an entry that will have `bytes` bytes, or 0 if it is deleted. Traps if the state would be too large. */
+  /** Counts an entry that will have `bytes` bytes, or 0 if it is deleted. Traps if the state would grow above its limit. */
   private countDraft(key: string, bytes: number): void {
     const { actor, replayState, revision } = this.turn;
     if (replayState !== undefined) return;
@@ -71,7 +71,7 @@ export class HostState {
     const bytesBefore = before === undefined ? 0 : key.length + before.length;
     const draftBytes = actor.stateDraftBytes + bytes - bytesBefore;
     const max = revision.manifest.limits.stateBytesMax;
-    if (bytes > 0 && actor.stateBytes + draftBytes > max) {
+    if (bytes > bytesBefore && actor.stateBytes + draftBytes > max) {
       trap("STATE_TOO_LARGE", `the actor's state would pass ${String(max)} bytes`);
     }
     actor.stateDraftBytes = draftBytes;
