@@ -184,6 +184,7 @@ test("finds the turn that broke a cart, forks the cart there, and reverts it", a
   expect(await confirm(page, "Revert to turn 3")).toBe(
     `caxton actor revert ${ANNA} --to 3 --if-turn 6`,
   );
+  await textOf(page.locator(".toast")).toContain(`To undo it: caxton actor revert ${ANNA} --to 6`);
   await textOf(page.locator("ins")).toMatch(/1150/);
   expect((await callers.admin.ask(ANNA, {})).json()).toEqual({ total: 1150 });
 });

@@ -102,8 +102,9 @@ export function Revert({ address, turn }: OfActor & { readonly turn: number }): 
   const run = async (): Promise<string> => {
     const { undoTurn, undoAtMs } = await revert({ ifTurn });
     location.hash = actorHref(address);
-    const undo = undoAtMs === undefined ? `turn ${undoTurn}` : new Date(undoAtMs).toISOString();
-    return `Reverted to turn ${turn}. A revert to ${undo} undoes this.`;
+    // The console reverts only to turns.
+    const to = undoAtMs === undefined ? undoTurn : new Date(undoAtMs).toISOString();
+    return `Reverted to turn ${turn}. To undo it: ${commandText("actor revert", [address], { to })}`;
   };
   const preview = async () => {
     setIfTurn(undefined);
