@@ -114,15 +114,18 @@ describe.each([7, 8])("at cluster version %i", (version) => {
   });
 });
 
-test("a node with a lower limit keeps the dead letters, and a new one replaces only one", () => {
-  const driver = withLetters(8);
-  restartWith(driver, { deadLettersMax: 1 });
-  expect(lettersOf(driver)).toEqual([1, 2, 3, 4]);
-  driver.relay(1, 5, driver.addressIn(0, "absent"), "");
-  driver.settle();
-  expect(lettersOf(driver)).toHaveLength(4);
-  expect(lettersOf(driver)).toContain(5);
-});
+test.each(["deadLettersMax", "deadLetterBytesMax"])(
+  "a node with a lower %s keeps the dead letters, and a new one replaces only one",
+  (limit) => {
+    const driver = withLetters(8);
+    restartWith(driver, { [limit]: 1 });
+    expect(lettersOf(driver)).toEqual([1, 2, 3, 4]);
+    driver.relay(1, 5, driver.addressIn(0, "absent"), "");
+    driver.settle();
+    expect(lettersOf(driver)).toHaveLength(4);
+    expect(lettersOf(driver)).toContain(5);
+  },
+);
 
 test("evicts more dead letters than one frame holds", () => {
   const driver = withLetters(8, { deadLettersMax: 2 });
