@@ -36,7 +36,7 @@ export class Rehearsals {
   start(revision: AgentRevision, actorsMax: number, done: Rehearsal["done"]): void {
     const actors = this.host.state.agents.get(revision.agent)?.actors ?? [];
     const candidates = [...actors].filter((actor) => needsUpgrade(actor, revision));
-    const groups = Map.groupBy(candidates, (actor) => memoryKeyOf(actor.revision));
+    const groups = Map.groupBy(candidates, (actor) => memoryKeyOf(sourceOf(actor).revision));
     const left = [...groups.values()].flatMap((group) => sampleOf(group, actorsMax));
     this.running.push({ revision, left, results: [], done });
   }
@@ -54,11 +54,12 @@ export class Rehearsals {
     }
     const { turns } = this.host;
     if (needsUpgrade(actor, revision)) {
-      if (actor.phase.kind === "idle" && actor.live === undefined) turns.requestReplay(actor);
-      if (actor.phase.kind === "recovering" || actor.unwritten > 0) return false;
-      const outcome = this.rehearse(actor, revision);
+      const source = sourceOf(actor);
+      if (source.phase.kind === "idle" && source.live === undefined) turns.requestReplay(source);
+      if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
+      const outcome = this.rehearse(source, revision);
       if (outcome !== undefined) {
-        const { address, isBusy, failedUpgrade } = actor;
+        const { address, isBusy, failedUpgrade } = source;
         results.push({ address, isBusy, hasFailedBefore: failedUpgrade !== undefined, outcome });
         // Other actors would probably use up all their fuel too, and turns wait meanwhile.
         if (outcome.kind === "failed" && outcome.code === "FUEL_EXHAUSTED") left.length = 0;
@@ -85,10 +86,15 @@ function failedInHost(reason: string): RehearsalOutcome {
   return { kind: "failed", code: "OVERLOADED", reason, isOfHost: true };
 }
 
+/** Returns the actor whose memory a deployment would upgrade. Only an announced restore outlasts the deployment. */
+function sourceOf(actor: Actor): Actor {
+  return actor.restorePoint?.announced === "due" ? actor.restorePoint.saved : actor;
+}
+
 function needsUpgrade(actor: Actor, revision: AgentRevision): boolean {
-  if (!actor.hasMemory || actor.pin !== undefined || actor.phase.kind === "quarantined")
-    return false;
-  return !hasSameMemory(actor.revision, revision);
+  if (actor.pin !== undefined || actor.phase.kind === "quarantined") return false;
+  const source = sourceOf(actor);
+  return source.hasMemory && !hasSameMemory(source.revision, revision);
 }
 
 /** Prefers actors without unfinished work. Begins with the one that had most turns, and spreads the others evenly. */

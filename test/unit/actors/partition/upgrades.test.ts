@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import type { DrivenAgent } from "../../../support/shard-driver.ts";
 
@@ -64,6 +65,28 @@ test.for([
     expect(told.code ?? told.text).toBe(end);
   },
 );
+
+test("a dry run tries the restore point of an actor whose restore is due", () => {
+  const agent = "default/counter";
+  const driver = new ShardDriver([old]);
+  driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  for (let i = 0; i < 3; i++) text(driver, "add");
+  deploy(driver);
+  // The second version refuses to import this count.
+  expect(text(driver, "add")).toBe("v2: 13");
+  driver.control({ kind: "suspend", agent, reason: "" });
+  const rollback = { revision: 1, resetMemory: false, restore: true, atMs: driver.nowMs } as const;
+  driver.control({ kind: "deploy", agent, ...rollback });
+  driver.settle();
+  const changed = { ...next, wasm: Buffer.concat([module("counter-v2"), Buffer.of(0, 2, 1, 120)]) };
+  for (const revision of driver.announce([changed, next])) {
+    const rehearsed = driver.query({ kind: "rehearse", partition: 0, revision, actorsMax: 1 });
+    expect.soft(rehearsed).toMatchObject([{ address: ONE, outcome: { kind: "done" } }]);
+    driver.restart();
+  }
+  driver.control({ kind: "resume", agent });
+  expect(text(driver, "add")).toBe("v1: 4");
+});
 
 test("drainMs ends no handler while a restored server is paused, nor just after", () => {
   const driver = new ShardDriver([old]);
