@@ -147,6 +147,7 @@ export class CrashSuspects {
    * says that the message is about to run.
    */
   isCleared(actor: Actor, message: PendingMessage): boolean {
+    this.releaseIfOvertaken(actor);
     if (this.mayRun(message)) return true;
     if (this.requested.has(message)) return false;
     if (message.crashMarkers > 0) {
@@ -195,10 +196,20 @@ export class CrashSuspects {
       frames.writer.crashMarker(message.seq, message.crashMarkers);
       frames.openFrame.afterCommit.push(() => {
         this.cleared.set(message, actor);
+        this.releaseIfOvertaken(actor);
         if (isRunnable(actor, message)) turns.wake(actor);
-        else this.withdraw(message);
+        else if (this.cleared.has(message)) this.withdraw(message);
       });
     });
+  }
+
+  /**
+   * The actor's next message changes when an upgrade ends a handler, for example. The new one may need the lock itself, or open a
+   * handler that waits for days.
+   */
+  private releaseIfOvertaken(actor: Actor): void {
+    if (this.trying?.actor !== actor || !this.cleared.has(this.trying.message)) return;
+    if (actor.next() !== this.trying.message) this.postponed(actor);
   }
 
   /** Takes back the crash marker of a message that will not run now. */
@@ -257,7 +268,7 @@ export class CrashSuspects {
   }
 
   /**
-   * Called when the host has failed for the actor, but has not crashed. Takes back the actor's crash markers, and lets the
+   * Called when the host has failed for the actor without a crash, or its next message has changed. Takes back the actor's crash markers, and lets the
    * next suspected message run, because the actor may have to wait for long.
    */
   postponed(actor: Actor): void {

@@ -16,6 +16,7 @@ let actor: {
   phase: { kind: string };
   agent: { suspended: string | undefined };
   inbox: MessageQueue;
+  next: () => PendingMessage;
 };
 let message: PendingMessage;
 
@@ -42,7 +43,12 @@ beforeEach(() => {
   const processor = { id: 0, state: {}, ports, frames, turns: { wake: () => undefined }, clock };
   const lock = { tryAcquire: () => true, release: () => undefined };
   crashSuspects = new CrashSuspects(processor as unknown as PartitionProcessor, lock);
-  actor = { phase: { kind: "idle" }, agent: { suspended: undefined }, inbox: new MessageQueue() };
+  actor = {
+    phase: { kind: "idle" },
+    agent: { suspended: undefined },
+    inbox: new MessageQueue(),
+    next: () => message,
+  };
   message = pending(8, 0);
 });
 
@@ -55,6 +61,10 @@ function isCleared(): boolean {
   return crashSuspects.isCleared(actor as unknown as Actor, message);
 }
 
+function suspectOfOtherActor(its: PendingMessage): void {
+  crashSuspects.isCleared({ ...actor, next: () => its } as unknown as Actor, its);
+}
+
 function suspend(): void {
   actor.agent.suspended = "an operator wants it so";
   crashSuspects.review();
@@ -62,12 +72,29 @@ function suspend(): void {
 
 test("a postponed actor loses its crash marker, and lets the next suspected message run", () => {
   message = pending(8, 1);
-  const other = { ...actor } as unknown as Actor;
   isCleared();
-  crashSuspects.isCleared(other, pending(9, 1));
+  suspectOfOtherActor(pending(9, 1));
   expect(commit()).toEqual(["8 2"]);
   crashSuspects.postponed(actor as unknown as Actor);
   expect(commit()).toEqual(["8 1", "9 2"]);
+});
+
+test("a suspected message gives the lock to the message that has overtaken it", () => {
+  message = pending(8, 1);
+  isCleared();
+  expect(commit()).toEqual(["8 2"]);
+  message = pending(5, 1);
+  expect(isCleared()).toBe(false);
+  expect([...commit(), ...commit()]).toEqual(["8 1", "5 2"]);
+  expect(isCleared()).toBe(true);
+});
+
+test("a suspected message that is overtaken before its crash marker is durable lets other actors run", () => {
+  message = pending(8, 1);
+  isCleared();
+  suspectOfOtherActor(pending(9, 1));
+  message = pending(5, 0);
+  expect([...commit(), ...commit()]).toEqual(["8 2", "8 1", "9 2"]);
 });
 
 describe("a message that may have ended the process", () => {
