@@ -63,6 +63,7 @@ export class Reverter {
       memory: packMemory("image", Buffer.from(image)),
       importsTimers: random.chance(0.2),
       state: new Map(actor.state),
+      atMs: processor.clock.nowMs(),
       timers: [...actor.timers.values()].map(({ id, rootSeq, dueMs, everyMs, payload }) => {
         return { id, isOfActor: rootSeq === 0, dueAtMs: dueMs + aheadMs, everyMs, payload };
       }),

@@ -68,6 +68,8 @@ export interface ActorCopy {
   readonly importsTimers: boolean;
   readonly state: ReadonlyMap<string, Uint8Array>;
   readonly timers: readonly CopiedTimer[];
+  /** Time of the wall clock at which the actor had this state. Nodes of earlier releases lack it. */
+  readonly atMs?: number;
 }
 
 export interface ReplaceRequest {
@@ -201,7 +203,8 @@ export class Replacements {
     const state = new Map([...before].filter(isSocket));
     for (const entry of copy.state) if (!isSocket(entry)) state.set(entry[0], asBuffer(entry[1]));
     const changedKeys = keysThatDiffer(before, state);
-    const [nowMs, elapsedMs] = [clock.nowMs(), clock.elapsedMs()];
+    // A clock that is behind the time of the copy must not add to the time that its timers have left.
+    const [nowMs, elapsedMs] = [Math.max(clock.nowMs(), copy.atMs ?? 0), clock.elapsedMs()];
     // The order in which overdue timers fire stays the same.
     const timers = copy.timers.map(({ id, isOfActor, dueAtMs, everyMs, payload }) => ({
       id,

@@ -43,7 +43,7 @@ export async function* copyActor(
   // The same timers outlive an upgrade as in `PartitionState.resetMemory`. The new code sets the others again.
   const kept = timers.filter(({ isOfActor }) => !isUpgraded || !(isOfActor || actor!.hasPromises));
   const importsTimers = isUpgraded && timers.some(({ isOfActor }) => isOfActor);
-  const copy = { ...memory, importsTimers, state, timers: kept };
+  const copy = { ...memory, importsTimers, state, timers: kept, atMs };
   checkSize(copy, request.address, past.ports.limits.actorCopyBytesMax);
   const copied = {
     ...{
