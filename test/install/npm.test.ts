@@ -13,7 +13,8 @@ const NPM = {
 
 const SOURCES = {
   "the file of a release": "package=$DIST/caxton-$VERSION.tgz",
-  // npm runs `npm pack` in a fresh clone for this.
+  "npm pack in a fresh clone": `git clone -q ../origin.git clone; (cd clone && npm pack --silent --pack-destination ..)
+    rm -rf clone; package=$(echo "$PWD"/caxton-*.tgz)`,
   "a git URL": 'package=git+file://$(cd .. && pwd | sed "s/ /%20/g")/origin.git',
 };
 const PLACES = {
@@ -31,7 +32,8 @@ beforeAll(() => {
 });
 
 test.for([
-  ["the file of a release", "in a project"],
+  ["the file of a release", "globally"],
+  ["npm pack in a fresh clone", "in a project"],
   ["a git URL", "globally"],
 ] as const)("runs the quick start with a kill after installing from %s, %s", ([source, place]) => {
   const folder = join(scratch, `${source} ${place}`);
