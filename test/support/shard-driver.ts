@@ -87,6 +87,8 @@ export class ShardDriver {
    */
   replayBytesMax = 128 * 1024 * 1024;
   readonly blobs = new Map<string, Buffer>();
+  /** Whether the next restart finds the log full. */
+  isLogFull = false;
   /** If true, requests to store blobs are ignored. */
   holdBlobs = false;
   /** Trims of the log, with the blobs that were deleted. */
@@ -208,7 +210,7 @@ export class ShardDriver {
     const from = checkpoint?.stateFrameNo ?? 0;
     this.handle({ kind: "frames", partition: 0, frames: frames.slice(from), isStandby: false });
     this.handle({ kind: "log-end", partition: 0, clocksAheadMs: this.othersAheadMs });
-    this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: false });
+    this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: this.isLogFull });
     this.settle();
   }
 

@@ -317,7 +317,10 @@ export class PartitionProcessor {
     this.control({ kind: "hold", actor: address, code, reason });
   }
 
-  /** Is logged, because a recovery that still had a point would restore the actor at a rollback that has spared it. */
+  /**
+   * Drops restore points (see `RestorePointsDrop`), with a log entry if the cluster version allows it. A recovery that still had a
+   * point would restore its actor at a rollback that has spared it.
+   */
   dropRestorePoints(untilMs: number, address?: string): void {
     const control: RestorePointsDrop = { kind: "restore-points-drop", untilMs, address };
     const actors = pointsToDrop(this.state, control);

@@ -59,8 +59,10 @@ export class FrameGroups {
     for (const { processor, phase } of partitions.values()) {
       if (phase === "recovered") continue;
       const { frames: pipeline } = processor;
-      // Writes only a frame that references a checkpoint, because the log can be trimmed after this frame.
-      if (phase === "making-space" && !pipeline.referencesCheckpoint) continue;
+      // Writes only a frame that references a checkpoint, because the log can be trimmed after this frame, or one that the
+      // checkpoint waits for. A failed replay may have quarantined an actor.
+      const makesSpace = pipeline.referencesCheckpoint || pipeline.isQuiescing;
+      if (phase === "making-space" && !makesSpace) continue;
       const sealed = phase === "opening" ? pipeline.sealEpochOnce() : pipeline.seal(isShared);
       if (sealed !== undefined) frames.push(sealed);
     }

@@ -95,7 +95,10 @@ export function hostPartition(
     trim: (checkpoint, gone) => {
       ports.trim(id, checkpoint, gone);
     },
-    dropExpiredRestorePoints: () => processor.dropRestorePoints(processor.clock.nowMs() - 1),
+    dropExpiredRestorePoints: () => {
+      // A full log may have space only for the checkpoint's own frame.
+      if (hosted.phase === "open") processor.dropRestorePoints(processor.clock.nowMs() - 1);
+    },
     warm: (actor) => {
       ports.warm(hosted, actor);
     },

@@ -302,6 +302,26 @@ test.each([
   expect(add()).toBe("v2: 31");
 });
 
+test.each([
+  ["a restore point has expired", v2],
+  ["an actor can't be replayed", agentBuilder().build()],
+])("a start with a full log trims it although %s", (_, wasm) => {
+  const spec = "upgrade: { keepPreviousMs: 1000 }";
+  const { driver, runBoth } = twoVersions(spec);
+  runBoth();
+  const frames = driver.log.get(0)!.length;
+  driver.nowMs += 1001;
+  driver.isLogFull = true;
+  driver.restart([
+    { name: "counter", wasm: v1 },
+    { name: "counter", wasm, spec },
+  ]);
+  expect(driver.trims).not.toEqual([]);
+  expect(Buffer.concat(driver.log.get(0)!.slice(frames)).includes("restore-points-drop")).toBe(
+    false,
+  );
+});
+
 test("a late deployment of an earlier generation changes nothing", () => {
   const { deploy, add } = twoVersions();
   deploy(2, { generation: 5 });
