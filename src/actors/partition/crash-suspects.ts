@@ -204,8 +204,8 @@ export class CrashSuspects {
   }
 
   /**
-   * The actor's next message changes when an upgrade ends a handler, for example. The new one may need the lock itself, or open a
-   * handler that waits for days.
+   * Releases the lock if it is held for a message that is no longer the actor's next one, for example because an upgrade has ended a
+   * handler. The next message may need the lock itself, or open a handler that waits for days.
    */
   private releaseIfOvertaken(actor: Actor): void {
     if (this.trying?.actor !== actor || !this.cleared.has(this.trying.message)) return;
@@ -287,7 +287,9 @@ export class CrashSuspects {
     }
     if (this.trying === undefined) return;
     const { actor, message } = this.trying;
-    if (message.isCrashSuspect && !isRunnable(actor, message)) this.tryNext();
+    if (!message.isCrashSuspect) return;
+    if (isRunnable(actor, message)) this.releaseIfOvertaken(actor);
+    else this.tryNext();
   }
 }
 

@@ -182,6 +182,7 @@ export class Upgrades {
     const hadHandlers = actor.handlers.size > 0;
     const broken = failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
     if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
+    const hadAnswers = actor.answers.length > 0;
     state.upgraded(actor, revision, parts, hadHandlers ? undefined : nowMs);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(actor.address, handler.root, code, reason);
@@ -190,7 +191,7 @@ export class Upgrades {
     // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
     if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
     turns.wake(actor);
-    this.host.crashSuspects.review();
+    if (hadAnswers) this.host.crashSuspects.review();
   }
 
   private fail(actor: Actor, { revision, isLimited }: UpgradeRequest, reason: string): void {
