@@ -183,6 +183,29 @@ test("a restore gives back a timeout that had fired when the upgrade imported it
   expect(await node.deadLetters("fired")).toEqual([]);
 });
 
+test("a restore gives back a timeout that had failed when the upgrade imported it", async () => {
+  await node.deploy("failed", biller(1), SPEC);
+  await mendedLetterOf("failed");
+  await node.deploy("failed", biller(2) + IMPORTS, SPEC);
+  expect(await node.ask("failed/a")).toBe("2");
+  await rollBack("failed");
+  await until(async () => (await node.ask("failed/a")) === "1,ann");
+});
+
+test("a revert leaves no dead letter for a timeout that it sets again", async () => {
+  const address = "default/again/a";
+  await node.deploy("again", biller(1), SPEC);
+  const id = await mendedLetterOf("again");
+  await node.kernel.agents.suspend("default", "again", "");
+  await retry(id);
+  const to = { kind: "turn", turn: 1 } as const;
+  await node.kernel.replacements.revert({ address, to, dryRun: false, ifTurn: undefined });
+  expect(await node.deadLetters("again")).toEqual([]);
+  await node.kernel.agents.resume("default", "again");
+  // The revert has also undone the correction.
+  await until(async () => (await node.deadLetters("again")).length === 1);
+});
+
 test("a retry before an upgrade that imports the timers runs the new callback, and no other", async () => {
   const version = (isMended: boolean) => `
     const billed = [];

@@ -8,7 +8,7 @@ import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts"
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
-import { envelopeFlags } from "../../src/actors/message/envelope.ts";
+import { envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { promise } from "./failure.ts";
 import { tokenOf } from "./plan.ts";
 import { clientIds } from "./state-dump.ts";
@@ -30,7 +30,7 @@ export class Shadow {
   readonly lapsed = new Set<string>();
   private readonly recovery: PartitionRecovery;
   /** A retry is not refused for `timersMax`, and its turn may set a timer in its place. */
-  private retriedTimers = 0;
+  private readonly retriedTimers = new Map<string, number>();
 
   constructor(
     id: number,
@@ -51,7 +51,11 @@ export class Shadow {
     };
     const deliver = state.deliver.bind(state);
     state.deliver = (bytes, offset, length, log, isRetried, overQuota) => {
-      if (isRetried && (envelopeFlags(bytes, offset) & FLAG_TIMER) !== 0) this.retriedTimers++;
+      if (isRetried && (envelopeFlags(bytes, offset) & FLAG_TIMER) !== 0) {
+        const { receiver, extensions } = envelopeParts(bytes, offset);
+        const address = bytes.toString("latin1", receiver, extensions);
+        this.retriedTimers.set(address, (this.retriedTimers.get(address) ?? 0) + 1);
+      }
       return deliver(bytes, offset, length, log, isRetried, overQuota);
     };
     if (!swarm.hasDeletions) return;
@@ -90,7 +94,7 @@ export class Shadow {
         actor.stateBytes <= manifest.limits.stateBytesMax,
         () => `${actor.address} has ${actor.stateBytes} bytes of state`,
       );
-      const timersMax = manifest.limits.timersMax + this.retriedTimers;
+      const timersMax = manifest.limits.timersMax + (this.retriedTimers.get(actor.address) ?? 0);
       promise(actor.timers.size <= timersMax, () => `${actor.address}: timers`);
       promise(actor.asks.size <= manifest.limits.asksPendingMax, () => `${actor.address}: asks`);
       const { next } = { next: actor.next() };

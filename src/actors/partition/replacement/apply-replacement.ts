@@ -33,7 +33,7 @@ export function applyReplacement(
 ): { actor: Actor; broken: readonly BrokenPromise[] } {
   const { origin, memory } = replacement;
   const actor = state.actorByAddress(address) ?? createActor(state, address);
-  const broken = endWork(state, actor, nowMs);
+  const broken = endWork(state, actor, nowMs, replacement);
   // A later rollback must not bring back what the revert has taken away.
   dropRestorePoint(actor);
   for (const key of actor.state.keys()) state.putState(actor, key, undefined);
@@ -70,9 +70,14 @@ function createActor(state: PartitionState, address: string): Actor {
  * Ends everything that the replaced memory has waited for. The new memory may use the same ids for other timers, so those that
  * have fired must not reach it.
  */
-function endWork(state: PartitionState, actor: Actor, nowMs: number): BrokenPromise[] {
+function endWork(
+  state: PartitionState,
+  actor: Actor,
+  nowMs: number,
+  { timers }: Replacement,
+): BrokenPromise[] {
   const broken = failHandlers(state, actor, REVERT_FAILURE, nowMs);
-  endFiredTimers(state, actor);
+  endFiredTimers(state, actor, timers);
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);

@@ -15,11 +15,11 @@ const REASON = "its actor's memory was replaced before the timer was handled";
 interface FiredTimer {
   readonly id: bigint;
   readonly message: PendingMessage;
-  /** Whether it is neither a tick nor part of a handler. That is true of every retried dead letter. */
+  /** Whether it is not part of a handler, and its timer is no interval that is still set. That is true of every retried dead letter. */
   readonly isTimeout: boolean;
 }
 
-/** Whether an upgrade to `next` passes a timer that belongs to the actor to `importTimers`. */
+/** Whether an upgrade to `next` passes the timer to `importTimers`. It passes no sleep. */
 export function isImported({ revision }: Actor, next: AgentRevision, id: bigint): boolean {
   return revision.guestKind === "quickjs" && next.importsTimers === true && id < SLEEP_TIMER_ID_MIN;
 }
@@ -33,22 +33,37 @@ export function wantedTimers({ deadLetters }: PartitionState, actor: Actor): big
   return [...actor.timers.keys(), ...fired, ...deadLetters.timerIdsOf(actor.address)];
 }
 
-/** Called before an upgrade. Sets the imported timeouts again, so that the restore point has them and they leave no dead letters. */
-export function unfireImported(state: PartitionState, actor: Actor, next: AgentRevision): void {
+/**
+ * Called before an upgrade. Sets the imported timeouts that have fired or failed again, so that the restore point has them and they
+ * leave no new dead letters.
+ */
+export function rearmImported(state: PartitionState, actor: Actor, next: AgentRevision): void {
   if (!supports(state.clusterVersion, "firedTimerLetters")) return;
-  for (const { id, message, isTimeout } of firedTimers(actor)) {
-    if (!isTimeout || !isImported(actor, next, id)) continue;
-    take(state, actor, message);
+  const fired = firedTimers(actor).filter(
+    ({ id, isTimeout }) => isTimeout && isImported(actor, next, id),
+  );
+  const failed = state.deadLetters
+    .timerIdsOf(actor.address)
+    .filter((id) => isImported(actor, next, id) && !actor.timers.has(id));
+  for (const { message } of fired) take(state, actor, message);
+  for (const id of [...failed, ...fired.map((each) => each.id)])
     state.setTimer({ id, actor, rootSeq: 0, dueMs: 0, everyMs: 0, payload: Buffer.alloc(0) });
-  }
 }
 
-/** Removes the messages of timers from the mailbox. Called while the actor still has its timers. */
-export function endFiredTimers(state: PartitionState, actor: Actor): void {
+/**
+ * Removes the messages of timers from the mailbox. Called while the actor still has its timers. The timers of `setAgain` leave no
+ * dead letter, whose retry would run them twice.
+ */
+export function endFiredTimers(
+  state: PartitionState,
+  actor: Actor,
+  setAgain: readonly { readonly id: bigint }[] = [],
+): void {
   if (!supports(state.clusterVersion, "firedTimerLetters")) return;
-  for (const { message, isTimeout } of firedTimers(actor)) {
+  const again = new Set(setAgain.map(({ id }) => id));
+  for (const { id, message, isTimeout } of firedTimers(actor)) {
     take(state, actor, message);
-    if (!isTimeout || actor.agent.isEphemeral) continue;
+    if (!isTimeout || actor.agent.isEphemeral || again.has(id)) continue;
     state.deadLetter(message, message.attempts, state.time.lastNowMs, "AGENT_FAILED", REASON);
   }
 }

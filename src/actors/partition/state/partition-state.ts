@@ -43,7 +43,7 @@ import type { ClientOutcome } from "./client-ids.ts";
 import { type ClientMessage, clientKeyOf } from "./client-message.ts";
 import { DeadLetterStore } from "./dead-letter-store.ts";
 import type { DeadLetterRecord } from "./dead-letter-store.ts";
-import { endFiredTimers, unfireImported } from "./fired-timers.ts";
+import { endFiredTimers, rearmImported } from "./fired-timers.ts";
 import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { PendingMessage } from "./pending-message.ts";
@@ -622,7 +622,7 @@ export class PartitionState {
     parts: readonly IndexedTurn[],
     keptAtMs: number | undefined,
   ): void {
-    unfireImported(this, actor, revision);
+    rearmImported(this, actor, revision);
     keepRestorePoint(this, actor, revision, keptAtMs);
     this.resetMemory(actor);
     actor.revision = revision;
