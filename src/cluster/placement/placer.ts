@@ -7,7 +7,7 @@ import type { Leadership } from "../leadership.ts";
 import type { Members } from "../membership/members.ts";
 import type { NewestTable } from "./newest-table.ts";
 import { plan } from "./plan.ts";
-import { type StampedTable, writeTable } from "./table-record.ts";
+import { type HeldTable, type StampedTable, writeTable } from "./table-record.ts";
 import { VersionRaise } from "./version-raise.ts";
 
 /** Time between two plans if no nodes come or go. */
@@ -37,6 +37,8 @@ export class Placer {
   #planAtMs = 0;
   /** When this node last wrote a table. */
   #placedAtMs = -Infinity;
+  /** The table that the last write was to replace. A write that has failed may have done so, and only another write shows that. */
+  #replaced: HeldTable | undefined;
 
   constructor(
     options: Pick<ClusterOptions, "config" | "storage" | "log">,
@@ -85,7 +87,7 @@ export class Placer {
       const isRaised = clusterVersion > this.#newest.clusterVersion;
       const isSame =
         planned === before.table && awaited.join() === (before.table.awaited ?? []).join();
-      if (isSame && isStamped && !isRaised) return;
+      if (isSame && isStamped && !isRaised && before !== this.#replaced) return;
       const version = (before.table?.version ?? 0) + 1;
       const table: StampedTable = {
         ...planned,
@@ -95,6 +97,7 @@ export class Placer {
         clusterVersion,
         awaited,
       };
+      this.#replaced = before;
       const held = await writeTable(storage, before, table);
       if (held === undefined) await this.#newest.read();
       else {

@@ -1,8 +1,10 @@
 /** Cut links, slow machines, and nodes of other releases. */
 import { deserialize, serialize } from "node:v8";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CLUSTER_VERSION } from "../../../src/base/cluster-version.ts";
+import { CaxtonError } from "../../../src/base/errors.ts";
 import { nodeSubjectsOf } from "../../../src/base/nats/subjects.ts";
+import { readTable } from "../../../src/cluster/placement/table-record.ts";
 import { split } from "../../../src/cluster/transport/parts.ts";
 import { SmallCluster, type SmallNode } from "./small-cluster.ts";
 
@@ -68,6 +70,26 @@ test("a node that starts behind a cut link joins", async () => {
   const owners = nodes[2].node.operations.status().partitions.map(({ owner }) => owner);
   expect(new Set(owners).size).toBe(3);
   for (const node of nodes) expect(await ownersThrough(node)).toEqual(owners);
+});
+
+test("the nodes use the stored placement, although the answer to its write was lost", async () => {
+  const nodes = await startAll();
+  const status = () => nodes[0].node.operations.status();
+  const absent = nodes[status().leader === "c" ? 1 : 2];
+  const { put } = cluster.records;
+  const writes = vi.spyOn(cluster.records, "put").mockImplementation(async (...write) => {
+    await put(...write);
+    throw new CaxtonError("STORAGE_UNAVAILABLE");
+  });
+  absent.isRunning = false;
+  await cluster.run(3000);
+  absent.isRunning = true;
+  await cluster.run(SOON_MS);
+  writes.mockRestore();
+  await cluster.run(SOON_MS);
+
+  const { table } = await readTable(cluster);
+  expect(await ownersThrough(nodes[0])).toEqual(table!.partitions.map(({ owner }) => owner));
 });
 
 test("a node that returns gets partitions only when it can store again", async () => {

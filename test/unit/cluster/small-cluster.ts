@@ -49,7 +49,7 @@ export class SmallCluster {
   private readonly wires = new Wires<{ id: string; isUp(): boolean }>((from, to, arrive) => {
     if (from.isUp() && to.isUp() && !this.cuts.has(`${from.id} ${to.id}`)) arrive();
   });
-  private readonly records = recordsInMemory();
+  readonly records = recordsInMemory();
   private timers: { atMs: number; run: () => void; of: SmallNode }[] = [];
 
   /** Starts a node. It joins the cluster while `run` lets the time pass. */
