@@ -121,7 +121,7 @@ export class Checks {
     const isQuiet = frames.stateFrameNo === frames.committedFrameNo && !frames.hasWaiting;
     if (!isQuiet || shadow.frames !== frames.committedFrameNo) return;
     this.ports.coverage.hit(branch);
-    const found = difference(processor.state, shadow.state, shadow.lapsed);
+    const found = difference(processor.state, shadow.state, shadow);
     promise(found === undefined, () => `partition ${processor.id}: ${found ?? ""}`);
   }
 

@@ -28,6 +28,8 @@ export class Shadow {
   readonly removed = new Set<string>();
   /** Erased keys of the ids whose window has ended. Live processing dates a deletion before its frame, and may renew them. */
   readonly lapsed = new Set<string>();
+  /** Ids up to this time had outlived an earlier window. A recovery may have kept them, and a longer window renews them. */
+  lapsedUpToMs = -Infinity;
   private readonly recovery: PartitionRecovery;
   /** A retry is not refused for `timersMax`, and its turn may set a timer in its place. */
   private readonly retriedTimers = new Map<string, number>();
@@ -57,6 +59,13 @@ export class Shadow {
         this.retriedTimers.set(address, (this.retriedTimers.get(address) ?? 0) + 1);
       }
       return deliver(bytes, offset, length, log, isRetried, overQuota);
+    };
+    const setSettings = state.setSettings.bind(state);
+    state.setSettings = (settings) => {
+      const { elapsedMs, pausedMs } = state.time;
+      const upToMs = elapsedMs - pausedMs - (state.settings?.dedupWindowMs ?? Infinity);
+      this.lapsedUpToMs = Math.max(this.lapsedUpToMs, upToMs);
+      setSettings(settings);
     };
     if (!swarm.hasDeletions) return;
     const expire = state.clients.expire.bind(state.clients);

@@ -181,7 +181,10 @@ function turnsOf({ turns }: Actor): string[] {
 export function difference(
   live: PartitionState,
   logged: PartitionState,
-  lapsed?: ReadonlySet<string>,
+  {
+    lapsed,
+    lapsedUpToMs = -Infinity,
+  }: { lapsed?: ReadonlySet<string>; lapsedUpToMs?: number } = {},
 ): string | undefined {
   const turns = memoryDiffers(live, logged);
   if (turns !== undefined) return turns;
@@ -197,7 +200,8 @@ export function difference(
   for (const { key, keptFromMs } of clientIds(live)) {
     const windowMs = live.settings?.dedupWindowMs ?? Infinity;
     const mayBeForgotten = keptFromMs + windowMs <= logged.time.elapsedMs - logged.time.pausedMs;
-    if (logged.clients.get(key) === undefined && !mayBeForgotten && lapsed?.has(key) !== true) {
+    const hasLapsed = keptFromMs <= lapsedUpToMs || lapsed?.has(key) === true;
+    if (logged.clients.get(key) === undefined && !mayBeForgotten && !hasLapsed) {
       return `client id ${key} is not in the log`;
     }
   }
