@@ -302,24 +302,26 @@ test.each([
   expect(add()).toBe("v2: 31");
 });
 
-test.each([
-  ["a restore point has expired", v2],
-  ["an actor can't be replayed", agentBuilder().build()],
-])("a start with a full log trims it although %s", (_, wasm) => {
-  const spec = "upgrade: { keepPreviousMs: 1000 }";
-  const { driver, runBoth } = twoVersions(spec);
+test("a start with a full log trims it, and spends no space on expired restore points", () => {
+  const { driver, runBoth } = twoVersions("upgrade: { keepPreviousMs: 1000 }");
   runBoth();
-  const frames = driver.log.get(0)!.length;
   driver.nowMs += 1001;
   driver.isLogFull = true;
-  driver.restart([
-    { name: "counter", wasm: v1 },
-    { name: "counter", wasm, spec },
-  ]);
+  driver.restart();
   expect(driver.trims).not.toEqual([]);
-  expect(Buffer.concat(driver.log.get(0)!.slice(frames)).includes("restore-points-drop")).toBe(
-    false,
-  );
+  expect(Buffer.concat(driver.log.get(0)!).includes("restore-points-drop")).toBe(false);
+});
+
+test("a start with a full log goes on trimming it after a quarantine", () => {
+  const { driver, control, add } = twoVersions();
+  add();
+  driver.isLogFull = true;
+  driver.restart();
+  const { length } = driver.trims;
+  control({ kind: "hold", actor: ONE, code: "REPLAY_DIVERGED", reason: "a test" });
+  driver.handle({ kind: "request-checkpoint", partition: 0 });
+  driver.settle();
+  expect(driver.trims.length).toBeGreaterThan(length);
 });
 
 test("a late deployment of an earlier generation changes nothing", () => {
