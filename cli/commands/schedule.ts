@@ -46,7 +46,7 @@ export function scheduleCommand(): Command {
   const argument = ["<schedule>", "agent/name, or namespace/agent/name", scheduleName] as const;
   command
     .command("pause")
-    .description("send no messages until the schedule is resumed")
+    .description("send no messages until the schedule is resumed; cancels missed runs")
     .argument(...argument)
     .action((schedule: ScheduleName, _: object, own: Command) =>
       inSession(own, async ({ client, printer }) => {

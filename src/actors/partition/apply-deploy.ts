@@ -49,7 +49,7 @@ export function deploy(
   const isNew = control.generation === undefined || revision.id !== share.revision.id;
   const before = Array.from(share.actors, (actor) => [actor, share.assignedTo(actor)] as const);
   const newestBefore = share.newest.id;
-  share.schedules = deployedSchedules(known, revision.manifest.schedules, atMs);
+  share.schedules = deployedSchedules(state, known, revision.manifest.schedules, atMs);
   share.revision = revision;
   share.generation = control.generation ?? share.generation;
   share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };

@@ -1,4 +1,5 @@
 /** Applies deployments and control entries to the progress of schedules. */
+import { supports } from "../../base/cluster-version.ts";
 import { scheduledActor, scheduledMessage, scheduleSender } from "../agent/scheduled-message.ts";
 import type { Schedule } from "../agent/schedules.ts";
 import { envelopeParts } from "../message/envelope.ts";
@@ -8,16 +9,22 @@ import type { PartitionState } from "./state/partition-state.ts";
 
 /**
  * Returns the progress after a deployment at `atMs`. New schedules, and those with other times or another actor, begin
- * then.
+ * then. A removed schedule keeps its pause, because a rollback may bring it back.
  */
 export function deployedSchedules(
+  { clusterVersion }: PartitionState,
   share: AgentShare | undefined,
   schedules: readonly Schedule[],
   atMs: number,
 ): ReadonlyMap<string, ScheduleProgress> {
   const begun = { doneMs: atMs, lastRunMs: 0, isPaused: false };
-  return new Map(
-    schedules.map((schedule) => {
+  const keepsPauses = supports(clusterVersion, "pausesOfRemovedSchedules");
+  const paused = [...(share?.schedules ?? [])].filter(
+    ([, { isPaused }]) => isPaused && keepsPauses,
+  );
+  return new Map([
+    ...paused,
+    ...schedules.map((schedule): [string, ScheduleProgress] => {
       const before = share?.schedules.get(schedule.name);
       if (before === undefined) return [schedule.name, begun];
       const old = share?.revision.manifest.schedules.find(({ name }) => name === schedule.name);
@@ -27,7 +34,7 @@ export function deployedSchedules(
         old.key === schedule.key;
       return [schedule.name, isSame ? before : { ...before, doneMs: atMs }];
     }),
-  );
+  ]);
 }
 
 /** Whether the schedule's actor has a message of the schedule in its mailbox, or an open handler for one. */

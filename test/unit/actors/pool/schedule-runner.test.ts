@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ScheduleRunner } from "../../../../src/actors/pool/calls/schedule-runner.ts";
 import type { ScheduleShare } from "../../../../src/actors/partition/queries.ts";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { Tasks } from "../../../../src/base/tasks.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
@@ -242,6 +243,25 @@ describe("when the clock jumps", () => {
     await scheduled.pass(HOUR_MS);
     expect(scheduled.messages).toBe(2);
   });
+});
+
+test("a paused schedule is still paused when a deployment brings it back", async () => {
+  const scheduled = await Scheduled.start(HOURLY);
+  const shares = () => scheduled.driver.query({ kind: "schedules", partition: 0 });
+  await scheduled.change({ kind: "cluster-version", version: CLUSTER_VERSION });
+  await scheduled.change({
+    kind: "schedule-pause",
+    agent: AGENT,
+    name: "tick",
+    isPaused: true,
+    atMs: START_MS,
+  });
+  scheduled.deploy("");
+  scheduled.driver.checkpoint();
+  scheduled.driver.restart();
+  expect(shares()).toEqual([]);
+  scheduled.deploy(HOURLY);
+  expect(shares()).toMatchObject([{ isPaused: true }]);
 });
 
 test("a paused schedule waits, and its runs don't count as missed", async () => {
