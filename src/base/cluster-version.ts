@@ -66,6 +66,8 @@ export const SINCE = {
   turnLimitCode: 8,
   /** Nodes mark the messages of WebSockets that their agent does not store. */
   unlistedSockets: 8,
+  /** The client ids of a checkpoint include the number of each socket's newest message. */
+  socketNumbers: 8,
   /** An open handler also leaves a dead letter if a timer has begun it, and when its agent is deleted. */
   handlerLetters: 8,
   /** The message of a timer does not outlast the memory that has set it. A timeout becomes a dead letter. */

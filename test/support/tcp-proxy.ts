@@ -22,6 +22,8 @@ export class TcpProxy {
   #healed = Promise.withResolvers<undefined>();
   /** Number of times that a fault has held back data or closed a connection. */
   affected = 0;
+  /** The answers that were dropped since the last `cut`, as Latin-1. */
+  swallowed = "";
 
   private constructor(server: Server) {
     this.#server = server;
@@ -49,7 +51,7 @@ export class TcpProxy {
 
   /** Closes all connections. The proxy drops no answers on new connections. */
   cut(): void {
-    this.#isSwallowing = false;
+    [this.#isSwallowing, this.swallowed] = [false, ""];
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -100,7 +102,10 @@ export class TcpProxy {
     let last = Promise.resolve();
     from.on("data", (bytes) => {
       if (direction === "answers") {
-        if (this.#isSwallowing) return;
+        if (this.#isSwallowing) {
+          this.swallowed += bytes.toString("latin1");
+          return;
+        }
         const isLast = this.#lastAnswer !== undefined && bytes.includes(this.#lastAnswer);
         if (isLast) this.swallowAnswers();
       }

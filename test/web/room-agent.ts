@@ -31,6 +31,16 @@ export async function onSocketMessage(socket, message, ctx) {
     if (!ctx.state.get("fixed")) throw new Error("bug");
     said.push(text);
   }
+  else if (text === "relist") {
+    const key = "caxton.socket." + socket.id, entry = ctx.state.get(key);
+    ctx.state.delete(key);
+    ctx.state.put(key, entry);
+    said.push(text);
+  }
+  else if (text === "bid") {
+    if (!ctx.state.get("fixed")) throw new TerminalError("too early");
+    said.push(text);
+  }
   else if (text === "fail") throw new Error("bad message");
 }
 export function onClose(socket, { code, reason }) {

@@ -326,6 +326,35 @@ describe("a lost connection", () => {
     expect([member.said, said.length, events.length, member.opens]).toEqual([said, 5, 1, 2]);
   });
 
+  test.each([
+    ["bid", 0],
+    ["order", 1],
+  ])("does not repeat a message whose turn was undone: %s", async (key, letters) => {
+    const member = await Member.join(proxied(`room/rooms/${key}`));
+    proxy.swallowAnswers();
+    const sent = member.room.send(key);
+    await until(() => proxy.swallowed.includes('{"ack":1}'));
+    proxy.disturb({ isCut: true });
+    await ask(key, { put: ["fixed", 1] });
+    proxy.heal();
+    expect([await sent, await member.room.send("say next")]).toEqual([true, true]);
+    expect((await ask(key)).said).toEqual(["say next"]);
+    const { deadLetters } = await client.deadLetters.listDeadLetters({});
+    const own = deadLetters.filter(({ message }) => message!.receiver.endsWith(`/${key}`));
+    expect([own.length, member.resets]).toEqual([letters, 0]);
+  });
+
+  test("leaves a repeat to the SDK if the partition lacks its number, as in earlier releases", async () => {
+    const guest = Guest.hello(urlOf("room/rooms/relist"), {});
+    await guest.greeting();
+    for (const [i, frame] of ['{"n":1}\nrelist', '{"n":1}\nrelist', '{"n":2}\nsay'].entries()) {
+      guest.socket.send(frame);
+      await until(() => guest.got.filter((each) => each.includes('"ack"')).length > i);
+      await ask("relist");
+    }
+    expect((await ask("relist")).said).toEqual(["relist", "say"]);
+  });
+
   test("is resumed on its node without a turn, and pings cause none", async () => {
     const member = await Member.join(proxied("room/rooms/asleep"));
     const turns = await turnsOf("asleep");

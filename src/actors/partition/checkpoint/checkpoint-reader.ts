@@ -291,11 +291,10 @@ class CheckpointReader {
     const { reader, state } = this;
     const [key, digest, wantsReply] = [reader.latin1(), reader.u32(), reader.u8() === 1];
     const [keptFromMs, frame] = [reader.f64(), reader.f64()];
-    state.clients.accept(
-      { key, digest, wantsReply, place: placeIn(state, key) },
-      keptFromMs,
-      frame,
-    );
+    if (!state.socketKeys.restore(key)) {
+      const message = { key, digest, wantsReply, place: placeIn(state, key) };
+      state.clients.accept(message, keptFromMs, frame);
+    }
     const complete = (outcome: ClientOutcome): void => {
       state.clients.complete(key, outcome, keptFromMs);
     };

@@ -312,7 +312,10 @@ class CheckpointWriter {
     if (this.has("loggedLimits")) {
       this.optional(state.settings, (settings) => writer.utf8(JSON.stringify(settings)));
     }
-    writer.list(state.clients.values(), (entry) => this.client(entry));
+    const numbers = this.has("socketNumbers")
+      ? state.socketKeys.entries((address) => state.actorByAddress(address))
+      : [];
+    writer.list([...state.clients.values(), ...numbers], (entry) => this.client(entry));
     writer.list(state.deadLetters.values(), (record) => this.deadLetter(record));
     const undelivered = [...state.undelivered()].filter(({ message }) => message.logPosition >= 0);
     writer.list(undelivered, ({ message, code }) => {

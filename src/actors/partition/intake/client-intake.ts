@@ -23,6 +23,7 @@ import {
   unansweredOf,
 } from "./admission.ts";
 import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
+import { isSocketRepeat } from "./socket-admission.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import { type ClientMessage, clientMessageOf, receiverIn } from "../state/client-message.ts";
@@ -119,7 +120,7 @@ export class ClientIntake {
   /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
   private decide(request: Request): void {
     const { message, envelope, requestId } = request;
-    if (this.answerRoutedRepeat(request)) return;
+    if (this.answerNumberedRepeat(request)) return;
     if (message !== undefined) {
       const waiting = this.waitingForSpace === 0 ? undefined : this.waitingRepeats.get(message.key);
       if (waiting !== undefined) {
@@ -157,7 +158,7 @@ export class ClientIntake {
       if (message !== undefined) this.waitingRepeats.delete(message.key);
       // Checks the message again, because other messages may have filled the mailbox while this message waited for
       // space.
-      if (!this.answerRoutedRepeat(request)) this.admitAfterAll(request);
+      if (!this.answerNumberedRepeat(request)) this.admitAfterAll(request);
       if (--this.waitingForSpace === 0) this.refusedReceivers.clear();
       for (const repeat of repeats) this.decide(repeat);
     });
@@ -205,10 +206,11 @@ export class ClientIntake {
     if (!wantsReply) this.answer({ kind: "accepted", requestId, duplicate: false, frame: 0 });
   }
 
-  /** Acknowledges a send again that a router has repeated. Returns false if the send is new. */
-  private answerRoutedRepeat({ ticket, requestId }: Request): boolean {
+  /** Acknowledges a send without an id again that a router or a socket has repeated. Returns false if the send is new. */
+  private answerNumberedRepeat({ ticket, envelope, requestId }: Request): boolean {
     const { state, frames } = this.processor;
-    if (ticket === undefined || !state.clients.routed.has(ticket)) return false;
+    const isRoutedRepeat = ticket !== undefined && state.clients.routed.has(ticket);
+    if (!isRoutedRepeat && !isSocketRepeat(state, envelope)) return false;
     this.acceptedAfterCommit(requestId, true, frames.stateFrameNo);
     return true;
   }

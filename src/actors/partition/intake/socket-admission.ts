@@ -9,7 +9,6 @@ import {
   SOCKET_EVENT_HEADER,
   SOCKET_HEADER,
   SOCKET_HOLDER_HEADER,
-  SOCKET_KEY_PREFIX,
   SOCKET_NUMBER_HEADER,
   SOCKET_RETRIES_FEATURE,
   SOCKET_UNLISTED_HEADER,
@@ -18,7 +17,7 @@ import {
 import { receiverAt } from "../mail/over-quota.ts";
 import type { Actor } from "../state/actor.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import { socketIn } from "../state/socket-keys.ts";
+import { socketIn, socketKeyOf } from "../state/socket-keys.ts";
 
 interface SocketRefusal {
   readonly code: "SOCKET_EXPIRED";
@@ -31,6 +30,13 @@ export function socketEventOf(envelope: Buffer): SocketEvent | undefined {
   return findHeader(envelope, 0, SOCKET_EVENT_HEADER) as SocketEvent | undefined;
 }
 
+/** Whether a client or its node has sent this message of a socket again, because an acknowledgement was lost. */
+export function isSocketRepeat(state: PartitionState, envelope: Buffer): boolean {
+  if (state.socketKeys.isEmpty) return false;
+  const { actor } = receiverAt(state, envelope, 0);
+  return actor !== undefined && state.socketKeys.isRepeat(actor, envelope);
+}
+
 /** Refuses a new message of a socket that its actor no longer lists, such as after a deletion. */
 export function socketMessageRefusal(
   { clusterVersion }: PartitionState,
@@ -38,7 +44,7 @@ export function socketMessageRefusal(
   envelope: Buffer,
 ): SocketRefusal | undefined {
   if (!supports(clusterVersion, "unlistedSockets") || isUnlisted(envelope)) return undefined;
-  if (actor?.state.has(keyOf(envelope)) === true) return undefined;
+  if (actor?.state.has(socketKeyOf(envelope, 0)) === true) return undefined;
   return { code: "SOCKET_EXPIRED", reason: "The actor does not know this socket." };
 }
 
@@ -54,7 +60,7 @@ export function socketRetryRefusal(
 }
 
 function whyDropped(actor: Actor | undefined, envelope: Buffer, event: "message" | "close") {
-  const socket = socketIn(actor?.state.get(keyOf(envelope)));
+  const socket = socketIn(actor?.state.get(socketKeyOf(envelope, 0)));
   if (actor === undefined) return "its WebSocket is closed";
   if (socket === undefined) {
     // Compiled agents need not list their sockets, and have no SDK that drops events.
@@ -87,8 +93,4 @@ function whyDropped(actor: Actor | undefined, envelope: Buffer, event: "message"
 
 function isUnlisted(envelope: Buffer): boolean {
   return findHeader(envelope, 0, SOCKET_UNLISTED_HEADER) !== undefined;
-}
-
-function keyOf(envelope: Buffer): string {
-  return `${SOCKET_KEY_PREFIX}${findHeader(envelope, 0, SOCKET_HEADER)}`;
 }

@@ -18,6 +18,7 @@ import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import {
   FLAG_CANCEL,
+  FLAG_CLIENT,
   FLAG_FAILURE,
   FLAG_REPLY,
   FLAG_TIMER,
@@ -246,6 +247,8 @@ export class PartitionState {
     const parts = envelopeParts(bytes, offset);
     const hash = hashAddress(bytes, parts.receiver, parts.extensions - parts.receiver);
     const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
+    if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.keepsClientIds)
+      this.socketKeys.accepted(found, bytes, offset);
     // An operator of the receiver's team has retried the message, which counts as permission.
     if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
       return this.orphan(flags, bytes, offset, length, log, "CALLER_NOT_ALLOWED");

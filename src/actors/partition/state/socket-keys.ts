@@ -1,19 +1,77 @@
-/** Finds the WebSockets that the kits keep in key-value state, without a pass over all actors. */
+/**
+ * Finds the WebSockets that the kits keep in key-value state, without a pass over all actors, and recognises their repeated messages.
+ *
+ * Part of the partition's state. Owns the number of each socket's newest accepted message, for as long as the socket has its key.
+ * The SDKs store a number too, but a failed turn undoes that.
+ */
 import type { ListedSocket } from "../../contract/kernel.ts";
 import { plainAddress } from "../../message/address.ts";
-import { SOCKET_KEY_PREFIX } from "../../message/socket-headers.ts";
+import { findHeader } from "../../message/envelope.ts";
+import {
+  SOCKET_HEADER,
+  SOCKET_KEY_PREFIX,
+  SOCKET_NUMBER_HEADER,
+} from "../../message/socket-headers.ts";
 import type { Actor } from "./actor.ts";
+import type { ClientEntry } from "./client-ids.ts";
 
 const UTF8 = new TextDecoder();
+/** Follows the address in the checkpoint's entry for a number. The key of a client id can't have it, because no id is empty. */
+const NUMBER_MARK = "\0\0\0";
+
+type ActorAt = (address: string) => Actor | undefined;
 
 export class SocketKeys {
-  /** Keys by address. May have keys that no longer exist, such as those of a deleted agent. */
-  readonly #keys = new Map<string, Set<string>>();
+  /** Numbers by address and key. May have keys that no longer exist, such as those of a deleted agent. */
+  readonly #keys = new Map<string, Map<string, number>>();
 
   changed({ address }: Actor, key: string, exists: boolean): void {
     if (!key.startsWith(SOCKET_KEY_PREFIX)) return;
-    if (exists) this.#keys.set(address, (this.#keys.get(address) ?? new Set<string>()).add(key));
+    const numbers = this.#keys.get(address) ?? new Map<string, number>();
+    if (exists) this.#keys.set(address, numbers.set(key, numbers.get(key) ?? 0));
     else this.#remove(address, key);
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.size === 0;
+  }
+
+  /** Called for each message of a client that the partition accepts. */
+  accepted({ address }: Actor, bytes: Buffer, offset: number): void {
+    const number = this.#keys.has(address) && findHeader(bytes, offset, SOCKET_NUMBER_HEADER);
+    if (number) this.#raise(address, socketKeyOf(bytes, offset), Number(number));
+  }
+
+  /** Whether a message of a client is of a socket, and was accepted before. */
+  isRepeat({ address }: Actor, envelope: Buffer): boolean {
+    const numbers = this.#keys.get(address);
+    const number = numbers && findHeader(envelope, 0, SOCKET_NUMBER_HEADER);
+    return number !== undefined && Number(number) <= (numbers!.get(socketKeyOf(envelope, 0)) ?? 0);
+  }
+
+  /** Returns the numbers as entries for a checkpoint's list of client ids. */
+  *entries(actorAt: ActorAt): Generator<ClientEntry> {
+    const unused = { digest: 0, wantsReply: false, keptFromMs: 0, frame: 0, outcome: undefined };
+    for (const [address, numbers] of this.#keys) {
+      const state = actorAt(address)?.state;
+      for (const [key, number] of numbers) {
+        if (number > 0 && state?.has(key) === true)
+          yield { key: `${address}${NUMBER_MARK}${key}\0${number}`, ...unused };
+      }
+    }
+  }
+
+  /** Takes the key of an entry of a checkpoint, after its actors. Returns false if the entry is a client id. */
+  restore(entryKey: string): boolean {
+    if (!entryKey.startsWith(NUMBER_MARK + SOCKET_KEY_PREFIX, entryKey.indexOf("\0"))) return false;
+    const [address, , , key, number] = entryKey.split("\0");
+    this.#raise(address!, key!, Number(number));
+    return true;
+  }
+
+  #raise(address: string, key: string, number: number): void {
+    const numbers = this.#keys.get(address);
+    if (number > (numbers?.get(key) ?? Infinity)) numbers!.set(key, number);
   }
 
   has({ address }: Actor): boolean {
@@ -21,11 +79,11 @@ export class SocketKeys {
   }
 
   /** Returns the sockets whose holder begins with `process`. */
-  list(actorAt: (address: string) => Actor | undefined, process: string): ListedSocket[] {
+  list(actorAt: ActorAt, process: string): ListedSocket[] {
     const found: ListedSocket[] = [];
     for (const [address, keys] of this.#keys) {
       const [actor, state] = [plainAddress(address), actorAt(address)?.state];
-      for (const key of keys) {
+      for (const key of keys.keys()) {
         const holder = holderIn(state?.get(key));
         if (holder === undefined) this.#remove(address, key);
         else if (holder.startsWith(process))
@@ -39,6 +97,11 @@ export class SocketKeys {
     const keys = this.#keys.get(address);
     if (keys?.delete(key) === true && keys.size === 0) this.#keys.delete(address);
   }
+}
+
+/** Returns the key of the socket that an event is about. */
+export function socketKeyOf(bytes: Buffer, offset: number): string {
+  return `${SOCKET_KEY_PREFIX}${findHeader(bytes, offset, SOCKET_HEADER)}`;
 }
 
 export function holderIn(value: Uint8Array | undefined): string | undefined {

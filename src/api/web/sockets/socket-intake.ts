@@ -2,7 +2,7 @@
  * Passes the messages of one socket to its actor.
  *
  * Owns the messages that are not durable yet.
- * 1. One message is in flight, and it is repeated until it is accepted. So none overtakes another. Its number lets the kit drop a repeat.
+ * 1. One message is in flight, and it is repeated until it is accepted. So none overtakes another. Its number lets the partition drop a repeat.
  * 2. The connection is not read while messages wait. So a client that floods only fills its own buffers.
  */
 import { setTimeout as delay } from "node:timers/promises";

@@ -57,6 +57,30 @@ describe.each(LIVES)("in a partition %s", (_what, pass) => {
     expect(said(driver, ADDER, "5", first)).toMatchObject({ text: "5 1", duplicate: true });
   });
 
+  test("a socket's message is accepted once while the socket is open, and takes no id", () => {
+    const driver = new ShardDriver([{ name: "probe", wasm: module("probe") }], 1, {
+      clientIdsMax: 1,
+    });
+    driver.control({ kind: "cluster-version", version: 8 });
+    const send = (text: string, headers = {}) =>
+      said(driver, "default/probe/one", text, { headers });
+    const numbered = (socket: string, number: number) =>
+      send("delete other", { "http-socket": socket, "http-socket-number": String(number) });
+    const repeats = (socket: string, ...numbers: number[]) =>
+      numbers.map((number) => numbered(socket, number)!.duplicate);
+    for (const socket of ["a", "b"]) send(`put caxton.socket.${socket} {}`);
+    expect([repeats("a", 1, 2), repeats("b", 1)]).toEqual([[false, false], [false]]);
+    send("put caxton.socket.a []");
+    driver.nowMs += DAY_MS;
+    pass(driver);
+    expect(repeats("a", 1, 2, 3, 3)).toEqual([true, true, false, true]);
+    expect(repeats("b", 1, 2)).toEqual([true, false]);
+    expect(said(driver, "default/probe/one", "delete other", { id: "1" })?.kind).toBe("accepted");
+    send("delete caxton.socket.a");
+    pass(driver);
+    expect(repeats("a", 3)).toEqual([false]);
+  });
+
   test("who asks for the reply to an earlier ask need not know its content", () => {
     const driver = new ShardDriver([adder]);
     driver.ask(ADDER, "5", "1");
