@@ -95,11 +95,12 @@ export {
   SOCKET_REASON_HEADER,
   SOCKET_UNKNOWN,
   SOCKET_UNLISTED_HEADER,
+  CLOSE_UNKNOWN,
   isAgentCloseCode,
   type SocketEvent,
 } from "./message/socket-headers.ts";
 export { SOCKET_LIMITS } from "./agent/socket-routes.ts";
-export { holderIn } from "./partition/state/socket-keys.ts";
+export { socketIn, type StoredSocket } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
 export type { LastingEffect, ReplacementResult } from "./contract/replacements.ts";

@@ -1,9 +1,10 @@
-/** Retries of the dead letters of WebSockets. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+/** Messages of WebSockets that fail: their repeats, and the retries of their dead letters. */
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { TcpProxy } from "../support/tcp-proxy.ts";
 import { until } from "../support/until.ts";
-import { askRoom, deployRoom, Member, socketRoute } from "./room-agent.ts";
+import { askRoom, deployRoom, Guest, Member, socketRoute } from "./room-agent.ts";
 
 const SPEC = { http: [socketRoute("rooms")], attemptsMax: 1 };
 
@@ -12,6 +13,11 @@ let client: CaxtonClient;
 
 const urlOf = (path: string) => `ws://127.0.0.1:${server.restPort}/agents/default/${path}`;
 const ask = (key: string, order?: object) => askRoom(client, `default/room/${key}`, order);
+
+const lettersOf = async (key: string, agent = "room") =>
+  (await client.deadLetters.listDeadLetters({})).deadLetters.filter(
+    ({ message }) => message!.receiver === `default/${agent}/${key}`,
+  );
 
 async function deployCode(name: string, code: string) {
   const manifest = JSON.stringify({
@@ -36,12 +42,38 @@ afterAll(async () => {
   await server.dispose();
 });
 
-describe("a dead letter of a socket", () => {
-  const lettersOf = async (key: string, agent = "room") =>
-    (await client.deadLetters.listDeadLetters({})).deadLetters.filter(
-      ({ message }) => message!.receiver === `default/${agent}/${key}`,
-    );
+describe("the repeat of a message", () => {
+  test.each([
+    ["bid", 0],
+    ["order", 1],
+  ])("is dropped also if the first turn was undone: %s", async (key, letters) => {
+    const proxy = await TcpProxy.start(server.restPort);
+    onTestFinished(() => proxy.close());
+    const member = await Member.join(`ws://${proxy.url}/agents/default/room/rooms/${key}`);
+    proxy.swallowAnswers();
+    const sent = member.room.send(key);
+    await until(() => proxy.swallowed.includes('{"ack":1}'));
+    proxy.disturb({ isCut: true });
+    await ask(key, { put: ["fixed", 1] });
+    proxy.heal();
+    expect([await sent, await member.room.send("say next")]).toEqual([true, true]);
+    expect((await ask(key)).said).toEqual(["say next"]);
+    expect([(await lettersOf(key)).length, member.resets]).toEqual([letters, 0]);
+  });
 
+  test("is dropped by the SDK if the partition lacks its number, as in earlier releases", async () => {
+    const guest = Guest.hello(urlOf("room/rooms/relist"), {});
+    await guest.greeting();
+    for (const [i, frame] of ['{"n":1}\nrelist', '{"n":1}\nrelist', '{"n":2}\nsay'].entries()) {
+      guest.socket.send(frame);
+      await until(() => guest.got.filter((each) => each.includes('"ack"')).length > i);
+      await ask("relist");
+    }
+    expect((await ask("relist")).said).toEqual(["relist", "say"]);
+  });
+});
+
+describe("a dead letter of a socket", () => {
   async function fail(key: string, text: string) {
     const member = await Member.join(urlOf(`room/rooms/${key}`));
     await member.room.send(text);

@@ -326,33 +326,47 @@ describe("a lost connection", () => {
     expect([member.said, said.length, events.length, member.opens]).toEqual([said, 5, 1, 2]);
   });
 
-  test.each([
-    ["bid", 0],
-    ["order", 1],
-  ])("does not repeat a message whose turn was undone: %s", async (key, letters) => {
-    const member = await Member.join(proxied(`room/rooms/${key}`));
+  /** The node sends the last frame and the close into a connection that is dead. */
+  async function kickUnheard(send: () => unknown): Promise<void> {
     proxy.swallowAnswers();
-    const sent = member.room.send(key);
-    await until(() => proxy.swallowed.includes('{"ack":1}'));
-    proxy.disturb({ isCut: true });
-    await ask(key, { put: ["fixed", 1] });
-    proxy.heal();
-    expect([await sent, await member.room.send("say next")]).toEqual([true, true]);
-    expect((await ask(key)).said).toEqual(["say next"]);
-    const { deadLetters } = await client.deadLetters.listDeadLetters({});
-    const own = deadLetters.filter(({ message }) => message!.receiver.endsWith(`/${key}`));
-    expect([own.length, member.resets]).toEqual([letters, 0]);
+    send();
+    await until(() => proxy.swallowed.includes("kicked"));
+  }
+
+  test("keeps the last frames and the close of its actor until the client is back", async () => {
+    const member = await Member.join(proxied("room/rooms/last"));
+    await kickUnheard(() => member.room.send("kick"));
+    proxy.cut();
+    await until(() => member.closed !== undefined || member.resets > 0);
+    expect([member.got.slice(1), member.closed]).toEqual([
+      ["bye"],
+      { code: 4001, reason: "kicked" },
+    ]);
+    expect((await afterCloses("last", 1)).slice(1)).toEqual([
+      `close ${member.room.id!} 4001 kicked`,
+    ]);
   });
 
-  test("leaves a repeat to the SDK if the partition lacks its number, as in earlier releases", async () => {
-    const guest = Guest.hello(urlOf("room/rooms/relist"), {});
-    await guest.greeting();
-    for (const [i, frame] of ['{"n":1}\nrelist', '{"n":1}\nrelist', '{"n":2}\nsay'].entries()) {
-      guest.socket.send(frame);
-      await until(() => guest.got.filter((each) => each.includes('"ack"')).length > i);
-      await ask("relist");
-    }
-    expect((await ask("relist")).said).toEqual(["relist", "say"]);
+  test("ends with its actor's close if the client does not come back", async () => {
+    const member = await Member.join(proxied("room/brief/gone"));
+    await kickUnheard(() => member.room.send("kick"));
+    proxy.disturb({ isCut: true });
+    expect((await afterCloses("gone", 1))[1]).toMatch(/ 4001 kicked$/);
+  });
+
+  test("can't be resumed at a position after its actor's close", async () => {
+    const url = urlOf("room/rooms/banned");
+    const banned = Guest.hello(proxied("room/rooms/banned"), {});
+    const { secret } = (await banned.greeting()).open;
+    await kickUnheard(() => banned.socket.send('{"n":1}\nkick'));
+    proxy.cut();
+    const { at: after } = await Guest.hello(url, {}).greeting();
+    await ask("banned", { say: "say secret" });
+    const again = Guest.hello(url, { resume: { secret, after: after.replace("~", "") } });
+    await until(() => again.got.length > 0 || again.socket.readyState === again.socket.CLOSED);
+    expect(again.got).toEqual([]);
+    expect((await again.closed).code).toBe(4410);
+    await afterCloses("banned", 1);
   });
 
   test("is resumed on its node without a turn, and pings cause none", async () => {

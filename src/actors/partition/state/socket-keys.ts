@@ -84,7 +84,7 @@ export class SocketKeys {
     for (const [address, keys] of this.#keys) {
       const [actor, state] = [plainAddress(address), actorAt(address)?.state];
       for (const key of keys.keys()) {
-        const holder = holderIn(state?.get(key));
+        const holder = socketIn(state?.get(key))?.holder;
         if (holder === undefined) this.#remove(address, key);
         else if (holder.startsWith(process))
           found.push({ actor, id: key.slice(SOCKET_KEY_PREFIX.length), holder });
@@ -104,12 +104,8 @@ export function socketKeyOf(bytes: Buffer, offset: number): string {
   return `${SOCKET_KEY_PREFIX}${findHeader(bytes, offset, SOCKET_HEADER)}`;
 }
 
-export function holderIn(value: Uint8Array | undefined): string | undefined {
-  return socketIn(value)?.holder;
-}
-
 /** The value of a socket's key. `Entry` in sdk/agent/runtime/web/sockets.ts explains the fields. */
-type StoredSocket = { readonly holder: string } & Readonly<
+export type StoredSocket = { readonly holder: string } & Readonly<
   Partial<Record<"number" | "message" | "closing", unknown>>
 >;
 

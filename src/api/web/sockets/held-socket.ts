@@ -4,10 +4,12 @@
  * Owns the connection, and the socket's reader of the actor's outputs.
  * 1. The client gets the outputs without a gap. If it can't get one, it gets no later one on this connection.
  * 2. The actor learns of the end only after all messages that the node has read.
- * 3. An idle socket has no timer and no buffer. socket-table.ts calls `tick`.
+ * 3. A client that may resume gets the actor's close, and all before it. So the socket outlasts that close until the client answers it.
+ * 4. An idle socket has no timer and no buffer. socket-table.ts calls `tick`.
  */
 import type { WebSocket } from "ws";
 import {
+  CLOSE_UNKNOWN,
   type Following,
   type HttpRoute,
   isAgentCloseCode,
@@ -75,7 +77,9 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   /** True from the turn that opened the socket. Earlier broadcasts are not for it. */
   #hasBegun = false;
   /** Set when the connection has ended or is ending. `untilMs` is the end of the time to resume. */
-  #ended: { readonly close: wire.Close; untilMs: number } | undefined;
+  #ended:
+    | { readonly close: wire.Close; untilMs: number; readonly awaitsAnswer: boolean }
+    | undefined;
   #lastNumber = 0;
   #pingedAtMs = performance.now();
   #awaitsPong = false;
@@ -103,15 +107,39 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   follow(after: string): void {
     if (this.#ended !== undefined) return;
     this.#hasBegun = !after.startsWith(wire.BEFORE_OPENING);
-    const position = this.#hasBegun ? after : after.slice(wire.BEFORE_OPENING.length);
     try {
-      this.#following = this.#api.kernel.outputs.follow(this.facts.actor, position, this);
+      this.#following = this.#read(after, this);
     } catch (error) {
-      // The position may be from before a restore of the data.
-      this.failed(hasCode(error, "INVALID_ARGUMENT") ? new CaxtonError("SOCKET_EXPIRED") : error);
+      this.failed(error);
     }
     // The first outputs may have ended the connection already.
     if (this.#hasEnded()) this.#following?.leave();
+  }
+
+  /** Rejects unless the actor's close comes after the position. A client could otherwise skip the close, and read on. */
+  async requireCloseAfter(after: string): Promise<void> {
+    const found: { isClose?: true; error?: Error } = {};
+    const following = this.#read(after, {
+      deliver: ({ message: { receiver, headers } }) => {
+        if (receiver === SOCKET_PREFIX + this.facts.id && SOCKET_CODE_HEADER in headers)
+          found.isClose = true;
+      },
+      failed: (error) => (found.error = error),
+    });
+    await following.sync().finally(() => following.leave());
+    if (found.isClose) return;
+    throw found.error ?? new CaxtonError("SOCKET_EXPIRED", "The socket is closed.");
+  }
+
+  #read(after: string, reader: OutputReader): Following {
+    const isEarly = after.startsWith(wire.BEFORE_OPENING);
+    const position = isEarly ? after.slice(wire.BEFORE_OPENING.length) : after;
+    try {
+      return this.#api.kernel.outputs.follow(this.facts.actor, position, reader);
+    } catch (error) {
+      // The position may be from before a restore of the data.
+      throw hasCode(error, "INVALID_ARGUMENT") ? new CaxtonError("SOCKET_EXPIRED") : error;
+    }
   }
 
   #hasEnded(): boolean {
@@ -131,6 +159,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     );
     connection.on("close", (code, reason) => {
       if (code === wire.CLOSE_LOST || code === wire.CLOSE_RECONNECTING) this.lose();
+      else if (this.#ended?.awaitsAnswer === true) this.#closeAnswered();
       else this.disconnect("client", { code, reason: reason.toString() });
     });
     for (const frame of early) this.#write(frame);
@@ -150,7 +179,14 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const wanted = Number(headers[SOCKET_CODE_HEADER]);
     const reason = wire.shortReason(headers[SOCKET_REASON_HEADER] ?? "");
     this.#intake.clear();
-    this.disconnect("agent", { code: isAgentCloseCode(wanted) ? wanted : 1000, reason });
+    const code = isAgentCloseCode(wanted) ? wanted : 1000;
+    // A client that misses a reset gets one when it tries to resume.
+    this.disconnect("agent", { code, reason }, code !== CLOSE_UNKNOWN);
+  }
+
+  #closeAnswered(): void {
+    this.#ended!.untilMs = 0;
+    this.#releaseIfOver(performance.now());
   }
 
   failed(error: unknown): void {
@@ -188,7 +224,11 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   disconnect(cause: CloseCause, close: wire.Close, mayResume = false): void {
     if (this.#ended !== undefined) return;
     const waits = mayResume && this.facts.isResumable;
-    this.#ended = { close, untilMs: waits ? performance.now() + this.#limits.resumeMs : 0 };
+    const awaitsAnswer = waits && cause === "agent";
+    // The connection counts as lost only when the close has had as much time for its answer as a ping.
+    const answerMs = awaitsAnswer ? this.#api.config.current.api.socketPingMs : 0;
+    const untilMs = waits ? performance.now() + answerMs + this.#limits.resumeMs : 0;
+    this.#ended = { close, untilMs, awaitsAnswer };
     this.#following?.leave();
     this.#api.metrics.sockets.closed(cause);
     this.#hangUp(close);

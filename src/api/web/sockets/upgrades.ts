@@ -3,11 +3,12 @@ import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
 import {
-  holderIn,
   SOCKET_KEY_PREFIX,
   SOCKET_OPENED,
   SOCKET_UNKNOWN,
+  socketIn,
   STATUS_HEADER,
+  type StoredSocket,
 } from "../../../actors/index.ts";
 import {
   asCaxtonError,
@@ -15,6 +16,7 @@ import {
   ERRORS,
   hasCode,
   isInconclusive,
+  isPassing,
   retryFactsOf,
 } from "../../../base/errors.ts";
 import { countAsWebSocket } from "../../http/connection-limit.ts";
@@ -174,8 +176,15 @@ export class Upgrades {
     wasHere: boolean,
   ): Promise<void> {
     try {
-      if (wasHere && (await this.#isStillHolder(admitted, socket))) socket.isListed = true;
-      else await this.#ask(admitted, socket, "resume");
+      const { access, call } = admitted;
+      const read = (): Promise<StoredSocket | undefined> => this.#stored(socket);
+      let stored = wasHere ? await this.#api.pipeline.run(access, call, read) : undefined;
+      if (stored?.holder === socket.facts.holder) socket.isListed = true;
+      else {
+        await this.#ask(admitted, socket, "resume");
+        stored = socket.isListed ? await read() : undefined;
+      }
+      if (stored?.closing === true) await socket.requireCloseAfter(after);
       // Only now, so that strangers can't make the node read its log.
       socket.follow(after);
     } catch (thrown) {
@@ -189,14 +198,14 @@ export class Upgrades {
   }
 
   /** Reads the actor's state, which does not wake the actor. */
-  #isStillHolder({ access, call }: Admitted, { facts }: HeldSocket): Promise<boolean> {
-    const { pipeline, kernel } = this.#api;
-    return pipeline.run(access, call, () =>
-      kernel.actors.getState(facts.actor, SOCKET_KEY_PREFIX + facts.id).then(
-        ({ value }) => holderIn(value) === facts.holder,
-        () => false,
-      ),
-    );
+  async #stored({ facts }: HeldSocket): Promise<StoredSocket | undefined> {
+    const key = SOCKET_KEY_PREFIX + facts.id;
+    try {
+      return socketIn((await this.#api.kernel.actors.getState(facts.actor, key)).value);
+    } catch (error) {
+      if (isPassing(asCaxtonError(error))) throw error;
+      return undefined;
+    }
   }
 
   async #ask(admitted: Admitted, socket: HeldSocket, event: "open" | "resume"): Promise<void> {
