@@ -12,7 +12,7 @@ if [ "$(cat $environment/installed 2>/dev/null)" != "$tools" ]; then
   echo "$tools" >$environment/installed
 fi
 set -- script runtime/caxton/upgrade runtime/caxton/adapters runtime/caxton/web runtime/caxton/json_values.py runtime/caxton/library.py \
-  runtime/caxton/vectors.py
+  runtime/caxton/model_json.py runtime/caxton/vectors.py
 $environment/bin/ruff format --check --no-cache "$@"
 $environment/bin/ruff check --no-cache "$@"
 $environment/bin/mypy --cache-dir $environment/cache "$@"

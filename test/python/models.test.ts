@@ -1,5 +1,5 @@
 /** Models of pydantic 2 as the content of messages, and in variables that a deployment carries. */
-import { expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { actorAfter, PythonActor, rename } from "./guest.ts";
 
 /** Returns an actor with enough memory for pydantic that has run these statements. */
@@ -66,6 +66,102 @@ test("models keep their data, and get new fields and private attributes", () => 
       { url: "https://example.org/", at: "2030-01-02T03:04:05+02:00", price: "1.50", from: "user" },
     ],
     line: { n: 1, m: 5 },
+  });
+});
+
+describe("a model as a content", () => {
+  let actor: PythonActor;
+  beforeAll(() => {
+    const more = `
+from math import inf, nan
+from typing import Annotated, Iterable
+from uuid import UUID
+from caxton.draft import encoded
+
+def sent(value):
+    try:
+        return encoded(value)[1].decode()
+    except (TypeError, ValueError) as error:
+        return error.code
+
+def of(kind, value, **config):
+    fields = {"v": (kind, Field(serialization_alias="V"))}
+    return pydantic.create_model("Of", __config__=config, **fields)(v=value)
+
+class Frozen(BaseModel, frozen=True):
+    n: Any
+
+class Open(BaseModel, extra="allow"):
+    hidden: Any = Field(None, exclude=True)
+
+class Wrapped(BaseModel):
+    v: dict
+    @pydantic.model_serializer(mode="wrap")
+    def wrap(self, handler): return {"data": handler(self)}
+
+class Computed(BaseModel):
+    @pydantic.computed_field
+    def v(self) -> Any: return [Frozen(n=inf)]
+
+class Short(BaseModel):
+    a: Any = None
+    b: Any = None
+    def model_dump(self, **options): return super().model_dump(exclude_none=True, **options)
+
+@pydantic.dataclasses.dataclass
+class Line:
+    v: Any
+
+Lenient = Annotated[float, pydantic.PlainSerializer(lambda v: v if v == v else None, when_used="json")]
+First = Annotated[dict, pydantic.PlainSerializer(lambda v: dict([*v.items()][:1]), when_used="json")]
+`;
+    actor = new PythonActor(`from typing import Any\n${program("v: Any", more)}`, 1024);
+  });
+
+  test.each([
+    `of(Any, nan)`,
+    `of(float, inf)`,
+    `of(dict[str, Any], {"a": [1, (2, -inf)]})`,
+    `of(set, {1, 2, inf})`,
+    `of(dict, {1: "a", "1": "b"})`,
+    `of(dict[int | str, int], {1: 1, "1": 2})`,
+    `of(Any, [{Role.USER: 1, "user": 2}])`,
+    `of(Any, {inf: 1})`,
+    `of(Any, {1: Message(v=inf)})`,
+    `of(Any, Message(v={1: 1, "1": 2}))`,
+    `of(list[Message], [Message(v=1), Message(v=nan)])`,
+    `of(Any, [{Frozen(n=1)}, inf])`,
+    `of(Any, [{Frozen(n=1)}, {1: 1, "1": 2}])`,
+    `Open(more=Message(v=inf))`,
+    `Wrapped(v={1: 1, "1": 2})`,
+    `Computed()`,
+    `Short(b=[inf])`,
+    `RootModel[Any](inf)`,
+    `Line(inf)`,
+  ])("is refused: %s", (source) => {
+    expect(actor.run(`sent(${source})`)).toBe("'INVALID_CONTENT'");
+  });
+
+  test.each([
+    [
+      `of(Any, {1: None, UUID(int=1): Decimal("Infinity")})`,
+      `{"V":{"1":null,"00000000-0000-0000-0000-000000000001":"Infinity"}}`,
+    ],
+    [`of(Any, [datetime(2030, 1, 2), Role.USER, 1.5])`, `{"V":["2030-01-02T00:00:00","user",1.5]}`],
+    [`of(list[Lenient], [1, nan])`, `{"V":[1.0,null]}`],
+    [`of(Any, [of(Lenient, nan), Open(hidden=Message(v=inf))])`, `{"V":[{"V":null},{}]}`],
+    [`of(First, {1: 1, 2: 2})`, `{"V":{"1":1}}`],
+    [`of(Any, inf, ser_json_inf_nan="null")`, `{"V":null}`],
+    [`of(set[Frozen], {Frozen(n=None)})`, `{"V":[{"n":null}]}`],
+    [`of(Iterable[int], iter([1, 2]))`, `{"V":[1,2]}`],
+    [
+      `of(Any, [HttpUrl("http://a.test"), of(Lenient, nan)])`,
+      `{"V":["http://a.test/",{"V":null}]}`,
+    ],
+    [`HttpUrl("http://a.test")`, `"http://a.test/"`],
+    [`Short(b={1: 2})`, `{"b":{"1":2}}`],
+  ])("arrives as pydantic writes it: %s", (source, json) => {
+    expect(actor.run(`sent(${source})`)).toBe(`'${json}'`);
   });
 });
 

@@ -5,6 +5,7 @@ import re
 
 from . import codes
 from .json_values import json_value
+from .model_json import unique_keys
 
 _OPTIONS = {
     "conversation_id": codes.TAG_CONVERSATION_ID,
@@ -26,18 +27,13 @@ def encoded(content) -> tuple[int, bytes]:
     try:
         text = json.dumps(content, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=json_value)
         if _CONVERTED_KEY.search(text):
-            json.loads(text, object_pairs_hook=_check_keys)
+            json.loads(text, object_pairs_hook=unique_keys)
     except (TypeError, ValueError, RecursionError) as error:
         error.code = "INVALID_CONTENT"
         error.add_note(f"(INVALID_CONTENT: This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)")
         raise
     # Half of a surrogate pair becomes an escape sequence of JSON.
     return codes.JSON, text.encode("utf-8", "backslashreplace")
-
-
-def _check_keys(pairs: list[tuple[str, object]]) -> None:
-    if len(dict(pairs)) < len(pairs):
-        raise ValueError('A dict has two keys that are the same in JSON, such as 1 and "1"')
 
 
 def draft(receiver: bytes, content, performative: int, options: dict | None = None) -> bytes:

@@ -6,17 +6,17 @@ import sys
 from enum import Enum
 from typing import Any
 
+from .model_json import model_value, unique_keys
+
 
 def json_value(value: Any) -> Any:
     """Serves as `default` of `json.dumps`. A model's fields get their aliases, so that the model can read the result."""
     cls = type(value)
     if hasattr(cls, "__pydantic_serializer__"):
-        if hasattr(cls, "model_dump"):
-            return value.model_dump(mode="json", by_alias=True)
-        return cls.__pydantic_serializer__.to_python(value, mode="json", by_alias=True)
+        return model_value(value)
     if hasattr(cls, "__fields_set__"):
         # A model of pydantic 1.
-        return json.loads(value.json(by_alias=True))
+        return json.loads(value.json(by_alias=True), object_pairs_hook=unique_keys)
     if dataclasses.is_dataclass(cls):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(cls)}
     if isinstance(value, Enum):
