@@ -1,5 +1,6 @@
 /** To which handler calls and waits belong, how they end, and what deployments and suspensions do to them. */
 import { beforeAll, expect, test } from "vitest";
+import { sendNoOf } from "../../src/actors/message/message-id.ts";
 import {
   actorOf,
   ask,
@@ -56,6 +57,7 @@ const verbs = {
   },
   get: (ctx, url) => fetch(url).then((response) => response.text()).catch(({ code }) => code),
   post: (ctx, url) => fetch(url, { method: "POST" }).then((response) => response.text()).catch(({ code }) => code),
+  raw: (ctx, ...line) => ctx.ask("caxton/http/raw", line.join(" ") + " HTTP/1.1\\r\\n\\r\\n").then(() => "", ({ code }) => code),
   async many(ctx, url) {
     for (let i = 0; i < 20; i++) await Promise.race([i, ctx.sleep(DAY_MS)]);
     for (let i = 0; i < 6; i++) {
@@ -147,6 +149,16 @@ test("a wait that was released ends in time when it is needed again", async () =
   expect(await ask("typescript/late", "release")).toBe("released");
   expect(await actorOf("typescript/late")).toMatchObject({ timers: 0 });
   await expect.poll(() => ask("typescript/late", "again")).toBe("slept,TimeoutError");
+});
+
+test.each([
+  ["POST", "OUTCOME_UNKNOWN"],
+  ["PUT", "HTTP_CALL_FAILED"],
+])("a %s that is cancelled after it has arrived fails with %s", async (method, code) => {
+  const cancelled = ask("typescript/raw", `raw ${method} ${base}/held`);
+  const key = (await nextRequest()).request.headers["idempotency-key"] as string;
+  await ask("typescript/raw", `raw DELETE caxton:call/${sendNoOf(key)}`);
+  expect(await cancelled).toBe(code);
 });
 
 testWaits("typescript");

@@ -10,20 +10,27 @@ import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Rates } from "../../base/rates/rates.ts";
-import { BODY_HEADER, BODY_URL, NO_CONTENT } from "../message/http-parts.ts";
+import { BODY_HEADER, BODY_URL, isIdempotent, NO_CONTENT } from "../message/http-parts.ts";
 import { CallRates } from "./limits/call-rates.ts";
-import { type EgressRule, type HttpMethod, secretsIn } from "./egress-rules.ts";
+import { type EgressRule, secretsIn } from "./egress-rules.ts";
 import { FairSlots } from "./limits/fair-slots.ts";
 import { ModelTokens } from "./limits/model-tokens.ts";
 import type { Answer, Attempt, Repeat } from "./sender/gateway-protocol.ts";
 import { GatewayThread } from "./sender/gateway-thread.ts";
-import { allowingRule, type HttpRequest, nameOf, parseRequest } from "./http-message.ts";
+import { allowingRule, type HttpRequest, parseRequest } from "./http-message.ts";
 import { LongRequests } from "./long-requests.ts";
 import { readNetworkSettings } from "../../base/network/network-settings.ts";
 import { type NodeRequest, nodeRequestOf } from "./node-requests.ts";
 import { type CallInProgress, OpenResponses } from "./open-responses.ts";
 import { namespaceOf } from "../message/address.ts";
 import { reportUnshared, type SecretStore } from "./secrets/secret-store.ts";
+import {
+  failureOf,
+  repeatsOldServer,
+  sentBefore,
+  type SentByOldServer,
+  sentByOldServer,
+} from "./unknown-outcome.ts";
 
 export interface CallPermit {
   /** Rules in the manifest of the agent. */
@@ -49,10 +56,10 @@ export interface HttpCall {
   readonly request: Uint8Array;
   /** True if an earlier call with the same id may have sent the request. */
   readonly mayHaveLeft: boolean;
-  /** Says whether the server from before a restore may have sent the request, and with which id. Read before each attempt. */
-  readonly sentByOldServer?: () => "same id" | "other id" | undefined;
+  /** Read before each attempt. */
+  readonly sentByOldServer?: () => SentByOldServer;
   /**
-   * Called with true before each attempt at a request that must not be sent twice, and with false if it has not left after all.
+   * Called with true before a POST or PATCH leaves for the first time, and with false if it has not left after all.
    * Resolves when this is durable. If the promise rejects, the request is not sent, and the call rejects too.
    */
   readonly recordDeparture: (mayHaveLeft: boolean) => Promise<void>;
@@ -87,8 +94,13 @@ export interface HttpGatewayOptions {
   readonly onEnd?: (call: EndedHttpCall) => void;
 }
 
-/** Methods whose requests have the same effect when they are sent twice (RFC 9110, section 9.2.2). */
-const REPEATABLE: ReadonlySet<HttpMethod> = new Set(["GET", "HEAD", "PUT", "DELETE", "OPTIONS"]);
+interface NextAttempt {
+  readonly permit: CallPermit;
+  readonly isRepeatable: boolean;
+  readonly attemptNo: number;
+  /** Whether an earlier attempt may have sent the request. */
+  readonly mayHaveLeft: boolean;
+}
 
 const BACKOFF_INITIAL_MS = 250;
 const BACKOFF_MAX_MS = 30_000;
@@ -209,7 +221,6 @@ export class HttpGateway {
     } catch (error) {
       const { code } = asCaxtonError(signal.aborted ? signal.reason : error);
       ended(call.signal.aborted ? "cancelled" : code);
-      reportUnshared(this.#options.secrets.sharing, agent, error);
       throw error;
     }
   }
@@ -220,42 +231,49 @@ export class HttpGateway {
     signal: AbortSignal,
   ): Promise<Pick<CallInProgress, "received" | "release"> & { readonly answer: Answer }> {
     const { agent } = call;
-    const request = this.#wholeRequest(call);
+    let request = parseRequest(call.request);
     let { mayHaveLeft } = call;
-    for (let attemptNo = 1; ;) {
-      await unlessAborted(call.permit().paused, signal);
-      const permit = call.permit();
-      const { rules } = permit;
-      const rule = allowingRule(agent, rules, request);
-      const isRepeatable = REPEATABLE.has(request.method) || rule.idempotent;
-      if (mayHaveLeft && !isRepeatable) throw sentBefore(nameOf(request));
-      if (repeatsOldServer(call, request, rule)) throw sentByOldServer(nameOf(request));
-      const ruleIndex = rules.indexOf(rule);
-      const received = await this.#rates.acquire({ agent, rule, ruleIndex }, signal);
-      const release = await this.#slots.acquire(agent, signal);
-      const result = await this.#attempt(
-        call,
-        request,
-        { permit, isRepeatable, attemptNo },
-        signal,
-      ).catch((error: unknown) => {
+    try {
+      request = this.#wholeRequest(call, request);
+      for (let attemptNo = 1; ;) {
+        await unlessAborted(call.permit().paused, signal);
+        const permit = call.permit();
+        const { rules } = permit;
+        const rule = allowingRule(agent, rules, request);
+        const isRepeatable = isIdempotent(request.method) || rule.idempotent;
+        if (mayHaveLeft && !isRepeatable) throw sentBefore(request);
+        if (repeatsOldServer(call.sentByOldServer?.(), request, rule))
+          throw sentByOldServer(request);
+        const ruleIndex = rules.indexOf(rule);
+        const received = await this.#rates.acquire({ agent, rule, ruleIndex }, signal);
+        const release = await this.#slots.acquire(agent, signal);
+        const result = await this.#attempt(
+          call,
+          request,
+          { permit, isRepeatable, attemptNo, mayHaveLeft },
+          signal,
+        ).catch((error: unknown) => {
+          release();
+          throw error;
+        });
+        if (result?.kind === "answer") return { answer: result, received, release };
         release();
-        throw error;
-      });
-      if (result?.kind === "answer") return { answer: result, received, release };
-      release();
-      if (result === undefined) continue;
-      // A deployment may make the request unrepeatable before the next attempt.
-      mayHaveLeft ||= isRepeatable;
-      await setTimeout(Math.max(result.afterMs, backoffMs(attemptNo++)), undefined, { signal });
+        if (result === undefined) continue;
+        mayHaveLeft ||= result.hasLeft;
+        await setTimeout(Math.max(result.afterMs, backoffMs(attemptNo++)), undefined, { signal });
+      }
+    } catch (error) {
+      reportUnshared(this.#options.secrets.sharing, agent, error);
+      const { rules } = call.permit();
+      const sent = call.sentByOldServer?.();
+      throw failureOf({ request, rules, mayHaveLeft, sent }, asCaxtonError(error));
     }
   }
 
-  /** Parses the request of a call, and adds the parts of its body that the agent has sent before. */
-  #wholeRequest(call: HttpCall): HttpRequest {
-    const request = parseRequest(call.request);
+  /** Adds the parts of the body that the agent has sent before. */
+  #wholeRequest(call: HttpCall, request: HttpRequest): HttpRequest {
     if (request.bodyId === undefined) return request;
-    if (call.mayHaveLeft) throw sentBefore(nameOf(request));
+    if (call.mayHaveLeft) throw sentBefore(request);
     const body = Buffer.concat([...this.#requests.take(request.bodyId), request.body]);
     return { ...request, body };
   }
@@ -264,18 +282,15 @@ export class HttpGateway {
   async #attempt(
     call: HttpCall,
     request: HttpRequest,
-    {
-      permit,
-      isRepeatable,
-      attemptNo,
-    }: { readonly permit: CallPermit; readonly isRepeatable: boolean; readonly attemptNo: number },
+    { permit, isRepeatable, attemptNo, mayHaveLeft }: NextAttempt,
     signal: AbortSignal,
   ): Promise<Answer | Repeat | undefined> {
     const { config, secrets, messageBytesMax } = this.#options;
     const namespace = namespaceOf(call.agent);
     const isPermitted = (): boolean => call.permit() === permit && permit.paused === undefined;
     if (!isPermitted()) return undefined;
-    if (!isRepeatable) await call.recordDeparture(true);
+    const isRecorded = !isIdempotent(request.method) && !mayHaveLeft;
+    if (isRecorded) await call.recordDeparture(true);
     const attempt: Attempt = {
       kind: "attempt",
       idempotencyKey: call.id,
@@ -290,26 +305,10 @@ export class HttpGateway {
       attemptsLeft: config.attemptsMax - attemptNo,
     };
     const result = isPermitted() ? await this.#thread.run(attempt, signal) : undefined;
-    if (!isRepeatable && result?.kind !== "answer") await call.recordDeparture(false);
+    const hasLeft = result !== undefined && (result.kind === "answer" || result.hasLeft);
+    if (isRecorded && !hasLeft) await call.recordDeparture(false);
     return result;
   }
-}
-
-/** Whether the service may have got the request from the old server, and could not tell that this one is a repeat. */
-function repeatsOldServer(call: HttpCall, request: HttpRequest, rule: EgressRule): boolean {
-  const sent = call.sentByOldServer?.();
-  if (sent === undefined || REPEATABLE.has(request.method)) return false;
-  return !rule.idempotent || (sent === "other id" && !("idempotency-key" in request.headers));
-}
-
-function sentByOldServer(request: string): CaxtonError {
-  const message = `${request} was not sent: the server was restored, and the old one may have sent it.`;
-  return new CaxtonError("OUTCOME_UNKNOWN", message);
-}
-
-function sentBefore(request: string): CaxtonError {
-  const message = `${request} may have been sent before, and its response is lost.`;
-  return new CaxtonError("OUTCOME_UNKNOWN", message);
 }
 
 async function unlessAborted(wait: Promise<void> | undefined, signal: AbortSignal): Promise<void> {

@@ -2,7 +2,8 @@
  * Bodies of requests that are longer than a message. Agents send them in parts, before the request itself (see
  * http-parts.ts).
  *
- * They are only in memory. If the node stops before the request has left, the agent gets an error and can begin again.
+ * They are only in memory. If the node stops before the request has left, the agent gets an error and can begin again. If
+ * it may have left, see unknown-outcome.ts.
  */
 import { randomUUID } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";

@@ -39,6 +39,11 @@ export const OWN_HEADERS = "caxton-";
 /** Answer to a request that has ended something. */
 export const NO_CONTENT = "HTTP/1.1 204 No Content\r\n\r\n";
 
+/** Whether a method, or the request that begins with this text, has the same effect when sent twice (RFC 9110, section 9.2.2). */
+export function isIdempotent(start: string): boolean {
+  return !start.startsWith("POST") && !start.startsWith("PATCH");
+}
+
 /** Returns the number of bytes at the end with which an incomplete character begins (UTF-8). */
 export function openCharacterBytes(part: Uint8Array): number {
   for (let length = 1; length <= Math.min(3, part.byteLength); length++) {

@@ -51,3 +51,7 @@ export function isFromBefore({ sendNoMin }: AfterRestore, bytes: Buffer, offset:
   if (sender - id !== ACTOR_MESSAGE_ID_BYTES) return false;
   return sendNoOf(bytes.toString("latin1", id, sender)) < sendNoMin;
 }
+
+export function isOldCall(restore: AfterRestore, envelope: Buffer): boolean {
+  return isMarkedAsOld(envelope, 0) || isFromBefore(restore, envelope, 0);
+}

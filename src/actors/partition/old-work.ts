@@ -26,6 +26,7 @@ import {
   doubtUntilMs,
   isFromBefore,
   isMarkedAsOld,
+  isOldCall,
   markAsOld,
 } from "../message/old-work.ts";
 import { servedByNode } from "../message/served-by-node.ts";
@@ -147,8 +148,4 @@ export class OldWork {
     if (plannedMs === undefined) return isFromBefore(restore, bytes, offset);
     return restore.resumed !== undefined && plannedMs <= stoppedAtMs;
   }
-}
-
-export function isOldCall(restore: AfterRestore, envelope: Buffer): boolean {
-  return isMarkedAsOld(envelope, 0) || isFromBefore(restore, envelope, 0);
 }

@@ -50,7 +50,6 @@ import {
 } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
-import type { AfterRestore } from "../message/old-work.ts";
 import { OldWork } from "./old-work.ts";
 import { OwnerLimits } from "./owner-limits.ts";
 import { isSameSettings } from "./state/state-settings.ts";
@@ -64,8 +63,6 @@ export interface PartitionPorts extends TurnPorts {
   readonly suspects: SuspectLock;
   readonly mailboxLevels: MailboxLevels;
   revision(id: number): AgentRevision;
-  /** Returns undefined if the server was not restored. */
-  afterRestore(): AfterRestore | undefined;
   /** Called when the agents or the namespaces of the partition have changed. */
   reviewQuotas(state: PartitionState): void;
   /** Whether the text is the token of an event of the actor. */

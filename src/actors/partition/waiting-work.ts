@@ -1,11 +1,12 @@
 /** Counts the work of a partition that waits for the end of the pause. */
 import { CALLS_LISTED_MAX, type CallInDoubt, type WaitingWork } from "../contract/pause.ts";
 import { envelopeParts } from "../message/envelope.ts";
-import { isOldCall } from "./old-work.ts";
+import { isIdempotent } from "../message/http-parts.ts";
+import { isOldCall } from "../message/old-work.ts";
 import type { PartitionProcessor } from "./processor.ts";
 
 /** The start of a request to a server, up to its query. The log has at least these bytes of each request. */
-const TO_SERVER = /^([A-Z]+) https?:[^ ?#]*/;
+const TO_SERVER = /^[A-Z]+ https?:[^ ?#]*/;
 const START_BYTES = 256;
 
 export function waitingWork({ state, clock, ports }: PartitionProcessor): WaitingWork {
@@ -20,11 +21,11 @@ export function waitingWork({ state, clock, ports }: PartitionProcessor): Waitin
       for (const { envelope } of [...asks.values()].flatMap(({ request }) => request ?? [])) {
         const { content } = envelopeParts(envelope, 0);
         const start = envelope.toString("latin1", content, content + START_BYTES);
-        const [request, method] = TO_SERVER.exec(start) ?? [];
+        const [request] = TO_SERVER.exec(start) ?? [];
         if (request === undefined) continue;
         counts.calls++;
-        const isIdempotent = method !== "POST" && method !== "PATCH";
-        if (isIdempotent || restore === undefined || !isOldCall(restore, envelope)) continue;
+        if (isIdempotent(request) || restore === undefined || !isOldCall(restore, envelope))
+          continue;
         counts.callsInDoubt++;
         if (listed.length < CALLS_LISTED_MAX) listed.push({ actor, request });
       }

@@ -273,7 +273,7 @@ export const AGENT_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The HTTP request was sent, but its response or the rest of it was lost. The server may have handled the request.",
-    hint: "Ask the server whether it has handled the request before you repeat it. If repeats do no harm, or if the server honours the header Idempotency-Key, set idempotent: true in the rule in spec.egress: Caxton then sends such requests again.",
+    hint: "Ask the server whether it has handled the request before you repeat it. If repeats do no harm, or if the server honours the header Idempotency-Key, set idempotent: true in the rule in spec.egress: Caxton then sends such requests again, within its limits of time and attempts.",
   },
   SECRET_NOT_FOUND: {
     grpc: "NOT_FOUND",

@@ -52,13 +52,12 @@ export interface Answer {
   readonly rest: string | undefined;
 }
 
-/**
- * An attempt that has failed and should be repeated, after `afterMs` at the earliest. A request that is not repeatable has not
- * left the node.
- */
+/** An attempt that has failed and should be repeated, after `afterMs` at the earliest. */
 export interface Repeat {
   readonly kind: "repeat";
   readonly afterMs: number;
+  /** Whether a POST or PATCH has left the node. Never true of a request that is not repeatable. */
+  readonly hasLeft: boolean;
 }
 
 export type ToGatewayThread =

@@ -6,6 +6,7 @@ import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
+import { isIdempotent } from "../../message/http-parts.ts";
 import type {
   Answer,
   FromGatewayThread,
@@ -19,6 +20,7 @@ interface OpenWork {
   readonly piped: ((bytes: Uint8Array) => void) | undefined;
   readonly resolve: (result: Answer | Repeat) => void;
   readonly reject: (error: Error) => void;
+  /** Whether the agent can repeat the call if the thread crashes. */
   readonly isRepeatable: boolean;
 }
 
@@ -52,7 +54,8 @@ export class GatewayThread {
     };
     signal.addEventListener("abort", cancel);
     const isAttempt = work.kind === "attempt";
-    this.#open.set(no, { piped, resolve, reject, isRepeatable: isAttempt && work.isRepeatable });
+    const isRepeatable = isAttempt && isIdempotent(work.request.method);
+    this.#open.set(no, { piped, resolve, reject, isRepeatable });
     this.#worker ??= this.#startWorker();
     this.#post({ ...work, no }, isAttempt ? [work.request.body.buffer as ArrayBuffer] : []);
     try {

@@ -12,11 +12,13 @@ import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse, sendRequest } from "./http-client.ts";
 import { namespaceOf } from "../../message/address.ts";
+import { isIdempotent } from "../../message/http-parts.ts";
 import { allowingRule, type HttpRequest, nameOf } from "../http-message.ts";
 import { ACCEPT_ENCODING, readMore, readStart, type ResponseBody } from "./http-response.ts";
 import { ReachableAddresses } from "../network/reachable-addresses.ts";
 import { redirected } from "./redirects.ts";
 import { Secrets, withoutSecrets } from "../secrets/secrets.ts";
+import { NOT_HANDLED } from "../unknown-outcome.ts";
 
 /** Answers of servers that have not handled the request, but may do so later. */
 const REPEATED_STATUSES: ReadonlySet<number> = new Set([429, 503]);
@@ -33,7 +35,7 @@ interface Exchange {
   readonly request: HttpRequest;
   /** The secrets that were added to the request and to its redirects. */
   readonly secrets: Map<string, string>;
-  /** Records that the request has left. Unset for repeatable requests. */
+  /** Records that the request has left. Unset for idempotent methods. */
   readonly departure: { hasLeft: boolean } | undefined;
   readonly signal: AbortSignal;
 }
@@ -68,7 +70,7 @@ export class HttpSender {
   async send(attempt: Attempt, ending: AbortController): Promise<Answer | Repeat> {
     const request = { ...attempt.request, url: new URL(attempt.request.url) };
     const secrets = new Map<string, string>();
-    const departure = attempt.isRepeatable ? undefined : { hasLeft: false };
+    const departure = isIdempotent(request.method) ? undefined : { hasLeft: false };
     const exchange = (): Promise<Answer | Repeat> =>
       this.#exchange({ attempt, request, secrets, departure, signal: ending.signal });
     try {
@@ -76,16 +78,19 @@ export class HttpSender {
     } catch (thrown) {
       const error = ensureError(thrown);
       const why = withoutSecrets(failureReason(error), secrets);
+      const hasLeft = departure?.hasLeft === true;
       // Secrets that can't be read now count as a failed connection.
-      if (error instanceof CaxtonError && !hasCode(thrown, "HTTP_CALL_FAILED")) {
+      const isRefusal = error instanceof CaxtonError && !hasCode(thrown, "HTTP_CALL_FAILED");
+      // The target of a redirect is refused after the request has left.
+      if (isRefusal && !(hasLeft && NOT_HANDLED.has(error.code))) {
         throw new CaxtonError(error.code, why);
       }
-      if (departure?.hasLeft === true) {
+      const isFinal = isRefusal || attempt.attemptsLeft === 0 || error instanceof FinalError;
+      if (hasLeft && (isFinal || !attempt.isRepeatable)) {
         const message = `${nameOf(request)} was sent, but its response was lost: ${why}`;
         throw new CaxtonError("OUTCOME_UNKNOWN", message);
       }
-      const isFinal = attempt.attemptsLeft === 0 || error instanceof FinalError;
-      if (!isFinal) return { kind: "repeat", afterMs: 0 };
+      if (!isFinal) return { kind: "repeat", afterMs: 0, hasLeft };
       throw new CaxtonError("HTTP_CALL_FAILED", `${nameOf(request)} failed: ${why}`);
     }
   }
@@ -157,7 +162,7 @@ export class HttpSender {
       const afterMs = retryAfterMs(headerOf(response, "retry-after"));
       if (afterMs <= this.#timeoutMs) {
         await drop(response);
-        return { kind: "repeat", afterMs };
+        return { kind: "repeat", afterMs, hasLeft: exchange.departure !== undefined };
       }
     }
     const { message, rest } = await readStart(response, {

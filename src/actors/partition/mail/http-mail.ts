@@ -7,7 +7,9 @@ import {
   findExtension,
   isClientAsk,
 } from "../../message/envelope.ts";
+import { isIdempotent } from "../../message/http-parts.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
+import { isOldCall } from "../../message/old-work.ts";
 import { HTTP_CONTENT_TYPE } from "../../message/served-by-node.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
@@ -24,7 +26,10 @@ export type HttpResult =
       /** Number of another ask that the request cancels. */
       readonly cancelled?: number | undefined;
     }
-  | { readonly kind: "failed"; readonly code: string; readonly reason: string };
+  | { readonly kind: "failed"; readonly code: string; readonly reason: string }
+  | { readonly kind: "cancelled" };
+
+const CANCELLED = "The agent has cancelled the call.";
 
 export class HttpMail {
   private readonly state: PartitionState;
@@ -73,10 +78,12 @@ export class HttpMail {
       this.mail.failures.failAsk(actor, number, result.code, result.reason);
       return;
     }
-    if (result.cancelled !== undefined && asks.get(result.cancelled)?.actor === actor) {
-      const reason = "The agent has cancelled the call.";
-      this.mail.failures.failAsk(actor, result.cancelled, "HTTP_CALL_FAILED", reason);
+    if (result.kind === "cancelled") {
+      this.abandon(ask, CANCELLED);
+      return;
     }
+    const other = result.cancelled === undefined ? undefined : asks.get(result.cancelled);
+    if (other?.actor === actor) this.abandon(other, CANCELLED);
     const { receiver, extensions } = envelopeParts(request.envelope, 0);
     const envelope = encodeEnvelope({
       flags: FLAG_REPLY,
@@ -133,9 +140,23 @@ export class HttpMail {
    */
   failShortRequests(actor: Actor): void {
     const reason = "the node was restarted, and the actor's memory with the request had been reset";
-    for (const { number, request } of actor.asks.values()) {
-      if (request?.isShort === true)
-        this.mail.failures.failAsk(actor, number, "HTTP_CALL_FAILED", reason);
-    }
+    for (const ask of actor.asks.values()) if (ask.request?.isShort) this.abandon(ask, reason);
+  }
+
+  /** Fails an ask without a result of the gateway, by the rule of ../../egress/unknown-outcome.ts. */
+  private abandon(ask: PendingAsk, reason: string): void {
+    const code = this.isInDoubt(ask) ? "OUTCOME_UNKNOWN" : "HTTP_CALL_FAILED";
+    this.mail.failures.failAsk(ask.actor, ask.number, code, reason);
+  }
+
+  private isInDoubt({ actor, request }: PendingAsk): boolean {
+    if (request === undefined) return false;
+    const { envelope, mayHaveLeft } = request;
+    const { content } = envelopeParts(envelope, 0);
+    if (isIdempotent(envelope.toString("latin1", content, content + "PATCH".length))) return false;
+    // Departures are not recorded for ephemeral actors.
+    if (mayHaveLeft || actor.agent.isEphemeral) return true;
+    const restore = this.ports.afterRestore();
+    return restore !== undefined && isOldCall(restore, envelope);
   }
 }

@@ -14,6 +14,7 @@ import {
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { encodeEnvelope, envelopeFlags } from "../../message/envelope.ts";
+import type { AfterRestore } from "../../message/old-work.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
@@ -38,6 +39,8 @@ export interface MailPorts {
   requestHttp(partition: number, ask: PendingAsk): void;
   /** Called when an ephemeral actor no longer waits for a response. Other requests end with a frame. */
   httpEnded(partition: number, ask: PendingAsk): void;
+  /** Returns undefined if the server was not restored. */
+  afterRestore(): AfterRestore | undefined;
   /** Called when an agent has refused a message because of its sender. Both names have the form `namespace/name`. */
   callerRefused(sender: string, receiver: string): void;
   /** Writes a line about an actor to the log of its agent. The default level is error. */

@@ -131,7 +131,7 @@ export interface HttpRequest {
   /** Whether the envelope has only the start of the request (see ../../message/logged-requests.ts). */
   isShort: boolean;
   /**
-   * Whether the request may have left the node. Only set for requests that must not be repeated, before they leave. See
+   * Whether the request may have left the node. Only set for POST and PATCH, before they leave. See
    * the control entry `http-leaving`.
    */
   mayHaveLeft: boolean;

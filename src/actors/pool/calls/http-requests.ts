@@ -12,13 +12,14 @@
  * 7. No request leaves while the server is paused after a restore.
  */
 import { randomUUID } from "node:crypto";
-import { asCaxtonError, CaxtonError, type ErrorCode } from "../../../base/errors.ts";
+import { asCaxtonError, type ErrorCode } from "../../../base/errors.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { HttpResult } from "../../partition/mail/http-mail.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import type { HttpEnded, HttpRequested, ToWorker } from "../../worker/worker-protocol.ts";
 import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
+import type { SentByOldServer } from "../../egress/unknown-outcome.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import type { Control } from "../../partition/control.ts";
 import { keyOfCall } from "../../log/node-identity.ts";
@@ -75,7 +76,7 @@ export class HttpRequests {
     permit(request, rules, request.isPaused || isServerPaused);
   }
 
-  #sentByOldServer(envelope: Buffer): "same id" | "other id" | undefined {
+  #sentByOldServer(envelope: Buffer): SentByOldServer {
     const restore = this.#restore;
     if (restore === undefined || restore.resumed?.repeatsCalls === true) return undefined;
     if (isFromBefore(restore, envelope, 0)) return "same id";
@@ -168,7 +169,7 @@ export class HttpRequests {
         this.#open.delete(keyOf(message));
         return;
       }
-      request.result = { kind: "failed", code, reason };
+      request.result = signal.aborted ? { kind: "cancelled" } : { kind: "failed", code, reason };
     }
     if (this.#open.get(keyOf(message)) === request) this.#respond(partition, ask, request.result);
   }
@@ -176,12 +177,11 @@ export class HttpRequests {
   /** Ends another request of the same actor at once, so that it does not leave. */
   #abort({ partition, actor }: OpenRequest, ask: number): void {
     const request = this.#open.get(keyOf({ partition, ask }));
-    if (request?.actor !== actor) return;
-    request.abort.abort(new CaxtonError("HTTP_CALL_FAILED", "The agent has cancelled the call."));
+    if (request?.actor === actor) request.abort.abort();
   }
 
   /**
-   * Records whether a request that must not be repeated may have left. Resolves when the record is durable. Rejects with an error in
+   * Records whether a POST or PATCH may have left. Resolves when the record is durable. Rejects with an error in
    * INTERRUPTED if the partition was lost.
    */
   #recordDeparture(partition: number, ask: number, mayHaveLeft: boolean): Promise<unknown> {

@@ -203,6 +203,74 @@ describe("other requests", () => {
   });
 });
 
+describe("a POST with an idempotent rule", () => {
+  const codeOf = (origin: string, options: Parameters<typeof call>[1] = {}, rest?: string) =>
+    call(`POST ${origin}/`, { egress: `{host: "${origin}", idempotent: true}`, ...options }, rest)
+      .then(({ head }) => head)
+      .catch((error: unknown) => (error as CaxtonError).code);
+
+  test("has an unknown outcome if an attempt has arrived", async () => {
+    const hasty = startGateway({ allowedAddresses: "127.0.0.1", timeoutMs: 1500 });
+    const silent = await serve(() => undefined);
+    const cutting = await serve((response) => response.destroy());
+    const looping = await serve((response) => response.writeHead(307, { location: "/" }).end());
+    const leading = await serve((response) =>
+      response.writeHead(303, { location: looping.origin }).end(),
+    );
+    const dying = createServer((_, response) => {
+      dying.close();
+      response.destroy();
+    });
+    const codes = await Promise.all([
+      codeOf(silent.origin, { through: hasty }),
+      codeOf(cutting.origin),
+      codeOf(looping.origin),
+      codeOf(leading.origin),
+      codeOf(`http://127.0.0.1:${await listen(dying)}`),
+    ]);
+    expect(codes).toEqual(Array(5).fill("OUTCOME_UNKNOWN"));
+    expect(cutting.seen).toHaveLength(3);
+  });
+
+  test("has an unknown outcome if an earlier run or the old server may have sent it", async () => {
+    const through = startGateway({ allowedAddresses: "127.0.0.1", attemptsMax: 1 });
+    const server = createTcpServer();
+    const origin = `http://127.0.0.1:${await listen(server)}`;
+    await new Promise((resolve) => server.close(resolve));
+    const noSecret = `{host: "${origin}", idempotent: true, headers: {x-key: "{{secrets.gone}}"}}`;
+    const codes = (before: Parameters<typeof call>[1]) =>
+      Promise.all([
+        codeOf(origin, { through, ...before }),
+        codeOf(origin, { through, ...before }, "caxton-body: caxton:request/lost\r\n\r\n"),
+        codeOf(origin, { through, ...before, egress: "" }),
+        codeOf(origin, { through, ...before, egress: noSecret }),
+      ]);
+    expect(await codes({})).toEqual([
+      "HTTP_CALL_FAILED",
+      "HTTP_CALL_FAILED",
+      "EGRESS_DENIED",
+      "SECRET_NOT_FOUND",
+    ]);
+    const unknown = Array(4).fill("OUTCOME_UNKNOWN");
+    expect(await codes({ mayHaveLeft: true })).toEqual(unknown);
+    expect(await codes({ sentByOldServer: () => "same id" })).toEqual(unknown);
+    await expect(
+      call(`PUT ${origin}/`, { through, sentByOldServer: () => "same id" }),
+    ).rejects.toMatchObject({ code: "HTTP_CALL_FAILED" });
+  });
+
+  test("is recorded as having left once, and for good", async () => {
+    const { origin } = await serve((response, _, count) => {
+      if (count === 1) response.destroy();
+      else response.end();
+    });
+    const recorded: boolean[] = [];
+    const recordDeparture = async (mayHaveLeft: boolean) => void recorded.push(mayHaveLeft);
+    expect(await codeOf(origin, { recordDeparture })).toContain("200");
+    expect(recorded).toEqual([true]);
+  });
+});
+
 describe("redirects", () => {
   test("are followed without secrets to other servers, as far as rules allow", async () => {
     writeFileSync(join(folder, "shop-key"), "secret-of-the-shop\n");
