@@ -28,7 +28,7 @@ interface Answer {
 
 /**
  * The model repeats the last message, or calls the tool `price` with it. The first answer to a prompt that begins with
- * "hold" never ends: a stream stops after its first word.
+ * "hold" never ends: a stream stops after its first word. The first two requests with the prompt "cut" lose their connections.
  */
 export async function startModelApi(): Promise<{ url: string; seen: Seen[]; close(): void }> {
   const seen: Seen[] = [];
@@ -50,6 +50,8 @@ export async function startModelApi(): Promise<{ url: string; seen: Seen[]; clos
       const text = question.response_format ? `{"item": "${prompt}"}` : `You said: ${prompt}`;
       const answer = (path.endsWith("/messages") ? anthropic : openai)(text, callsTool && prompt);
       if (prompt === "unknown") json(response, { error: { message: "no such model" } }, 404);
+      else if (prompt === "cut" && seen.filter((one) => one.prompt === prompt).length <= 2)
+        response.destroy();
       else if (question.stream) stream(response, answer, isHeld);
       else if (!isHeld) json(response, answer.whole);
     });

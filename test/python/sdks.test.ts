@@ -104,6 +104,10 @@ test("the first calls of a new actor need less fuel than a long turn", async () 
   }
 });
 
+test("an SDK makes its own retry when the node has given up a call whose rule is idempotent", async () => {
+  expect(await ask("gpt cut")).toEqual(["You said: cut"]);
+});
+
 test("a refusal of the node is named at the end of the SDK's exception", async () => {
   await expect(ask("denied a", "denied")).rejects.toThrow("EGRESS_DENIED: No rule allows POST");
 });

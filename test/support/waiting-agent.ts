@@ -132,6 +132,18 @@ export function testWaits(language: string): void {
     }
   });
 
+  test("a POST has an unknown outcome if its response breaks and it can't be sent again", async () => {
+    await deploy(1, { egress: [{ host: base, idempotent: true }] });
+    const lost = ask(`${language}/refused`, `post ${base}/head`);
+    const { response } = await nextRequest();
+    response.write("");
+    await expect.poll(() => actorOf(`${language}/refused`)).toMatchObject({ turns: 2 });
+    await deploy(1, { egress: [{ host: base, methods: ["GET"] }] });
+    response.destroy();
+    expect(await lost).toBe("OUTCOME_UNKNOWN");
+    await deploy(1);
+  });
+
   test("work that no handler awaits keeps its actor on the version, and is reported if drainMs ends it", async () => {
     const [kept, dropped] = [
       await ask(`${language}/kept`, "event"),

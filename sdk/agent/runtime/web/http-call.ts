@@ -3,6 +3,7 @@ import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_HEADER,
   BODY_URL,
+  isIdempotent,
   OWN_HEADERS,
   PARTS_HEADER,
   PIPED,
@@ -127,7 +128,11 @@ export class Call {
     if (again === undefined || code !== "OUTCOME_UNKNOWN" || message.includes("(egress."))
       throw error;
     if (--again.attemptsLeft === 0) this.again = undefined;
-    const answer = await this.#transfer(again.request);
+    const answer = await this.#transfer(again.request).catch((failure: unknown) => {
+      // The node does not know that the first request has arrived.
+      const isOfNode = failure instanceof TypeError && failure.cause instanceof AskError;
+      throw isOfNode && !isIdempotent(again.request.line) ? error : failure;
+    });
     if (answer.status === again.status) return answer;
     // The program has the head of the first response.
     if (REST_HEADER in answer.own) tellNode(this.handler, `DELETE ${answer.own[REST_HEADER]}`);

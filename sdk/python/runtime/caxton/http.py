@@ -6,7 +6,7 @@ from typing import Any
 
 from . import codes
 from .draft import encoded, header_text
-from .errors import AskError
+from .errors import AskError, HandlerEnded
 from .json_values import json_value
 
 _SERVER = re.compile(r"https?://([^/?@]{1,256})(?:[/?]|$)")
@@ -128,7 +128,13 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
             # The message names the setting if a limit of the node has ended the response.
             if attempts_left == 0 or error.code != "OUTCOME_UNKNOWN" or "(egress." in str(error):
                 raise
-            part = await transfer()
+            try:
+                part = await transfer()
+            except AskError as failure:
+                # The node does not know that the first request has arrived.
+                if isinstance(failure, HandlerEnded) or method.upper() not in ("POST", "PATCH"):
+                    raise
+                raise error from None
             if part.status != status:
                 if "caxton-rest" in part.headers:
                     drop(part.headers["caxton-rest"])

@@ -102,7 +102,8 @@ async def _in_time[T](httpx: ModuleType, request: Any, answer: Awaitable[T]) -> 
     except HandlerEnded:
         raise
     except AskError as error:
-        if error.code == "OUTCOME_UNKNOWN" and request.method not in _SAFE_TO_REPEAT:
+        may_repeat = request.method in _SAFE_TO_REPEAT or "(idempotent: true)" in str(error)
+        if error.code == "OUTCOME_UNKNOWN" and not may_repeat:
             _lost.set(str(error).removeprefix(f"{error.code}: "))
         kinds = {"OUTCOME_UNKNOWN": httpx.ReadError, "HTTP_REQUEST_INVALID": httpx.LocalProtocolError}
         kind = httpx.ReadTimeout if "(egress.timeoutMs)" in str(error) else kinds.get(error.code, httpx.ConnectError)
