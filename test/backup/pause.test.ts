@@ -245,6 +245,76 @@ test("a pause holds events, schedules and the deadlines of asks, and the operato
   await expect.poll(() => node.ask("pay/b", "outcomes"), POLL).toBe("200");
 }, 120_000);
 
+/** Each message but `release` and `outcomes` is a job that takes a lock. The job `order` is run by a timer. */
+const locking = (version: number): string => `
+const outcomes = [];
+let lock = Promise.resolve(), release;
+const call = (path, method = "POST") => fetch("${url}/mail/" + path, { method }).then(({ status }) => status, ({ code }) => code);
+const locked = (job) => (lock = lock.then(job));
+function pay(key) {
+  const paid = locked(async () => outcomes.push(await call("locking-" + key)));
+  if (key === "message") return paid;
+}
+export function onMessage({ text }, ctx) {
+  if (text === "order") setTimeout(pay, 1, ctx.key);
+  if (text === "call") locked(() => call("held", "GET").then(() => call("held", "GET")));
+  if (text === "sleep") locked(() => ctx.sleep(100).then(() => ctx.sleep(100)));
+  if (text === "message") locked(() => new Promise((resolve) => (release = resolve)));
+  if (text === "release") release();
+  if (text === "new") return ctx.sleep(1).then(() => locked(() => call("new"))).then(String);
+  return text === "outcomes" ? outcomes.join() : "${version}";
+}
+export function importTimers(timers) {
+  for (const { dueMs, args } of timers) setTimeout(pay, dueMs - Date.now(), ...args);
+}`;
+
+test("old work stays old behind a lock of new work, and when its timers are set again", async () => {
+  const node = await AgentKernel.start(SETS);
+  onTestFinished(() => node.stop());
+  const put = (key: string, value: object): Promise<unknown> =>
+    node.storage.records.put(key, Buffer.from(JSON.stringify(value)), null);
+  for (const name of ["locks", "timers"]) await node.deploy(name, locking(1), spec());
+  await put("node/pause", { atMs: Date.now(), reason: "a test" });
+  await node.restart();
+  await node.ask("locks/restored", "order");
+  await node.deploy("locks", locking(2), spec());
+  expect(await node.ask("locks/restored")).toBe("2");
+  const holders = ["call", "sleep", "message"];
+  const actors = [...holders.map((key) => `locks/${key}`), "locks/reverted", "timers/imported"];
+  for (const actor of actors) await node.ask(actor, "order");
+  const { value } = (await node.storage.records.get("node/identity"))!;
+  const restored = { restoredToMs: Date.now(), restoredAtS: Math.floor(Date.now() / 1000) + 1 };
+  await put("node/identity", {
+    ...(JSON.parse(Buffer.from(value).toString()) as object),
+    ...restored,
+  });
+  await node.restart();
+
+  const expectRefusal = async (actor: string): Promise<void> => {
+    await expect.poll(() => node.ask(actor, "outcomes"), POLL).not.toBe("");
+    expect.soft(await node.ask(actor, "outcomes"), actor).toBe("OUTCOME_UNKNOWN");
+  };
+  for (const key of holders) await node.ask(`locks/${key}`, key);
+  await node.deploy("timers", locking(2), spec());
+  expect(await node.ask("timers/imported")).toBe("2");
+  await node.kernel.pause.resume({ repeatsCalls: false });
+  const waiter = () => node.kernel.actors.get("default/locks/message");
+  await expect.poll(waiter, POLL).toMatchObject({ status: "open" });
+  await node.ask("locks/message", "release");
+  for (const actor of actors) await expectRefusal(actor);
+
+  const { replacements, releases } = node.kernel;
+  const [address, to] = ["default/locks/reverted", { kind: "turn", turn: 1 } as const];
+  await replacements.revert({ address, to, dryRun: false, ifTurn: undefined });
+  await replacements.fork({ address, key: "fork", at: to, release: true });
+  for (const actor of ["locks/reverted", "locks/fork"]) await expectRefusal(actor);
+  await releases.rollback({ namespace: "default", name: "locks", to: undefined, restore: true });
+  expect(await node.ask("locks/restored")).toBe("1");
+  await expectRefusal("locks/restored");
+  expect(seen.filter(({ path }) => path.includes("locking"))).toEqual([]);
+  for (const actor of actors) expect(await node.ask(actor, "new"), actor).toBe("200");
+}, 120_000);
+
 test("a pause holds a rollout whose step has ended, and lists it", async () => {
   const old = await start("rolling");
   const client = connect({ endpoint: old.endpoint });

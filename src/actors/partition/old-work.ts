@@ -1,7 +1,8 @@
 /**
  * Holds a partition's timers during the pause after a restore, and follows old work (see ../message/old-work.ts).
  *
- * A turn is old if its message is. The messages and calls of such a turn get a flag in their envelopes, which is logged.
+ * A turn is old if its message is, and mixed if old work may continue in it (see mixed-work.ts). The messages and calls of both
+ * get a flag in their envelopes, which is logged.
  * Owns what is not logged: the timers and asks of old turns. So a partition that is opened again counts all that might be
  * old as old.
  */
@@ -16,7 +17,9 @@ import {
   EFFECT_SEND_HEADER_BYTES,
   EFFECT_SHORT_REQUEST,
   EFFECT_TIMER_AT_DELAY,
+  EFFECT_TIMER_AT_EVERY,
   EFFECT_TIMER_AT_ID,
+  EFFECT_TIMER_CANCEL,
   EFFECT_TIMER_SET,
 } from "../message/effects.ts";
 import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
@@ -30,12 +33,18 @@ import {
   markAsOld,
 } from "../message/old-work.ts";
 import { servedByNode } from "../message/served-by-node.ts";
+import { MixedWork } from "./mixed-work.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor, PendingAsk } from "./state/actor.ts";
+import { wantedTimers } from "./state/fired-timers.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
+import { cancelsAll } from "./turns/open-handlers.ts";
+import type { RunTurn } from "./turns/turn-host.ts";
 
 /** Time after a pause in which the timers and calls that waited can still answer the asks that were open. */
 const ASK_GRACE_MS = 60_000;
+/** Stands for timers that have no id yet. Ids are unsigned. */
+const NOT_SET_YET = -1n;
 
 export class OldWork {
   readonly #host: Pick<PartitionProcessor, "state" | "ports" | "clock">;
@@ -45,6 +54,7 @@ export class OldWork {
   readonly #timers = new WeakMap<Actor, Map<bigint, number>>();
   /** Old asks by number, and whether each is an HTTP call. The reply to another ask is old only if its sender was. */
   readonly #asks = new Map<number, boolean>();
+  readonly #mixed = new MixedWork();
   /** Asks from this number on were made after the pause. */
   #firstAskAfterPause = 0;
 
@@ -79,7 +89,13 @@ export class OldWork {
     const isUntouched = state.time.lastNowMs < restore.restoredAtMs;
     const fromMs = (isUntouched ? ports.clock.wallMs() : restore.cutMs) - clock.elapsedMs();
     for (const actor of state.actors) {
-      for (const { id, dueMs } of actor.timers.values()) this.#addTimer(actor, id, fromMs + dueMs);
+      for (const id of wantedTimers(state, actor)) {
+        const dueMs = actor.timers.get(id)?.dueMs;
+        // The timer has fired or failed already, and an upgrade may set it again.
+        const hasFired = dueMs === undefined;
+        this.#addTimer(actor, id, hasFired ? restore.cutMs : fromMs + dueMs);
+      }
+      if (!isUntouched) this.#mixed.reopened(actor);
     }
   }
 
@@ -101,25 +117,55 @@ export class OldWork {
     return number >= this.#firstAskAfterPause ? 0 : this.holdMs;
   }
 
-  /** Called with the effects of each turn, before they are logged. Marks them if the turn is old. */
-  turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void {
+  /**
+   * Called when a revert, a fork or a restore point has given an actor earlier memory and timers. Any of these timers may have been
+   * old, also those that the memory still has to set for `importTimers`.
+   */
+  replaced(actor: Actor): void {
     const restore = this.#restore;
-    if (restore === undefined || !this.#isOld(restore, actor, message)) return;
+    if (restore === undefined) return;
+    for (const id of [...actor.timers.keys(), NOT_SET_YET])
+      this.#addTimer(actor, id, restore.cutMs);
+  }
+
+  /** Called with the effects of each turn, before they are logged. Marks them if the turn is old or mixed. */
+  turn({ actor, message, open }: RunTurn, effects: Buffer, from: number, to: number): void {
+    const restore = this.#restore;
+    if (restore === undefined) return;
+    const mixed = this.#mixed;
+    const isOld = this.#isOld(restore, actor, message);
+    const isMixed = mixed.turn(actor, message, isOld, open);
+    const isMarked = isOld || isMixed;
+    // The turn that follows an upgrade sets the timers of `importTimers`. Their ids don't tell which timers they stand for.
+    const importedMs = cancelsAll(message) ? this.#earliestMs(actor) : Infinity;
     for (let at = from; at < to; at += uint32At(effects, at)) {
       const kind = effects[at + EFFECT_AT_KIND];
-      if (kind === EFFECT_SEND || kind === EFFECT_REPLY) {
+      if (isMarked && (kind === EFFECT_SEND || kind === EFFECT_REPLY)) {
         const envelope = at + EFFECT_SEND_HEADER_BYTES;
         if ((envelopeFlags(effects, envelope) & FLAG_CLIENT) === 0) markAsOld(effects, envelope);
       } else if (kind === EFFECT_ASK || kind === EFFECT_SHORT_REQUEST) {
         const envelope = at + EFFECT_ASK_HEADER_BYTES;
-        markAsOld(effects, envelope);
         const number = Number(effects.readBigUInt64LE(envelope + AT_CORRELATION));
-        this.#asks.set(number, servedByNode(effects, envelope) === "http");
+        if (isMarked) markAsOld(effects, envelope);
+        if (isOld) this.#asks.set(number, servedByNode(effects, envelope) === "http");
+        if (isMixed || !isOld) mixed.began(actor, number, isMixed);
       } else if (kind === EFFECT_TIMER_SET) {
-        const earliestMs = restore.cutMs + effects.readDoubleLE(at + EFFECT_TIMER_AT_DELAY);
-        this.#addTimer(actor, effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID), earliestMs);
+        const id = effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID);
+        const ownMs = restore.cutMs + effects.readDoubleLE(at + EFFECT_TIMER_AT_DELAY);
+        const earliestMs = Math.min(importedMs, isMarked ? ownMs : Infinity);
+        if (earliestMs !== Infinity) this.#addTimer(actor, id, earliestMs);
+        const isOnce = effects.readDoubleLE(at + EFFECT_TIMER_AT_EVERY) === 0;
+        if (isOnce && (isMixed || !isOld)) mixed.began(actor, id, isMixed);
+      } else if (kind === EFFECT_TIMER_CANCEL) {
+        mixed.ended(actor, effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
       }
     }
+  }
+
+  /** Returns the earliest time at which any old timer of the actor can have fired on the old server. */
+  #earliestMs(actor: Actor): number {
+    const times = this.#timers.get(actor)?.values();
+    return times?.reduce((a, b) => Math.min(a, b), Infinity) ?? Infinity;
   }
 
   #addTimer(actor: Actor, id: bigint, earliestMs: number): void {

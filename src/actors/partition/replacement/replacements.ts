@@ -226,6 +226,7 @@ export class Replacements {
     const logged = { address, revision: ports.revision(copy.revision), nowMs, parts };
     const { actor, broken } = applyReplacement(state, logged, replacement);
     this.#newest.set(actor, actor.turnsTotal);
+    this.#host.oldWork.replaced(actor);
     ports.executor.drop(actor);
     if (copy.importsTimers) mail.cancel(actor, ALL_HANDLERS);
     for (const { handler, code, reason } of broken) {

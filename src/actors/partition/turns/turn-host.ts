@@ -42,13 +42,20 @@ export interface TurnHost extends MailHost {
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {
     readonly holdMs: number;
-    turn(actor: Actor, message: PendingMessage, effects: Buffer, from: number, to: number): void;
+    turn(turn: RunTurn, effects: Buffer, from: number, to: number): void;
   };
   readonly ports: TurnPorts;
   control(control: TurnControl): void;
   backOff(actor: Actor, retryAtMs: number): void;
   quarantine(actor: Actor, code: string, reason: string): void;
   endHandlers(actor: Actor, code: ErrorCode, reason: string): void;
+}
+
+/** A turn that has run, and whether it leaves its handler open. */
+export interface RunTurn {
+  readonly actor: Actor;
+  readonly message: PendingMessage;
+  readonly open: boolean;
 }
 
 export interface TurnPorts extends MailPorts {

@@ -322,7 +322,7 @@ export class Turns {
     const effects = changed ?? ring.bytes;
     const start = changed === undefined ? from : 0;
     const end = changed?.length ?? to;
-    this.host.oldWork.turn(actor, message, effects, start, end);
+    this.host.oldWork.turn(turn, effects, start, end);
     if (isLogged) this.log(turn, effects, start, end);
     else this.finish(turn, effects, start, end, this.mail.unlogged);
   }
