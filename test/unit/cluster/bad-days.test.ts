@@ -76,7 +76,7 @@ test("the nodes use the stored placement, although the answer to its write was l
   const nodes = await startAll();
   const status = () => nodes[0].node.operations.status();
   const absent = nodes[status().leader === "c" ? 1 : 2];
-  const { put } = cluster.records;
+  const put = cluster.records.put.bind(cluster.records);
   const writes = vi.spyOn(cluster.records, "put").mockImplementation(async (...write) => {
     await put(...write);
     throw new CaxtonError("STORAGE_UNAVAILABLE");
