@@ -178,3 +178,4 @@ export { REHEARSAL_LIMITS } from "./agent/upgrade-settings.ts";
 export type { RehearsalRequest } from "./contract/rehearsal.ts";
 export { rehearsalWarnings } from "./deploy/rehearsal-gate.ts";
 export { testRecording } from "./past/rehearsal/recording-test.ts";
+export { OLD_WORK_HEADER } from "./message/old-work.ts";

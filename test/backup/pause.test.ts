@@ -10,6 +10,7 @@ import { connect } from "../../sdk/client-ts/index.ts";
 import { systemClock } from "../../src/base/clock.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { runCommand } from "../support/command-line.ts";
+import { startNatsServer } from "../support/nats-servers.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { restore } from "./restore-support.ts";
@@ -47,6 +48,7 @@ export async function onMessage(message, ctx) {
   if (steps[0] === "ask") return ctx.ask("default/pay/asked", "1", { timeoutMs: 1000 }).then(() => void outcomes.push("answered"));
   for (const [i, step] of steps.entries()) {
     if (step.startsWith("pay/")) return void ctx.send("default/" + step, steps.slice(i + 1).join(" "));
+    if (step === "publish") return void ctx.emit("steps", steps.slice(i + 1).join(" "));
     if (!step.startsWith("/")) { await ctx.sleep(Number(step)); continue; }
     const headers = step.endsWith("own") ? { "idempotency-key": "order-1" } : {};
     const post = { method: "POST", headers, body: "x".repeat(step.endsWith("long") ? 5000 : 1) };
@@ -195,6 +197,34 @@ test("a restored server waits for the operator, and repeats no call that the ser
   await expect.poll(() => outcomes(unpaused, ["end"]), POLL).toEqual({ end: "OUTCOME_UNKNOWN" });
   expect(keysOf("/mail/open")).toEqual([]);
 }, 180_000);
+
+test("old work stays old in the subscriber of a topic", async () => {
+  const old = await start("publisher");
+  const topics = { ...spec(), publish: ["steps"], subscribe: ["steps"] };
+  const head = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: "pay" } };
+  const bundle = { language: "typescript", files: { "index.ts": program() } };
+  await post(old, "agents", { manifest: JSON.stringify({ ...head, spec: topics }), bundle });
+  // Without NATS, the event stays in the log.
+  await post(old, "messages:ask", { receiver: "default/pay/a", content: "publish /mail/emitted" });
+  await caxton(old, "agent", "suspend", "pay");
+  await send(old, "a", "publish /mail/waiting");
+  await backUp(old, "topic");
+  await old.dispose();
+
+  const nats = await startNatsServer();
+  onTestFinished(() => nats.dispose());
+  const sets = [...SETS, "storage.engine=jetstream", `storage.nats.servers=${nats.url}`];
+  const directory = join(folder, "subscriber");
+  const args = [join(folder, "topic.backup"), "--to", "jetstream", "--to-directory", directory];
+  expect(await restore(args, sets)).toMatchObject({ code: 0 });
+  const server = await startServerProcess({ directory, sets });
+  onTestFinished(() => server.dispose());
+  await caxton(server, "agent", "resume", "pay");
+  const subscriber = () => outcomes(server, ["default"]);
+  await expect.poll(subscriber, POLL).toEqual({ default: "OUTCOME_UNKNOWN,OUTCOME_UNKNOWN" });
+  await send(server, "b", "publish /mail/published");
+  await expect.poll(subscriber, POLL).toEqual({ default: "OUTCOME_UNKNOWN,OUTCOME_UNKNOWN,200" });
+});
 
 test("a pause holds events, schedules and the deadlines of asks, and the operator can have calls repeated", async () => {
   const node = await AgentKernel.start(SETS);

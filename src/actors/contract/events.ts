@@ -9,6 +9,8 @@ export interface EmittedEvent {
   readonly content: Uint8Array;
   /** Time at which the log frame with the event was sealed. */
   readonly atMs: number;
+  /** Whether the server from before a restore may have delivered the event too. */
+  readonly isOldWork: boolean;
 }
 
 export interface EventConsumer {

@@ -3,7 +3,12 @@ import type { FrameHeader } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import { keyedEffect } from "./logged-effects.ts";
 import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
-import { EFFECT_AT_KIND, EFFECT_EMIT } from "../message/effects.ts";
+import {
+  EFFECT_AT_FLAGS,
+  EFFECT_AT_KIND,
+  EFFECT_EMIT,
+  EFFECT_OLD_EVENT,
+} from "../message/effects.ts";
 import { envelopeParts } from "../message/envelope.ts";
 
 /** An event in a frame. The content is a copy, because the frame's memory is reused. */
@@ -17,6 +22,7 @@ export interface FrameEvent {
   readonly messagePosition: number;
   readonly topic: string;
   readonly content: Buffer;
+  readonly isOldWork: boolean;
 }
 
 export function eventsOf(frame: Buffer, header: FrameHeader): FrameEvent[] {
@@ -29,7 +35,8 @@ export function eventsOf(frame: Buffer, header: FrameHeader): FrameEvent[] {
         const { key: topic, value } = keyedEffect(bytes, at);
         const isHere = sequenceOf(messagePosition) === header.frameNo;
         const address = isHere ? receiverAt(bytes, offsetOf(messagePosition)) : undefined;
-        events.push({ address, messagePosition, topic, content: Buffer.from(value) });
+        const isOldWork = bytes[at + EFFECT_AT_FLAGS] === EFFECT_OLD_EVENT;
+        events.push({ address, messagePosition, topic, content: Buffer.from(value), isOldWork });
       }
     },
   });

@@ -195,16 +195,24 @@ export class PartitionEvents {
     // The old server has used the numbers of the frames after a restore too, for other events.
     const restoredAtS = restoresAtS.findLast((atS) => atS * 1000 <= atMs);
     const suffix = restoredAtS === undefined ? "" : `-${restoredAtS}`;
+    const isFromBefore = restoredAtS !== restoresAtS.at(-1);
     const addresses = await Promise.all(
       events.map(async (event) => event.address ?? this.emitterOf(event, frameNo)),
     );
     // Starts to deliver the events of a frame in order, without waiting for each one. The next frame waits until all of
     // them are delivered.
-    const delivered = events.map(async ({ topic, content }, n) => {
+    const delivered = events.map(async ({ topic, content, isOldWork }, n) => {
       const address = addresses[n];
       if (address === undefined) return;
       const id = `event-${incarnation.toString(16)}-${this.partition}-${frameNo}-${n}${suffix}`;
-      await consumer.deliver({ id, address, topic, content, atMs });
+      await consumer.deliver({
+        id,
+        address,
+        topic,
+        content,
+        atMs,
+        isOldWork: isOldWork || isFromBefore,
+      });
     });
     await Promise.all(delivered);
     this.failure = undefined;

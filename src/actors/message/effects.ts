@@ -39,6 +39,8 @@ export const EFFECT_AT_SHORT = 6;
 export const EFFECT_AT_NUMBER = 8;
 /** Flag of a message that has no number in the outbox, because its receiver is ephemeral. */
 export const EFFECT_UNNUMBERED = 1;
+/** Flag of an event that old work has emitted after a restore (see old-work.ts). */
+export const EFFECT_OLD_EVENT = 1;
 /** Layout of sends and replies: `number` is the hash of the receiver's address, and the envelope follows the header. */
 export const EFFECT_SEND_HEADER_BYTES = 12;
 /** Layout of asks: the header also has an f64 with the timeout in milliseconds. The envelope follows the header. */

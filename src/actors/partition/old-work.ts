@@ -1,8 +1,8 @@
 /**
  * Holds a partition's timers during the pause after a restore, and follows old work (see ../message/old-work.ts).
  *
- * A turn is old if its message is, and mixed if old work may continue in it (see mixed-work.ts). The messages and calls of both
- * get a flag in their envelopes, which is logged.
+ * A turn is old if its message is, and mixed if old work may continue in it (see mixed-work.ts). The messages, calls and events of both
+ * get a flag, which is logged.
  * Owns what is not logged: the timers and asks of old turns. So a partition that is opened again counts all that might be
  * old as old.
  */
@@ -11,7 +11,10 @@ import { scheduledAtMs } from "../agent/scheduled-message.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_HEADER_BYTES,
+  EFFECT_AT_FLAGS,
   EFFECT_AT_KIND,
+  EFFECT_EMIT,
+  EFFECT_OLD_EVENT,
   EFFECT_REPLY,
   EFFECT_SEND,
   EFFECT_SEND_HEADER_BYTES,
@@ -23,7 +26,7 @@ import {
   EFFECT_TIMER_SET,
 } from "../message/effects.ts";
 import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags } from "../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, findHeader } from "../message/envelope.ts";
 import {
   type AfterRestore,
   doubtUntilMs,
@@ -31,6 +34,7 @@ import {
   isMarkedAsOld,
   isOldCall,
   markAsOld,
+  OLD_WORK_HEADER,
 } from "../message/old-work.ts";
 import { servedByNode } from "../message/served-by-node.ts";
 import { MixedWork } from "./mixed-work.ts";
@@ -156,6 +160,8 @@ export class OldWork {
         if (earliestMs !== Infinity) this.#addTimer(actor, id, earliestMs);
         const isOnce = effects.readDoubleLE(at + EFFECT_TIMER_AT_EVERY) === 0;
         if (isOnce && (isMixed || !isOld)) mixed.began(actor, id, isMixed);
+      } else if (isMarked && kind === EFFECT_EMIT) {
+        effects[at + EFFECT_AT_FLAGS] = EFFECT_OLD_EVENT;
       } else if (kind === EFFECT_TIMER_CANCEL) {
         mixed.ended(actor, effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
       }
@@ -188,7 +194,8 @@ export class OldWork {
       if (isCall === true || (isCall === false && (flags & FLAG_FAILURE) !== 0)) return true;
     }
     if (seq <= this.#lastSeq || isMarkedAsOld(bytes, offset)) return true;
-    if ((flags & FLAG_CLIENT) !== 0) return false;
+    if ((flags & FLAG_CLIENT) !== 0)
+      return findHeader(bytes, offset, OLD_WORK_HEADER) !== undefined;
     const plannedMs = scheduledAtMs(bytes, offset);
     // A message from before the restore may have been on its way from another partition.
     if (plannedMs === undefined) return isFromBefore(restore, bytes, offset);

@@ -26,13 +26,14 @@ export interface EventPublisherPorts {
 
 export async function publishEvent(
   { connection, jetstream, log, proofs, ...ports }: EventPublisherPorts,
-  { id, address, topic, content, atMs }: EmittedEvent,
+  { id, address, topic, content, atMs, isOldWork }: EmittedEvent,
 ): Promise<void> {
   const headers = newHeaders();
   headers.set(MESSAGE_ID_HEADER, id);
   headers.set("Caxton-Topic", oneLine(topic));
   headers.set(SENDER_HEADER, address);
   headers.set("Caxton-Time", new Date(atMs).toISOString());
+  if (isOldWork) headers.set("Caxton-Old-Work", "true");
   const bytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX - topic.length * 3;
   const fits = content.length <= bytesMax;
   if (!fits) {

@@ -13,6 +13,7 @@ import {
   matchesTopic,
   mayUseTopic,
   namespaceOf,
+  OLD_WORK_HEADER,
   plainAddress,
   topicOwnerOf,
   type TopicUse,
@@ -147,6 +148,8 @@ export class Topics {
       message.headers["topic"] = topic;
       if (publisher?.includes("/") === true)
         message.headers[PUBLISHER_HEADER] = plainAddress(publisher);
+      if (headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
+        message.headers[OLD_WORK_HEADER] = "true";
       const input = sendInput(api, message, "inform", {
         caller: ANONYMOUS,
         traceparent: undefined,
