@@ -112,6 +112,18 @@ class Short(BaseModel):
 class Line:
     v: Any
 
+class Point:
+    x = 1
+    def __eq__(self, other): return self.x == other.x
+
+class Wider(Frozen):
+    unwritten: float = inf
+
+class Tagged(BaseModel):
+    ids: set[UUID]
+    parent: Frozen
+
+Coded = Annotated[Any, pydantic.PlainSerializer(lambda v: v.x, when_used="json")]
 Lenient = Annotated[float, pydantic.PlainSerializer(lambda v: v if v == v else None, when_used="json")]
 First = Annotated[dict, pydantic.PlainSerializer(lambda v: dict([*v.items()][:1]), when_used="json")]
 `;
@@ -159,6 +171,11 @@ First = Annotated[dict, pydantic.PlainSerializer(lambda v: dict([*v.items()][:1]
       `{"V":["http://a.test/",{"V":null}]}`,
     ],
     [`HttpUrl("http://a.test")`, `"http://a.test/"`],
+    [`of(Coded, Point())`, `{"V":1}`],
+    [
+      `Tagged(ids={UUID(int=1)}, parent=Wider(n=1))`,
+      `{"ids":["00000000-0000-0000-0000-000000000001"],"parent":{"n":1}}`,
+    ],
     [`Short(b={1: 2})`, `{"b":{"1":2}}`],
   ])("arrives as pydantic writes it: %s", (source, json) => {
     expect(actor.run(`sent(${source})`)).toBe(`'${json}'`);

@@ -45,17 +45,31 @@ def _compare(plain: Any, result: Any) -> bool:
     if isinstance(plain, float):
         return result is None and plain - plain != 0
     if isinstance(plain, dict) and isinstance(result, dict):
-        if plain == result:
+        if _is_equal(plain, result):
             return False
         if not all(isinstance(key, str) for key in plain):
             plain = _with_text_keys(plain, result)
         return any([_compare(value, result[key]) for key, value in plain.items() if key in result])
-    if isinstance(plain, _SEQUENCES) and isinstance(result, list) and plain != result:
+    if isinstance(plain, _SEQUENCES) and isinstance(result, list) and not _is_equal(plain, result):
         if isinstance(plain, (set, frozenset)):
             # The two may differ in their order.
-            return not all(isinstance(item, (str, int)) for item in plain)
+            return _has_inf_or_nan(plain)
         return any([_compare(*pair) for pair in zip(plain, result, strict=False)])
     return False
+
+
+def _is_equal(plain: Any, result: Any) -> bool:
+    try:
+        return bool(plain == result)
+    except Exception:
+        # The `__eq__` of an author's class may expect an object of the same class.
+        return False
+
+
+def _has_inf_or_nan(value: Any) -> bool:
+    if isinstance(value, float):
+        return value - value != 0
+    return isinstance(value, _SEQUENCES) and any(_has_inf_or_nan(item) for item in value)
 
 
 def _with_text_keys(plain: dict[Any, Any], result: dict[str, Any]) -> dict[str, Any]:
