@@ -24,6 +24,11 @@ export async function onSocketMessage(socket, message, ctx) {
   else if (text.startsWith("say")) { said.push(text); ctx.sockets.broadcast(text); }
   else if (text === "others") ctx.sockets.broadcast("from " + socket.id, { except: socket });
   else if (text === "data") socket.send(socket.data);
+  else if (text === "kick unmarked") {
+    const key = "caxton." + "socket." + socket.id, entry = ctx.state.getText(key);
+    socket.close(4001, "kicked");
+    ctx.state.put(key, entry);
+  }
   else if (text === "kick") { socket.send("bye"); socket.close(4001, "kicked"); }
   else if (text === "wait") await ctx.sleep(300);
   else if (text.startsWith("order")) {

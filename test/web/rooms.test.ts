@@ -14,6 +14,7 @@ import { askRoom, deployRoom, Guest, Member, socketRoute } from "./room-agent.ts
 const ROUTES = [
   socketRoute("rooms", { sockets: { messagesPerSecond: 10_000 } }),
   socketRoute("brief", { sockets: { resumeMs: 0 } }),
+  socketRoute("patient", { sockets: { resumeMs: 600_000 } }),
   socketRoute("small", { bodyBytesMax: 10, sockets: { max: 2, messagesPerSecond: 5 } }),
   socketRoute("users", { public: false, users: true }),
   socketRoute("private", { public: false }),
@@ -352,6 +353,14 @@ describe("a lost connection", () => {
     await kickUnheard(() => member.room.send("kick"));
     proxy.disturb({ isCut: true });
     expect((await afterCloses("gone", 1))[1]).toMatch(/ 4001 kicked$/);
+  });
+
+  test("ends with its actor's close if the actor has not marked it as closing", async () => {
+    const guest = Guest.hello(proxied("room/patient/unmarked"), {});
+    await guest.greeting();
+    await kickUnheard(() => guest.socket.send('{"n":1}\nkick unmarked'));
+    expect((await afterCloses("unmarked", 1))[1]).toMatch(/ 4001 kicked$/);
+    proxy.cut();
   });
 
   test("can't be resumed at a position after its actor's close", async () => {

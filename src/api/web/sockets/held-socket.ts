@@ -21,7 +21,10 @@ import {
   SOCKET_EXCEPT_HEADER,
   SOCKET_LIMITS,
   SOCKET_NUMBER_HEADER,
+  SOCKET_KEY_PREFIX,
   SOCKET_PREFIX,
+  socketIn,
+  type StoredSocket,
   SOCKET_REASON_HEADER,
   SOCKET_UNLISTED_HEADER,
 } from "../../../actors/index.ts";
@@ -80,6 +83,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   #ended:
     | { readonly close: wire.Close; untilMs: number; readonly awaitsAnswer: boolean }
     | undefined;
+  /** True if the client has resumed only for the last frames. The actor would drop its messages. */
+  #isClosing = false;
   #lastNumber = 0;
   #pingedAtMs = performance.now();
   #awaitsPong = false;
@@ -116,6 +121,19 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     if (this.#hasEnded()) this.#following?.leave();
   }
 
+  /** Reads the socket's key in the actor's state, which does not wake the actor. */
+  async stored(): Promise<StoredSocket | undefined> {
+    const { actor, id } = this.facts;
+    try {
+      return socketIn(
+        (await this.#api.kernel.actors.getState(actor, SOCKET_KEY_PREFIX + id)).value,
+      );
+    } catch (error) {
+      if (isPassing(asCaxtonError(error))) throw error;
+      return undefined;
+    }
+  }
+
   /** Rejects unless the actor's close comes after the position. A client could otherwise skip the close, and read on. */
   async requireCloseAfter(after: string): Promise<void> {
     const found: { isClose?: true; error?: Error } = {};
@@ -127,6 +145,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
       failed: (error) => (found.error = error),
     });
     await following.sync().finally(() => following.leave());
+    this.#isClosing = found.isClose === true;
     if (found.isClose) return;
     throw found.error ?? new CaxtonError("SOCKET_EXPIRED", "The socket is closed.");
   }
@@ -182,6 +201,13 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const code = isAgentCloseCode(wanted) ? wanted : 1000;
     // A client that misses a reset gets one when it tries to resume.
     this.disconnect("agent", { code, reason }, code !== CLOSE_UNKNOWN);
+    if (this.#ended!.awaitsAnswer) void this.#stopWaitingUnlessClosing();
+  }
+
+  /** Only `closing` in the socket's key keeps a client from resuming after the close. Programs without an SDK may not store it. */
+  async #stopWaitingUnlessClosing(): Promise<void> {
+    const stored = await this.stored().catch(() => undefined);
+    if (stored?.closing !== true) this.#closeAnswered();
   }
 
   #closeAnswered(): void {
@@ -291,7 +317,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   #received(data: Buffer, isBinary: boolean): void {
-    if (this.#ended !== undefined) return;
+    if (this.#ended !== undefined || this.#isClosing) return;
     const { isResumable, bodyBytesMax } = this.facts;
     const frame = isResumable
       ? wire.numberedFrameOf(data, isBinary)

@@ -3,10 +3,8 @@ import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
 import {
-  SOCKET_KEY_PREFIX,
   SOCKET_OPENED,
   SOCKET_UNKNOWN,
-  socketIn,
   STATUS_HEADER,
   type StoredSocket,
 } from "../../../actors/index.ts";
@@ -16,7 +14,6 @@ import {
   ERRORS,
   hasCode,
   isInconclusive,
-  isPassing,
   retryFactsOf,
 } from "../../../base/errors.ts";
 import { countAsWebSocket } from "../../http/connection-limit.ts";
@@ -177,7 +174,7 @@ export class Upgrades {
   ): Promise<void> {
     try {
       const { access, call } = admitted;
-      const read = (): Promise<StoredSocket | undefined> => this.#stored(socket);
+      const read = (): Promise<StoredSocket | undefined> => socket.stored();
       let stored = wasHere ? await this.#api.pipeline.run(access, call, read) : undefined;
       if (stored?.holder === socket.facts.holder) socket.isListed = true;
       else {
@@ -190,21 +187,10 @@ export class Upgrades {
     } catch (thrown) {
       const error = asCaxtonError(thrown);
       // Only a socket that was here, or whose `resume` may still be handled, keeps a place in the table.
-      if (hasCode(thrown, "SOCKET_EXPIRED") || !(wasHere || mayBeHandled(error)))
+      if (hasCode(thrown, "SOCKET_EXPIRED") || !(wasHere || socket.isListed || mayBeHandled(error)))
         socket.drop("refused");
       else socket.refused(error);
       throw error;
-    }
-  }
-
-  /** Reads the actor's state, which does not wake the actor. */
-  async #stored({ facts }: HeldSocket): Promise<StoredSocket | undefined> {
-    const key = SOCKET_KEY_PREFIX + facts.id;
-    try {
-      return socketIn((await this.#api.kernel.actors.getState(facts.actor, key)).value);
-    } catch (error) {
-      if (isPassing(asCaxtonError(error))) throw error;
-      return undefined;
     }
   }
 
