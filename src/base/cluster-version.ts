@@ -72,6 +72,7 @@ export const SINCE = {
   handlerLetters: 8,
   /** The message of a timer does not outlast the memory that has set it. A timeout becomes a dead letter. */
   firedTimerLetters: 8,
+  /** A paused schedule that a deployment removes keeps its pause. */
   pausesOfRemovedSchedules: 8,
   /** The record of a partition's history lists the parts that namespaces keep of deleted history. */
   historyExcerpts: 8,

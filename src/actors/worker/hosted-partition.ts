@@ -6,7 +6,7 @@
  *
  * - recovered: the state is in memory, and nothing is written.
  * - opening: the epoch frame, which starts this owner's epoch, is being written to the log.
- * - making-space: the partition writes only checkpoints, so that the log can be trimmed.
+ * - making-space: the partition writes only checkpoints and the entries that they wait for, so that the log can be trimmed.
  * - open: the partition accepts messages and runs turns.
  * - paused: the log became full. The partition writes the results of work in progress, but starts no new work.
  */

@@ -15,7 +15,7 @@ const REASON = "its actor's memory was replaced before the timer was handled";
 interface FiredTimer {
   readonly id: bigint;
   readonly message: PendingMessage;
-  /** Whether it is not part of a handler, and its timer is no interval that is still set. That is true of every retried dead letter. */
+  /** False for the timer of a handler and for the tick of a running interval. */
   readonly isTimeout: boolean;
 }
 
