@@ -356,9 +356,8 @@ describe("a lost connection", () => {
   });
 
   test("ends with its actor's close if the actor has not marked it as closing", async () => {
-    const guest = Guest.hello(proxied("room/patient/unmarked"), {});
-    await guest.greeting();
-    await kickUnheard(() => guest.socket.send('{"n":1}\nkick unmarked'));
+    const member = await Member.join(proxied("room/patient/unmarked"));
+    await kickUnheard(() => member.room.send("kick unmarked"));
     expect((await afterCloses("unmarked", 1))[1]).toMatch(/ 4001 kicked$/);
     proxy.cut();
   });
