@@ -156,7 +156,7 @@ const CI: readonly Suite[] = [
     tests: usual("history"),
     inMemory: true,
   },
-  // Builds nats-server, and compresses the release.
+  // Builds nats-server. The usual compression would take four more minutes, so `install-all` checks the size of the archive.
   {
     name: "install",
     budgetS: 850,
@@ -164,7 +164,7 @@ const CI: readonly Suite[] = [
     prepare: [
       "sh",
       "-c",
-      `node scripts/release.ts --out .cache/dist --platform ${process.platform}-${process.arch} --only folder archive npm checksums`,
+      `XZ_OPT=-0 node scripts/release.ts --out .cache/dist --platform ${process.platform}-${process.arch} --only folder archive npm checksums`,
     ],
     tests: {
       project: "install",

@@ -1,5 +1,5 @@
 /** The archive of this machine's platform, unpacked outside the checkout. Needs no root. */
-import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { archiveFor, scratchFolder, sh, VERSION } from "./support/installed.ts";
@@ -91,8 +91,4 @@ test("lists its components, each with its licence", () => {
   expect(readdirSync(join(installed, "licenses"))).toHaveLength(names.length);
   const node = readdirSync(join(installed, "licenses")).find((name) => /^node-\d/.test(name))!;
   expect(readFileSync(join(installed, "licenses", node), "utf8")).toContain("OpenSSL");
-});
-
-test("is smaller than 60 MB", () => {
-  expect(statSync(archiveFor(PLATFORM)).size).toBeLessThan(60_000_000);
 });
