@@ -46,11 +46,12 @@ test(
     other.close();
     expect(lines).toContain("KEPT-b");
     expect(lines).not.toContain("SECRET");
-    const killed = cluster.node("b").server;
+    // On a slow machine, the round of the others may be over. That of this deletion can only end after the kill.
+    await client.actors.deleteActor({ address: "default/notes/c" });
     await cluster.add("b", await cluster.stop("b", "SIGKILL"));
-    // On a slow machine, the killed node may have finished the round. A failure shows what the nodes have logged last.
+    // A failure shows what the nodes have logged last.
     const outcome = () =>
-      [killed, ...servers()].some(hasErased) || servers().flatMap((each) => each.lines.slice(-3));
+      servers().some(hasErased) || servers().flatMap((each) => each.lines.slice(-3));
     await expect.poll(outcome, POLL).toBe(true);
     await expect.poll(() => filesWith("SECRET", ...folders), COMPACTED).toEqual([]);
     expect((await client.ask("default/notes/b", "read")).text).toBe("notes: KEPT-b");
