@@ -201,7 +201,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const code = isAgentCloseCode(wanted) ? wanted : 1000;
     // A client that misses a reset gets one when it tries to resume.
     this.disconnect("agent", { code, reason }, code !== CLOSE_UNKNOWN);
-    if (this.#ended!.awaitsAnswer) void this.#stopWaitingUnlessClosing();
+    if (this.#ended!.awaitsAnswer && !this.#isClosing) void this.#stopWaitingUnlessClosing();
   }
 
   /** Only `closing` in the socket's key keeps a client from resuming after the close. Programs without an SDK may not store it. */
