@@ -6,8 +6,7 @@
  */
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
 import type { Actor } from "./state/actor.ts";
-import type { PendingMessage } from "./state/pending-message.ts";
-import { correlationOf } from "./turns/open-handlers.ts";
+import { correlationOf, type PendingMessage } from "./state/pending-message.ts";
 
 /** The number of an ask, or the id of a timer that fires once. */
 type Wait = number | bigint;

@@ -41,7 +41,7 @@ import { MixedWork } from "./mixed-work.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor, PendingAsk } from "./state/actor.ts";
 import { wantedTimers } from "./state/fired-timers.ts";
-import type { PendingMessage } from "./state/pending-message.ts";
+import { correlationOf, type PendingMessage } from "./state/pending-message.ts";
 import { cancelsAll } from "./turns/open-handlers.ts";
 import type { RunTurn } from "./turns/turn-host.ts";
 
@@ -182,7 +182,7 @@ export class OldWork {
   #isOld(restore: AfterRestore, actor: Actor, message: PendingMessage): boolean {
     const { seq, flags, bytes, offset } = message;
     const stoppedAtMs = restore.resumed?.stoppedAtMs ?? Infinity;
-    const correlation = bytes.readBigUInt64LE(offset + AT_CORRELATION);
+    const correlation = correlationOf(message);
     if ((flags & FLAG_TIMER) !== 0) {
       const timers = this.#timers.get(actor);
       const earliestMs = timers?.get(correlation);

@@ -466,3 +466,8 @@ export function rootOf(message: PendingMessage): RootMessage {
 function wholeOf({ seq, flags, logPosition, bytes, offset, length }: PendingMessage): RootMessage {
   return { seq, flags, logPosition, envelope: ownCopyOf(bytes, offset, length) };
 }
+
+/** Whether the timer is an interval whose tick is being handled. It has no due time until then. */
+export function isHandlingTick({ dueMs, everyMs }: { dueMs: number; everyMs: number }): boolean {
+  return dueMs === Infinity && everyMs > 0;
+}

@@ -5,10 +5,9 @@
 import { supports } from "../../../base/cluster-version.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION } from "../../message/envelope.ts";
 import type { Actor } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
-import type { PendingMessage } from "./pending-message.ts";
+import { correlationOf, type PendingMessage } from "./pending-message.ts";
 
 const REASON = "its actor's memory was replaced before the timer was handled";
 
@@ -70,9 +69,9 @@ export function endFiredTimers(
 
 function firedTimers({ answers, timers }: Actor): FiredTimer[] {
   return [...answers].flatMap((message) => {
-    const { flags, bytes, offset, rootSeq } = message;
+    const { flags, rootSeq } = message;
     if ((flags & FLAG_TIMER) === 0) return [];
-    const id = bytes.readBigUInt64LE(offset + AT_CORRELATION);
+    const id = correlationOf(message);
     return { id, message, isTimeout: rootSeq === 0 && !timers.get(id)?.everyMs };
   });
 }

@@ -1,4 +1,5 @@
 import { ownCopyOf } from "../../../base/bytes.ts";
+import { AT_CORRELATION } from "../../message/envelope.ts";
 
 /** A reading of the wall clock. Many messages share one, because reading the clock for each of them is slow. */
 export interface Moment {
@@ -58,4 +59,8 @@ export class PendingMessage {
     this.bytes = copy(this.bytes, this.offset, this.length);
     this.offset = 0;
   }
+}
+
+export function correlationOf({ bytes, offset }: PendingMessage): bigint {
+  return bytes.readBigUInt64LE(offset + AT_CORRELATION);
 }

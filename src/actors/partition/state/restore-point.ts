@@ -5,7 +5,7 @@
 import { supports } from "../../../base/cluster-version.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
-import { type Actor, IDLE } from "./actor.ts";
+import { type Actor, IDLE, isHandlingTick } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
 
 export interface RestorePoint {
@@ -50,7 +50,7 @@ export function keepRestorePoint(
   for (const timer of actor.timers.values()) {
     if (timer.rootSeq !== 0) continue;
     // The tick of an interval that is not handled yet would have scheduled the next one.
-    const dueMs = timer.dueMs === Infinity && timer.everyMs > 0 ? 0 : timer.dueMs;
+    const dueMs = isHandlingTick(timer) ? 0 : timer.dueMs;
     saved.timers.set(timer.id, { ...timer, dueMs });
   }
   actor.restorePoint = { saved, replacedBy: next.id, untilMs: nowMs + keepPreviousMs };

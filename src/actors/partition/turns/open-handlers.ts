@@ -23,10 +23,10 @@ import {
   FLAG_WANTS_REPLY,
 } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION } from "../../message/envelope.ts";
-import { Handler, rootOf } from "../state/actor.ts";
+import { Handler, isHandlingTick, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 import { withLostCallback } from "../state/dead-letter-store.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { recordCrash } from "../state/supervision.ts";
 
@@ -176,10 +176,6 @@ export function cancelsAll(message: PendingMessage): boolean {
   return (message.flags & FLAG_CANCEL) !== 0 && Number(correlationOf(message)) === ALL_HANDLERS;
 }
 
-export function correlationOf({ bytes, offset }: PendingMessage): bigint {
-  return bytes.readBigUInt64LE(offset + AT_CORRELATION);
-}
-
 function close(state: PartitionState, actor: Actor, handler: Handler): void {
   actor.close(handler);
   if ((handler.flags & FLAG_TIMER) === 0) return;
@@ -198,10 +194,7 @@ export function isStuck(actor: Actor): boolean {
   if (actor.asks.size > 0 || actor.answers.length > 0) return false;
   // The actor is not stuck if it has a timer that can still fire, or a sleep without end, which the author intended. An
   // interval timer does not count while its tick is being handled, because the next tick comes only after that.
-  for (const { dueMs, everyMs } of actor.timers.values()) {
-    if (dueMs !== Infinity || everyMs === 0) return false;
-  }
-  return true;
+  return actor.timers.values().every(isHandlingTick);
 }
 
 /**

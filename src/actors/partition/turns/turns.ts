@@ -29,15 +29,8 @@ import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
-import {
-  abandonMessage,
-  beginHandler,
-  correlationOf,
-  endHandler,
-  isStuck,
-  isTick,
-} from "./open-handlers.ts";
+import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
+import { abandonMessage, beginHandler, endHandler, isStuck, isTick } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { chargeFuel } from "../state/quota-use.ts";

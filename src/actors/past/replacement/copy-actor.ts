@@ -8,8 +8,8 @@ import { FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import { type PackedMemory, packMemory } from "../../partition/replacement/replacement.ts";
 import type { ActorCopy, CopiedTimer } from "../../partition/replacement/replacements.ts";
-import type { Actor } from "../../partition/state/actor.ts";
-import { correlationOf } from "../../partition/turns/open-handlers.ts";
+import { type Actor, isHandlingTick } from "../../partition/state/actor.ts";
+import { correlationOf } from "../../partition/state/pending-message.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
 
@@ -105,7 +105,7 @@ function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[]
       };
     });
   return [...fired, ...actor.timers.values()].map(({ id, rootSeq, dueMs, everyMs, payload }) => {
-    const isTicking = dueMs === Infinity && everyMs > 0;
+    const isTicking = isHandlingTick({ dueMs, everyMs });
     const dueAtMs = timeMs + (isTicking ? 0 : Math.max(0, dueMs - partition.time.elapsedMs));
     return { id, isOfActor: rootSeq === 0, dueAtMs, everyMs, payload: Uint8Array.from(payload) };
   });
