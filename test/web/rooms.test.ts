@@ -358,7 +358,9 @@ describe("a lost connection", () => {
   test("ends with its actor's close if the actor has not marked it as closing", async () => {
     const member = await Member.join(proxied("room/patient/unmarked"));
     await kickUnheard(() => member.room.send("kick unmarked"));
-    expect((await afterCloses("unmarked", 1))[1]).toMatch(/ 4001 kicked$/);
+    // The route would wait ten minutes for the client.
+    const second = async () => (await ask("unmarked")).events[1];
+    await expect.poll(second, { timeout: 20_000 }).toMatch(/ 4001 kicked$/);
     proxy.cut();
   });
 

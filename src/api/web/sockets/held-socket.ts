@@ -69,6 +69,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   readonly facts: SocketFacts;
   /** Set when the actor has had a key for the socket in its state. Kits of other languages may keep none. */
   isListed = false;
+  /** True if the actor has closed the socket. Its client may resume only for the last frames, and the actor would drop its messages. */
+  isClosing = false;
   readonly #api: ApiContext;
   readonly #release: Release;
   readonly #intake = new SocketIntake(this);
@@ -83,8 +85,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   #ended:
     | { readonly close: wire.Close; untilMs: number; readonly awaitsAnswer: boolean }
     | undefined;
-  /** True if the client has resumed only for the last frames. The actor would drop its messages. */
-  #isClosing = false;
+  /** True if `#stopWaitingUnlessClosing` could not read the socket's key. The next tick tries again. */
+  #mustReadKey = false;
   #lastNumber = 0;
   #pingedAtMs = performance.now();
   #awaitsPong = false;
@@ -121,7 +123,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     if (this.#hasEnded()) this.#following?.leave();
   }
 
-  /** Reads the socket's key in the actor's state, which does not wake the actor. */
+  /** Reads the socket's key in the actor's state, which does not wake the actor. Rejects only if a retry may succeed. */
   async stored(): Promise<StoredSocket | undefined> {
     const { actor, id } = this.facts;
     try {
@@ -145,7 +147,6 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
       failed: (error) => (found.error = error),
     });
     await following.sync().finally(() => following.leave());
-    this.#isClosing = found.isClose === true;
     if (found.isClose) return;
     throw found.error ?? new CaxtonError("SOCKET_EXPIRED", "The socket is closed.");
   }
@@ -178,7 +179,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     );
     connection.on("close", (code, reason) => {
       if (code === wire.CLOSE_LOST || code === wire.CLOSE_RECONNECTING) this.lose();
-      else if (this.#ended?.awaitsAnswer === true) this.#closeAnswered();
+      else if (this.#ended?.awaitsAnswer === true) this.#stopWaiting();
       else this.disconnect("client", { code, reason: reason.toString() });
     });
     for (const frame of early) this.#write(frame);
@@ -201,16 +202,21 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const code = isAgentCloseCode(wanted) ? wanted : 1000;
     // A client that misses a reset gets one when it tries to resume.
     this.disconnect("agent", { code, reason }, code !== CLOSE_UNKNOWN);
-    if (this.#ended!.awaitsAnswer && !this.#isClosing) void this.#stopWaitingUnlessClosing();
+    this.isClosing = true;
+    if (this.#ended!.awaitsAnswer) void this.#stopWaitingUnlessClosing();
   }
 
-  /** Only `closing` in the socket's key keeps a client from resuming after the close. Programs without an SDK may not store it. */
+  /** Other nodes learn of the close only from `closing` in the socket's key. Programs without an SDK may not store it. */
   async #stopWaitingUnlessClosing(): Promise<void> {
-    const stored = await this.stored().catch(() => undefined);
-    if (stored?.closing !== true) this.#closeAnswered();
+    this.#mustReadKey = false;
+    try {
+      if ((await this.stored())?.closing !== true) this.#stopWaiting();
+    } catch {
+      this.#mustReadKey = true;
+    }
   }
 
-  #closeAnswered(): void {
+  #stopWaiting(): void {
     this.#ended!.untilMs = 0;
     this.#releaseIfOver(performance.now());
   }
@@ -276,6 +282,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   tick(nowMs: number, pingMs: number): void {
+    if (this.#mustReadKey) void this.#stopWaitingUnlessClosing();
     this.#releaseIfOver(nowMs);
     if (!this.isConnected || nowMs - this.#pingedAtMs < pingMs) return;
     const connection = this.#connection!;
@@ -317,7 +324,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   #received(data: Buffer, isBinary: boolean): void {
-    if (this.#ended !== undefined || this.#isClosing) return;
+    if (this.#ended !== undefined || this.isClosing) return;
     const { isResumable, bodyBytesMax } = this.facts;
     const frame = isResumable
       ? wire.numberedFrameOf(data, isBinary)

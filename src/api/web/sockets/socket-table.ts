@@ -40,7 +40,7 @@ export class SocketTable {
     return this.#byId.get(id);
   }
 
-  /** Adds a socket. It takes the place and the holder of an earlier one with its id. Throws OVERLOADED at a limit. */
+  /** Adds a socket. It replaces an earlier one with its id, and keeps its holder and its `isClosing`. Throws OVERLOADED at a limit. */
   add(given: Omit<SocketFacts, "holder">): HeldSocket {
     const { kernel, pipeline, openCalls } = this.#api;
     const earlier = this.#byId.get(given.id);
@@ -48,6 +48,7 @@ export class SocketTable {
     earlier?.drop();
     const holder = earlier?.facts.holder ?? `${kernel.outputs.holder}.${++this.#lastNumber}`;
     const socket = new HeldSocket(this.#api, { ...given, holder }, this.#release);
+    socket.isClosing = earlier?.isClosing === true;
     this.#byId.set(given.id, socket);
     this.#count(given, 1);
     openCalls.add(socket);

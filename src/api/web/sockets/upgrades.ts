@@ -181,12 +181,13 @@ export class Upgrades {
         await this.#ask(admitted, socket, "resume");
         stored = socket.isListed ? await read() : undefined;
       }
-      if (stored?.closing === true) await socket.requireCloseAfter(after);
+      socket.isClosing ||= stored?.closing === true;
+      if (socket.isClosing) await socket.requireCloseAfter(after);
       // Only now, so that strangers can't make the node read its log.
       socket.follow(after);
     } catch (thrown) {
       const error = asCaxtonError(thrown);
-      // Only a socket that was here, or whose `resume` may still be handled, keeps a place in the table.
+      // Only a socket that was here, or whose `resume` was handled or may still be, keeps a place in the table.
       if (hasCode(thrown, "SOCKET_EXPIRED") || !(wasHere || socket.isListed || mayBeHandled(error)))
         socket.drop("refused");
       else socket.refused(error);
