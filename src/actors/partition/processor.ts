@@ -285,26 +285,26 @@ export class PartitionProcessor {
     return true;
   }
 
-  /** Lets the actor handle messages again after its replay. If the replay failed, quarantines the actor. */
+  /** Lets the actor handle messages again after its replay. If the replay failed, quarantines the actor, except in a dry run. */
   replayed(actor: Actor, result: ReplayResult): void {
     if (actor.phase.kind !== "recovering") return;
     actor.phase = IDLE;
     this.turns.hostFailures.replayed(actor, result);
-    if (result.kind === "ok") {
+    if (result.kind === "postponed") return;
+    if (result.kind === "ok" || this.rehearsals.takeFailure(actor, result)) {
       this.turns.wake(actor);
       return;
     }
-    if (result.kind === "postponed") return;
     const owner = this.state.actorByAddress(actor.address);
     if (owner?.restorePoint?.saved !== actor) {
       this.quarantine(actor, result.code, result.reason);
       return;
     }
-    this.dropRestorePoints(owner.restorePoint.untilMs, owner.address);
-    this.ports.logError(
-      actor.address,
-      `dropped the state from before the upgrade: ${result.code}: ${result.reason}`,
-    );
+    // Without its point, an actor whose restore is due would go on with the state that the rollback has taken back.
+    const isDue = mustRestore(owner);
+    if (!isDue) this.dropRestorePoints(owner.restorePoint.untilMs, owner.address);
+    const what = `${isDue ? "failed to replay" : "dropped"} the state from before the upgrade`;
+    this.ports.logError(actor.address, `${what}: ${result.code}: ${result.reason}`);
   }
 
   // --- Control ------------------------------------------------------------------------------------------

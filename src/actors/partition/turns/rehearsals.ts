@@ -5,7 +5,7 @@
 import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
 import type { Actor } from "../state/actor.ts";
 import { HostFailure, orHostFailure } from "./host-failures.ts";
-import type { RehearsalOutcome } from "./turn-batch.ts";
+import type { RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 export interface RehearsedActor {
@@ -27,6 +27,8 @@ interface Rehearsal {
 export class Rehearsals {
   private readonly host: TurnHost;
   private readonly running: Rehearsal[] = [];
+  /** The replay that a rehearsal has requested for its next copy. */
+  private replay: { readonly actor: Actor; failure?: RehearsalOutcome } | undefined;
 
   constructor(host: TurnHost) {
     this.host = host;
@@ -52,12 +54,15 @@ export class Rehearsals {
       rehearsal.done(results);
       return true;
     }
-    const { turns } = this.host;
     if (needsUpgrade(actor, revision)) {
       const source = sourceOf(actor);
-      if (source.phase.kind === "idle" && source.live === undefined) turns.requestReplay(source);
+      const failure = this.replay?.actor === source ? this.replay.failure : undefined;
+      if (failure === undefined && source.phase.kind === "idle" && source.live === undefined) {
+        this.replay = { actor: source };
+        this.host.turns.requestReplay(source);
+      }
       if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
-      const outcome = this.rehearse(source, revision);
+      const outcome = failure ?? this.rehearse(source, revision);
       if (outcome !== undefined) {
         const { address, isBusy, failedUpgrade } = source;
         results.push({ address, isBusy, hasFailedBefore: failedUpgrade !== undefined, outcome });
@@ -66,6 +71,15 @@ export class Rehearsals {
       }
     }
     left.pop();
+    this.replay = undefined;
+    return true;
+  }
+
+  /** Called when a replay has failed. Returns true if a rehearsal has requested it, and so reports the failure. */
+  takeFailure(actor: Actor, { code, reason }: Extract<ReplayResult, { kind: "failed" }>): boolean {
+    if (this.replay?.actor !== actor || this.replay.failure !== undefined) return false;
+    const text = `its memory can't be restored: ${code}: ${reason}`;
+    this.replay.failure = { kind: "failed", code, reason: text, isInExport: true };
     return true;
   }
 

@@ -302,6 +302,59 @@ test.each([
   expect(add()).toBe("v2: 31");
 });
 
+describe("memory that can't be replayed", () => {
+  const versionsFrom = (first: Uint8Array) =>
+    [first, v2].map((wasm) => ({ name: "counter", wasm }));
+  const repaired = versionsFrom(v1);
+
+  /** Leaves a restore due, because the agent is suspended. */
+  function withDueRestore() {
+    const versions = twoVersions();
+    versions.runBoth();
+    versions.control({ kind: "suspend", agent: AGENT, reason: "" });
+    versions.deploy(1, { restore: true });
+    versions.driver.restart(versionsFrom(agentBuilder().build()));
+    return versions;
+  }
+
+  function expectDryRunChangesNothing(driver: ShardDriver, revision: number, code: string): void {
+    const { length } = driver.log.get(0)!;
+    expect(driver.query({ kind: "rehearse", partition: 0, revision, actorsMax: 1 })).toMatchObject([
+      { address: ONE, outcome: { kind: "failed", code, isInExport: true } },
+    ]);
+    expect(driver.log.get(0)).toHaveLength(length);
+  }
+
+  test("is reported by a dry run, which keeps the restore point", () => {
+    const { driver, control, add, fix } = withDueRestore();
+    expectDryRunChangesNothing(driver, fix(), "REPLAY_DIVERGED");
+    driver.restart(repaired);
+    control({ kind: "resume", agent: AGENT });
+    expect(add()).toBe("v1: 2");
+  });
+
+  test("is reported by a dry run, which does not quarantine the actor", () => {
+    const { driver, add } = twoVersions();
+    add();
+    driver.checkpoint();
+    driver.restart();
+    for (const [sha256, { length }] of driver.blobs) driver.blobs.set(sha256, Buffer.alloc(length));
+    expectDryRunChangesNothing(driver, 2, "SNAPSHOT_DAMAGED");
+    add();
+    expect(driver.query({ kind: "actor", partition: 0, address: ONE })).toMatchObject({
+      status: "quarantined",
+    });
+  });
+
+  test("does not let a checkpoint cancel a restore that is due", () => {
+    const { driver, control, add } = withDueRestore();
+    driver.checkpoint();
+    driver.restart(repaired);
+    control({ kind: "resume", agent: AGENT });
+    expect(add()).toBe("v1: 2");
+  });
+});
+
 test("a start with a full log trims it, and spends no space on expired restore points", () => {
   const { driver, runBoth } = twoVersions("upgrade: { keepPreviousMs: 1000 }");
   runBoth();
