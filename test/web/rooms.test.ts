@@ -327,7 +327,7 @@ describe("a lost connection", () => {
     expect([member.said, said.length, events.length, member.opens]).toEqual([said, 5, 1, 2]);
   });
 
-  /** The node sends the last frame and the close into a connection that is dead. */
+  /** The node sends the last frame and the close into a connection that is dead. See also room-closes.test.ts. */
   async function kickUnheard(send: () => unknown): Promise<void> {
     proxy.swallowAnswers();
     send();
@@ -339,10 +339,8 @@ describe("a lost connection", () => {
     await kickUnheard(() => member.room.send("kick"));
     proxy.cut();
     await until(() => member.closed !== undefined || member.resets > 0);
-    expect([member.got.slice(1), member.closed]).toEqual([
-      ["bye"],
-      { code: 4001, reason: "kicked" },
-    ]);
+    expect(member.got.slice(1)).toEqual(["bye"]);
+    expect(member.closed).toEqual({ code: 4001, reason: "kicked" });
     expect((await afterCloses("last", 1)).slice(1)).toEqual([
       `close ${member.room.id!} 4001 kicked`,
     ]);
