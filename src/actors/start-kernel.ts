@@ -3,6 +3,7 @@ import { LOSS_ACCEPTED_RECORD, StorageHold } from "../storage/index.ts";
 import { openAgentLog } from "./admin/agent-log.ts";
 import { AgentRegistry } from "./deploy/agent-registry.ts";
 import { NamespaceRegistry } from "./deploy/namespace-registry.ts";
+import { restoreMarks } from "./erasure/marked-deletion.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { withinFrames } from "./log/frame-limits.ts";
 import { nodeIdentity } from "./log/node-identity.ts";
@@ -17,8 +18,11 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const { storage } = hold;
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
-  if (await storage.records.get(LOSS_ACCEPTED_RECORD))
+  const marks = new DeletionMarks(storage);
+  if (await storage.records.get(LOSS_ACCEPTED_RECORD)) {
     await fitStores(storage, identity, options.log);
+    await restoreMarks({ log: storage.log, marks }, identity.partitions);
+  }
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
   await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);
@@ -27,7 +31,6 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
     const { incarnation } = identity;
     await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
   }
-  const marks = new DeletionMarks(storage);
   const agentLogs = await openAgentLog(options, registry, marks);
   const data = { registry, namespaces, identity, marks, hold };
   const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);

@@ -108,7 +108,7 @@ async function waysOn(fit: StoresFit, storage: Stores, layout: StoresLayout): Pr
 }
 
 function reportFit(fit: StoresFit): void {
-  const { fallbacks, undeployed } = fit;
+  const { fallbacks, undeployed, erasures } = fit;
   for (const line of damageLines(fit)) print(`${line} Its actors stay unavailable.`);
   for (const { partition } of fallbacks) {
     print(
@@ -117,6 +117,14 @@ function reportFit(fit: StoresFit): void {
   }
   for (const agent of undeployed) {
     print(`The newest deployment of ${agent} is incomplete, and is undone. Deploy it again.`);
+  }
+  if (erasures.names.size > 0)
+    print("These were erased after the end of their logs, and are back. Erase them again:");
+  for (const name of [...erasures.names].sort()) print(`  ${name}`);
+  for (const { partition, fromMs, toMs } of erasures.unnamed) {
+    print(
+      `Actors of partition ${partition} that were erased between ${isoTime(fromMs)} and ${isoTime(toMs)} may be back. The node no longer knows their names. Erase them again.`,
+    );
   }
 }
 

@@ -13,7 +13,13 @@ import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { supports } from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Storage } from "../../storage/index.ts";
-import { type ErasureProgress, NO_ROUND, PROGRESS, type Stage } from "../log/erasure-progress.ts";
+import {
+  type ErasureProgress,
+  mustRepeatRound,
+  NO_ROUND,
+  PROGRESS,
+  type Stage,
+} from "../log/erasure-progress.ts";
 import { storeRoundKey } from "../log/excerpt-keys.ts";
 import type { Excerpt } from "../log/excerpts.ts";
 import { historyRecord } from "../log/kept-starts.ts";
@@ -122,7 +128,8 @@ export class ErasureRounds {
     const waiting = [...marks].filter(
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
-    if (waiting.length === 0 || Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
+    if (waiting.length === 0 && !mustRepeatRound(last)) return undefined;
+    if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
     await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
     const needsKey =

@@ -4,10 +4,11 @@
  */
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { Log } from "../../storage/index.ts";
-import { scanInTimeOrder } from "../history/log-scan.ts";
-import { deletedBy } from "../partition/control.ts";
+import { scanInTimeOrder, type ScanRange } from "../history/log-scan.ts";
+import { decodeControl, deletedBy } from "../partition/control.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
+import { isDamage } from "../restore/partition-ends.ts";
 
 /** Log lines and relayed messages get their times up to so long after the turn that has made them. */
 const LATE_MS_MAX = 1000;
@@ -65,19 +66,72 @@ export async function completeMark(
   await marks.read();
 }
 
+/**
+ * Called by each node of a recovered cluster, whose records may lack the marks of erasures in its logs. The past would be shown then,
+ * and no round would remove it.
+ */
+export async function restoreMarks(
+  { log, marks }: Omit<MarkPorts, "nowMs">,
+  partitions: number,
+): Promise<void> {
+  for (let partition = 0; partition < partitions; partition++) {
+    const newest = new Map<string, LoggedDeletion>();
+    try {
+      for await (const found of deletionsIn(log, [{ partition, from: 1, to: Infinity }]))
+        if (found.erases) newest.set(markIdOf(found.name), found);
+    } catch (error) {
+      // A damaged partition must not keep the others from opening.
+      if (!isDamage(error)) throw error;
+    }
+    const lacks = (mark: DeletionMark | undefined, id: string): boolean =>
+      mark?.pending === undefined && (mark?.positions[partition] ?? 0) < newest.get(id)!.position;
+    const known = (await marks.read()).marks;
+    const ids = [...newest.keys()].filter((id) => lacks(known.get(id), id));
+    await marks.change(ids, (mark, id) => {
+      if (!lacks(mark, id)) return mark;
+      const { position, timeMs } = newest.get(id)!;
+      const atMs = Math.max(timeMs + LATE_MS_MAX, mark?.atMs ?? 0);
+      return { atMs, positions: { ...mark?.positions, [partition]: position } };
+    });
+  }
+}
+
 async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   const ranges = Object.entries(after).map(([partition, last]) => {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
   const found = { positions: new Map<number, number>(), timeMs: 0 };
-  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
-    const control = (json: string, entry: number): void => {
-      const name = deletedBy(json);
-      if (name === undefined || !id.startsWith(markIdOf(name))) return;
-      found.positions.set(header.partition, logPosition(header.frameNo, entry));
-      found.timeMs = header.timeMs;
-    };
-    visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
+  for await (const { name, partition, position, timeMs } of deletionsIn(log, ranges)) {
+    if (!id.startsWith(markIdOf(name))) continue;
+    found.positions.set(partition, position);
+    found.timeMs = timeMs;
   }
   return found;
+}
+
+interface LoggedDeletion {
+  readonly name: string;
+  /** False for the removal of an agent. Another entry follows if the agent is erased. */
+  readonly erases: boolean;
+  readonly partition: number;
+  readonly position: number;
+  readonly timeMs: number;
+}
+
+async function* deletionsIn(
+  log: Log,
+  ranges: readonly ScanRange[],
+): AsyncGenerator<LoggedDeletion> {
+  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
+    const { partition, frameNo, timeMs } = header;
+    const found: LoggedDeletion[] = [];
+    const control = (json: string, entry: number): void => {
+      const name = deletedBy(json);
+      if (name === undefined) return;
+      const erases = decodeControl(json).kind !== "remove";
+      found.push({ name, erases, partition, position: logPosition(frameNo, entry), timeMs });
+    };
+    visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
+    yield* found;
+  }
 }

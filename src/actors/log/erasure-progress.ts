@@ -35,6 +35,11 @@ export const NO_ROUND: ErasureProgress = {
   dropped: { round: 0, atMs: 0 },
 };
 
+/** Whether a recovery from one node has asked for another round. Its blobs and files may have bytes that earlier rounds have removed. */
+export function mustRepeatRound({ round, dataId }: ErasureProgress): boolean {
+  return round > 0 && dataId === undefined;
+}
+
 export async function readProgress(storage: Pick<Storage, "records">): Promise<ErasureProgress> {
   return (await PROGRESS.read(storage)).value ?? NO_ROUND;
 }

@@ -122,7 +122,7 @@ async function readPartition(
   let damage = missing(`A start of partition ${partition}`);
   for (const start of [...starts.slice(first), ...starts.slice(0, first).reverse()]) {
     const known = unusable.get(start.sha256 ?? "");
-    const log = known === undefined ? await readEnds(request, partition, start) : undefined;
+    const [log] = known === undefined ? await readEnds(request, partition, start) : [];
     damage = known ?? log?.damage ?? damage;
     if (lastOf(log) > lastOf(best)) best = log;
     const isOlder = starts.indexOf(start) < first;

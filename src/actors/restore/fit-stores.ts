@@ -31,6 +31,7 @@ import type { CutPartition } from "./find-cut.ts";
 import { fitRecords, withinLogs } from "./fit-records.ts";
 import { isDamage } from "./partition-ends.ts";
 import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
+import { UndoneErasures } from "./undone-erasures.ts";
 
 const PLANS_MAX = 3;
 const PROGRESS_KEY: RecordKey = "erasure/progress";
@@ -58,6 +59,7 @@ export interface StoresFit {
   readonly records: readonly RecordChange[];
   /** Agents that lose a deployment, because a part of it is missing. No partition that can open has begun to run it. */
   readonly undeployed: readonly string[];
+  readonly erasures: Pick<UndoneErasures, "names" | "unnamed">;
 }
 
 /** Writes nothing. `progress` is called with the number of partitions that were read. */
@@ -71,24 +73,26 @@ export async function planFit(
   const damaged: StoresFit["damaged"][number][] = [];
   const [partitions, fallbacks]: [CutPartition[], Fallback[]] = [[], []];
   const ends: number[] = [];
+  const erasures = await UndoneErasures.read(stores);
   for (let partition = 0; partition < layout.partitions; partition++) {
     try {
       // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be discarded.
       const lastFrameNo = await stores.log.lastSequence(partition);
       ends[partition] = lastFrameNo;
-      const recovered = await data.recover(partition, lastFrameNo);
+      const [recovered, state] = await data.recover(partition, lastFrameNo);
       const { checkpointFrameNo } = recovered;
       const newest = await checkpointAsOf(stores.log, partition, lastFrameNo);
       if ((newest?.frameNo ?? 0) !== checkpointFrameNo)
         fallbacks.push({ partition, lastFrameNo, checkpointFrameNo });
       partitions.push(recovered);
+      erasures.add(state, recovered.end);
     } catch (error) {
       if (!isDamage(error)) throw error;
       damaged.push({ partition, reason: error.message });
     }
     progress?.(partition + 1);
   }
-  return { damaged, fallbacks, ...(await planRecords(data, partitions, ends, stored)) };
+  return { damaged, fallbacks, erasures, ...(await planRecords(data, partitions, ends, stored)) };
 }
 
 /** Called by each node of a recovered cluster, before it reads the agents. */
@@ -198,7 +202,7 @@ async function planRecords(
   return { records, undeployed };
 }
 
-/** Without its `dataId`, the progress of erasure counts as that of a copy, and a new round serves all tombstones. */
+/** Without its `dataId`, the progress of erasure counts as that of a copy, and a new round begins, also if no tombstone is left. */
 function asProgressOfCopy(value: Uint8Array): Uint8Array {
   const { dataId: _, ...progress } = decodeJson<{ dataId?: string }>(value);
   return encodeJson(progress);

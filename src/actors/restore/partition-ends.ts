@@ -85,11 +85,12 @@ export function missing(what: string): CaxtonError {
   return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
 }
 
+/** Also returns the state after the last frame that was read. It is large, so callers keep it for one partition at a time. */
 export async function readEnds(
   request: EndsRequest,
   partition: number,
   start: HistoryStart,
-): Promise<PartitionEnds> {
+): Promise<[PartitionEnds, PartitionState]> {
   const reader = new EndsReader(request, partition, start);
   try {
     const hasMore = await reader.read();
@@ -147,9 +148,9 @@ class EndsReader {
     throw missing(`A frame from ${this.#logFloor} on in partition ${this.#partition}`);
   }
 
-  result(hasMore: boolean, damage: CaxtonError | undefined): PartitionEnds {
+  result(hasMore: boolean, damage: CaxtonError | undefined): [PartitionEnds, PartitionState] {
     this.#listNewest();
-    return {
+    const log = {
       start: this.#start,
       logFloor: this.#logFloor,
       checkpointFrameNo: this.#checkpointFrameNo ?? 0,
@@ -158,6 +159,7 @@ class EndsReader {
       hasMore,
       damage,
     };
+    return [log, this.#recovery.state];
   }
 
   #newRecovery(): PartitionRecovery {

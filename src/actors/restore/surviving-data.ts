@@ -10,6 +10,7 @@ import { AGENT_PREFIX, DEPLOYING_PREFIX } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import { oldestFrame } from "../log/load-starts.ts";
 import { checkpointAsOf } from "../log/newest-checkpoint.ts";
+import type { PartitionState } from "../partition/state/partition-state.ts";
 import { PastCode } from "../past/past-code.ts";
 import type { HistoryStart, PastSource } from "../past/source.ts";
 import { storedSource } from "../past/stored-source.ts";
@@ -49,16 +50,16 @@ export class SurvivingData {
   }
 
   /** Recovers a partition at least up to the frame `last`, from the newest start that allows it. Rejects with the first damage if none does. */
-  async recover(partition: number, last: number): Promise<CutPartition> {
+  async recover(partition: number, last: number): Promise<[CutPartition, PartitionState]> {
     let damage: CaxtonError | undefined;
     for await (const start of this.#starts(partition, last)) {
-      const log = await readEnds(this.#request, partition, start);
+      const [log, state] = await readEnds(this.#request, partition, start);
       const end = log.ends.at(-1);
       // A replay from an older start would stop at the same frame.
       if (end !== undefined && end.frameNo < last)
         throw log.damage ?? missing(`Frame ${end.frameNo + 1}`);
       const pack = end && (await this.#firstMissing(end.dependencies.packs));
-      if (end !== undefined && pack === undefined) return { ...log, end };
+      if (end !== undefined && pack === undefined) return [{ ...log, end }, state];
       damage ??= log.damage ?? missing(`The image pack ${pack}`);
     }
     throw damage ?? missing("The frame that references its checkpoint");

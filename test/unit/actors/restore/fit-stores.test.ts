@@ -9,7 +9,11 @@ import {
   ErasureRounds,
   type ErasureRoundsPorts,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
-import { DeletionMarks } from "../../../../src/actors/history/deletion-marks.ts";
+import {
+  type DeletionMark,
+  DeletionMarks,
+  marksIn,
+} from "../../../../src/actors/history/deletion-marks.ts";
 import {
   partitionOfReceiver,
   planFit,
@@ -17,6 +21,7 @@ import {
   survivingEntries,
   survivingTimeMs,
 } from "../../../../src/actors/index.ts";
+import { NO_ROUND, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import { checkpointAsOf } from "../../../../src/actors/log/newest-checkpoint.ts";
 import { fitStores } from "../../../../src/actors/restore/fit-stores.ts";
 import type { BackupEntry } from "../../../../src/base/backup-format.ts";
@@ -56,6 +61,8 @@ interface Moment {
 
 /** The adder of `a` has counted to 1, 2 and 3. Then `b` was deployed, `a` was deployed again, and `b` was deleted. */
 let one: Moment, two: Moment, three: Moment, withB: Moment, newA: Moment, withoutB: Moment;
+/** Then the actor of `a` was deleted, and `b` was erased. */
+let erased: Moment;
 
 beforeAll(async () => {
   const node = await AgentKernel.start([...SETS, "snapshots.intervalMs=100"]);
@@ -90,6 +97,8 @@ beforeAll(async () => {
   withB = await after(node.deploy("b", other).then(() => node.ask(actorOf("b"), "1")));
   newA = await after(node.deploy("a", fixtureModule("adder"), { attemptsMax: 2 }));
   withoutB = await after(node.kernel.agents.delete("default", "b"));
+  const deletion = node.kernel.erasure.deleteActor(`default/${actorOf("a")}`);
+  erased = await after(deletion.then(() => node.kernel.agents.delete("default", "b", true)));
   await node.stop();
 });
 
@@ -97,9 +106,9 @@ function without<T>(map: ReadonlyMap<string, T>, isLeftOut: (key: string) => boo
   return new Map([...map].filter(([key]) => !isLeftOut(key)));
 }
 
-async function nodeWith(entries: AsyncIterable<BackupEntry>) {
+async function nodeWith(entries: AsyncIterable<BackupEntry>, sets: string[] = []) {
   const directory = mkdtempSync(join(tmpdir(), "caxton-fit-"));
-  const config = loadConfig({ sets: [...SETS, `storage.directory=${directory}`] });
+  const config = loadConfig({ sets: [...SETS, ...sets, `storage.directory=${directory}`] });
   const storage: Storage = await openEmbeddedStorage(config.storage);
   let kernel: Awaited<ReturnType<typeof startKernel>> | undefined;
   onTestFinished(async () => {
@@ -129,14 +138,17 @@ async function nodeWith(entries: AsyncIterable<BackupEntry>) {
   return { storage, layout, totals, plan: () => planFit(storage, layout) };
 }
 
-async function survivor({ frames, otherFrames, blobs, records }: Omit<Moment, "checkpoint">) {
+async function survivor(
+  { frames, otherFrames, blobs, records }: Omit<Moment, "checkpoint">,
+  sets?: string[],
+) {
   async function* entries(): AsyncGenerator<BackupEntry> {
     for (const [sha256, body] of blobs) yield { head: { kind: "blob", sha256 }, body };
     yield* frames;
     yield* otherFrames;
     for (const [key, body] of records) yield { head: { kind: "record", key }, body };
   }
-  const node = await nodeWith(entries());
+  const node = await nodeWith(entries(), sets);
   await node.storage.records.put(LOSS_ACCEPTED_RECORD, Buffer.from("test"), null);
   return node;
 }
@@ -145,7 +157,10 @@ const isNewPack = (hash: string): boolean => !two.blobs.has(hash) && hash !== th
 
 test("writes nothing to stores that fit", async () => {
   const node = await survivor(newA);
-  expect(await node.plan()).toEqual({ damaged: [], fallbacks: [], records: [], undeployed: [] });
+  expect(await node.plan()).toEqual({
+    ...{ damaged: [], fallbacks: [], records: [], undeployed: [] },
+    erasures: { names: new Set(), unnamed: [] },
+  });
 });
 
 test.each<[string, () => Partial<Moment>]>([
@@ -323,6 +338,50 @@ test.each<[string, () => Partial<Moment>, number]>([
   expect(await step()).toMatchObject({ round: 1, stage: { kind: "expire" } });
   await fitStores(storage, layout, log);
   expect(await step()).toMatchObject({ round: 2, stage: { kind: "flush" } });
+});
+
+test("names the erased actors and agents that the logs still have", async () => {
+  const behind = await survivor({ ...newA, records: erased.records });
+  expect((await behind.plan()).erasures).toEqual({
+    names: new Set([`default/${actorOf("a")}`, "default/b"]),
+    unnamed: [],
+  });
+  expect((await (await survivor(erased)).plan()).erasures.names).toEqual(new Set());
+});
+
+/** The records after a round whose tombstones were dropped. */
+function afterRound({ records }: Moment, atMs: number): Moment["records"] {
+  const progress = { ...NO_ROUND, round: 1, dataId: "data", dropped: { round: 1, atMs } };
+  return new Map(records).set("erasure/progress", encodeJson(progress));
+}
+
+test("gives the times of erasures that a log lacks, if their tombstones are gone", async () => {
+  const [fromMs, toMs] = [expect.any(Number) as number, Date.now()];
+  const behind = await survivor({ ...three, records: afterRound(three, toMs) });
+  expect((await behind.plan()).erasures.unnamed).toEqual(
+    [0, 1].map((partition) => ({ partition, fromMs, toMs })),
+  );
+  const current = await survivor({ ...three, records: afterRound(three, 1) });
+  expect((await current.plan()).erasures.unnamed).toEqual([]);
+});
+
+test("repeats a round of erasure although its tombstones are gone", async () => {
+  const sets = ["snapshots.intervalMs=100", "retention.logMs=0"];
+  const { storage, totals } = await survivor({ ...three, records: afterRound(three, 1) }, sets);
+  await totals();
+  await expect
+    .poll(() => readProgress(storage), { timeout: 20_000 })
+    .toMatchObject({ round: 2, stage: { kind: "done" } });
+});
+
+test("restores the tombstones that the records lack", async () => {
+  const { storage, totals } = await survivor({ ...erased, records: withoutB.records });
+  await totals();
+  const positionsIn = (marks: ReadonlyMap<string, DeletionMark>) =>
+    new Map([...marks].map(([id, { positions }]) => [id, positions]));
+  const wanted = positionsIn(marksIn(erased.records));
+  expect(wanted.size).toBe(3);
+  expect(positionsIn((await new DeletionMarks(storage).read()).marks)).toEqual(wanted);
 });
 
 test("gives an agent's record the version that the log has", async () => {

@@ -1,0 +1,60 @@
+/** Finds the erasures that a recovery from one node undoes: its records have them, and its logs end before them. */
+import type { Stores } from "../../storage/index.ts";
+import { DeletionMarks, type Deletions, isKeptId, markIdOf } from "../history/deletion-marks.ts";
+import { readProgress } from "../log/erasure-progress.ts";
+import { agentOf, plainAddress } from "../message/address.ts";
+import { receiverOf } from "../partition/intake/admission.ts";
+import type { PartitionState } from "../partition/state/partition-state.ts";
+import { sequenceOf } from "../partition/state/turn-index.ts";
+import type { PossibleEnd } from "./partition-ends.ts";
+
+/** A partition may have actors that were erased between these times. Their tombstones are gone, so they can't be named. */
+interface UnnamedErasures {
+  readonly partition: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export class UndoneErasures {
+  /** The erased actors and agents that are back. */
+  readonly names = new Set<string>();
+  readonly unnamed: UnnamedErasures[] = [];
+  readonly #deletions: Deletions;
+  readonly #droppedMs: number;
+
+  static async read(stores: Stores): Promise<UndoneErasures> {
+    const deletions = await new DeletionMarks(stores).read();
+    return new UndoneErasures(deletions, (await readProgress(stores)).dropped.atMs);
+  }
+
+  private constructor(deletions: Deletions, droppedMs: number) {
+    this.#deletions = deletions;
+    this.#droppedMs = droppedMs;
+  }
+
+  /** Called with the state at the end of each partition's log. */
+  add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): void {
+    const { id: partition } = state;
+    // A round of erasure writes to every log before its tombstones are dropped.
+    if (frameNo > 0 && wallMs < this.#droppedMs)
+      this.unnamed.push({ partition, fromMs: wallMs, toMs: this.#droppedMs });
+    const later = new Set<string>();
+    for (const [id, { positions }] of this.#deletions.marks) {
+      if (!isKeptId(id) && sequenceOf(positions[partition] ?? 0) > frameNo) later.add(id);
+    }
+    if (later.size === 0) return;
+    for (const name of namesIn(state)) {
+      if (later.has(markIdOf(name))) this.names.add(plainAddress(name));
+    }
+  }
+}
+
+/** A tombstone has only the hash of its name. Yields all names of which an erasure would remove something. */
+function* namesIn({ agents, actors, deadLetters }: PartitionState): Generator<string> {
+  yield* agents.keys();
+  for (const { address } of actors) yield address;
+  for (const { envelope } of deadLetters.values()) {
+    const receiver = receiverOf(envelope);
+    yield* [receiver, agentOf(receiver)];
+  }
+}
