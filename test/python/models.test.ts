@@ -73,6 +73,7 @@ describe("a model as a content", () => {
   let actor: PythonActor;
   beforeAll(() => {
     const more = `
+from itertools import count, islice
 from math import inf, nan
 from typing import Annotated, Iterable
 from uuid import UUID
@@ -118,10 +119,22 @@ class Point:
 
 class Wider(Frozen):
     unwritten: float = inf
+    more: Any = None
 
 class Tagged(BaseModel):
     ids: set[UUID]
     parent: Frozen
+
+class Countdown:
+    def __init__(self, *items): self.items = [*items]
+    def __iter__(self): return self
+    def __next__(self):
+        if not self.items: raise StopIteration
+        return self.items.pop()
+
+class Lazy(BaseModel):
+    first: Annotated[Any, pydantic.PlainSerializer(lambda v: [*islice(v, 2)], when_used="json")]
+    unwritten: Iterable[int] = Field(default_factory=count, exclude=True)
 
 Coded = Annotated[Any, pydantic.PlainSerializer(lambda v: v.x, when_used="json")]
 Lenient = Annotated[float, pydantic.PlainSerializer(lambda v: v if v == v else None, when_used="json")]
@@ -150,6 +163,16 @@ First = Annotated[dict, pydantic.PlainSerializer(lambda v: dict([*v.items()][:1]
     `Short(b=[inf])`,
     `RootModel[Any](inf)`,
     `Line(inf)`,
+    `of(Iterable[Any], [1, nan])`,
+    `of(Any, {"a": [(x for x in [inf])]})`,
+    `of(Iterable[Iterable[Any]], [[nan]])`,
+    `of(Iterable[Any], [Message(v=nan)])`,
+    `of(Iterable[Any], [{Frozen(n=1)}, nan])`,
+    `of(Iterable[dict], [{1: 1, "1": 2}])`,
+    `of(Any, (iter([nan]),))`,
+    `of(Any, Countdown(1, nan))`,
+    `Lazy(first=iter([1, nan, 2]))`,
+    `of(tuple[set[Frozen], Any], ({Frozen(n=1)}, Wider(n=1, unwritten=1, more=nan)))`,
   ])("is refused: %s", (source) => {
     expect(actor.run(`sent(${source})`)).toBe("'INVALID_CONTENT'");
   });
@@ -177,8 +200,21 @@ First = Annotated[dict, pydantic.PlainSerializer(lambda v: dict([*v.items()][:1]
       `{"ids":["00000000-0000-0000-0000-000000000001"],"parent":{"n":1}}`,
     ],
     [`Short(b={1: 2})`, `{"b":{"1":2}}`],
+    [`of(Any, Message(v=nan), ser_json_inf_nan="null")`, `{"V":{"v":null}}`],
+    [`of(set[Frozen], {Wider(n=1)})`, `{"V":[{"n":1}]}`],
+    [`of(tuple[Lenient, Frozen], (nan, Wider(n=1, more=Message(v=inf))))`, `{"V":[null,{"n":1}]}`],
+    [`of(Iterable[Any], [None, Frozen(n=None)])`, `{"V":[null,{"n":null}]}`],
+    [`of(Iterable[Lenient], [1, nan])`, `{"V":[1.0,null]}`],
+    [`of(Iterable[set[Frozen]], [{Frozen(n=None)}])`, `{"V":[[{"n":null}]]}`],
+    [`of(Any, Countdown(1, 2))`, `{"V":[2,1]}`],
+    [`Lazy(first=iter([1, None, nan]))`, `{"first":[1,null]}`],
   ])("arrives as pydantic writes it: %s", (source, json) => {
     expect(actor.run(`sent(${source})`)).toBe(`'${json}'`);
+  });
+
+  test("is left as it was by a refusal, and so is its class", () => {
+    const check = `(lambda items: (sent(m := Message(v=[items])), m.v[0] is items, Message(v=nan).model_dump(mode="json")["v"]))(iter([nan]))`;
+    expect(actor.run(check)).toBe("('INVALID_CONTENT', True, None)");
   });
 });
 
