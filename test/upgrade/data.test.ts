@@ -7,7 +7,15 @@ import { LAUNCHER } from "../support/server.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
-import { launcherOf, OLDEST, OTHER_FORMATS, PREVIOUS, RELEASES } from "./versions.ts";
+import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
+import {
+  CHECKPOINT_11,
+  launcherOf,
+  OLDEST,
+  OTHER_FORMATS,
+  PREVIOUS,
+  RELEASES,
+} from "./versions.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
@@ -104,14 +112,20 @@ test.for(CASES)(
   "continues with the $engine data of $commit after $signal",
   async ({ commit, engine, signal }) => {
     const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
-    const options = { directory: temporaryDirectory(), sets };
+    const isVersion8 = commit === CHECKPOINT_11;
+    const options = {
+      directory: temporaryDirectory(),
+      sets: sets.concat(isVersion8 ? VERSION_8_SETS : []),
+    };
     const launcher = launcherOf(commit);
     const earlier = await startNode({ ...options, launcher });
+    const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
     const before = await fill(earlier.wire, launcher);
     await earlier.server.kill(signal);
 
     const upgraded = await startNode(options);
     const memories = await expectToContinue(upgraded.wire, before);
+    await expectVersion8?.(upgraded);
     // The next replays have turns of both versions.
     await upgraded.server.kill("SIGKILL");
     expect(await keepers((await startNode(options)).wire, "show")).toEqual(memories);
