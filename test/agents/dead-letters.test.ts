@@ -40,6 +40,8 @@ async function letterAfter(cause: () => Promise<unknown>): Promise<string> {
 }
 
 const failedTimerOf = (key: string) => letterAfter(() => node.ask(`biller/${key}`, "ann"));
+const lettersIn = (driver: ShardDriver) =>
+  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
 const retry = (id: string) => node.kernel.deadLetters.retry(id);
 
 test("a retry runs the callback, also after a restart", async () => {
@@ -153,8 +155,6 @@ test("a recovery ends a fired timer at a reset as its owner did, also below clus
   const [agent, actor] = ["default/biller", "default/biller/a"];
   for (const version of [7, 8]) {
     const driver = new ShardDriver([{ name: "biller", wasm, guestKind: "quickjs" }]);
-    const letters = () =>
-      driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
     driver.control({ kind: "cluster-version", version });
     driver.ask(actor, "ann");
     driver.control({ kind: "suspend", agent, reason: "" });
@@ -163,12 +163,58 @@ test("a recovery ends a fired timer at a reset as its owner did, also below clus
     driver.control({ kind: "reset", actor });
     driver.control({ kind: "resume", agent });
     expect(driver.ask(actor, "")?.text).toBe("1");
-    const live = letters();
+    const live = lettersIn(driver);
     expect(live).toHaveLength(version === 8 ? 1 : 0);
     driver.restart();
-    expect([letters(), driver.ask(actor, "")?.text]).toEqual([live, "1"]);
+    expect([lettersIn(driver), driver.ask(actor, "")?.text]).toEqual([live, "1"]);
   }
 });
+
+test.for([
+  { kind: "reset", actor: "default/waiter/a" },
+  { kind: "deploy", agent: "default/waiter", revision: 2, resetMemory: true },
+  { kind: "remove", agent: "default/waiter" },
+] as const)("the dead letters of a $kind have its time", async (control) => {
+  const source = `export const onMessage = (_, ctx) => (setTimeout(() => {}, 1), ctx.sleep(${DAY_MS}));`;
+  const wasm = await deployFiles(new Map([["index.ts", source]]));
+  const waiter = { name: "waiter", wasm, guestKind: "quickjs" } as const;
+  const driver = new ShardDriver([waiter]);
+  driver.announce([waiter]);
+  driver.control({ kind: "cluster-version", version: 8 });
+  driver.ask("default/waiter/a", "");
+  driver.control({ kind: "suspend", agent: "default/waiter", reason: "" });
+  driver.nowMs += 60_000;
+  driver.tick();
+  driver.control(control);
+  const letter = { atMs: driver.nowMs };
+  expect(lettersIn(driver)).toMatchObject([letter, letter]);
+  driver.nowMs += 60_000;
+  driver.restart();
+  expect(lettersIn(driver)).toMatchObject([letter, letter]);
+});
+
+test.for(["Timeout", "Interval"])(
+  "a timer of set%s that is cleared after it has fired leaves no dead letter",
+  async (kind) => {
+    const source = `export function onMessage() {
+      setTimeout(() => clear${kind}(cleared), 1);
+      const cleared = set${kind}(() => {}, 3);
+      setTimeout(() => { throw new Error("bug"); }, 2);
+    }`;
+    const wasm = await deployFiles(new Map([["index.ts", source]]));
+    const driver = new ShardDriver([{ name: "clearer", wasm, guestKind: "quickjs" }]);
+    const actor = "default/clearer/a";
+    driver.control({ kind: "cluster-version", version: 8 });
+    driver.ask(actor, "");
+    // The cleared timer waits behind the failed one.
+    driver.nowMs += 10;
+    driver.tick();
+    driver.checkpoint();
+    driver.restart();
+    driver.control({ kind: "reset", actor });
+    expect(lettersIn(driver)).toHaveLength(1);
+  },
+);
 
 test("a restore gives back a timeout that had fired when the upgrade imported it", async () => {
   await node.deploy("fired", biller(1), SPEC);

@@ -36,7 +36,7 @@ export function applyControl(
   control: Control,
   revision: (id: number) => AgentRevision,
 ): ControlFollowUp {
-  const follow = emptyFollowUp();
+  const follow = emptyFollowUp(control.nowMs ?? state.time.lastNowMs);
   switch (control.kind) {
     case "deploy":
       deploy(state, control, revision, follow);

@@ -11,6 +11,8 @@ import { failHandlers } from "./turns/open-handlers.ts";
  * registers the deliveries, because the results of the other work are in later log entries.
  */
 export interface ControlFollowUp {
+  /** Time of the entry, which its dead letters get. */
+  readonly atMs: number;
   /** Actors whose live memory must be dropped. */
   readonly dropped: Actor[];
   readonly wake: Actor[];
@@ -33,8 +35,9 @@ export interface ControlFollowUp {
   scheduled: Buffer | undefined;
 }
 
-export function emptyFollowUp(): ControlFollowUp {
+export function emptyFollowUp(atMs: number): ControlFollowUp {
   return {
+    atMs,
     dropped: [],
     wake: [],
     unavailable: [],
@@ -57,12 +60,12 @@ export function resetActor(
   follow: ControlFollowUp,
 ): void {
   const failure = { code: "AGENT_FAILED", reason };
-  for (const { handler } of failHandlers(state, actor, failure, state.time.lastNowMs)) {
+  for (const { handler } of failHandlers(state, actor, failure, follow.atMs)) {
     follow.failures.push({ sender: actor.address, root: handler.root, ...failure });
     follow.interrupted.push({ sender: actor.address, root: handler.root });
   }
   if (state.socketKeys.has(actor)) follow.resetRooms.push(actor);
-  state.resetMemory(actor);
+  state.resetMemory(actor, follow.atMs);
   follow.dropped.push(actor);
   // Its deadline for an upgrade ends with its work.
   follow.outdated.push(actor);
@@ -83,7 +86,7 @@ export function removeActors(
     dropRestorePoint(actor);
     if (actor.hasPromises && actor.timersFired > 0) withCallbacks.push(sender);
     if (supports(state.clusterVersion, "handlerLetters")) {
-      for (const { handler } of failHandlers(state, actor, { code, reason }, state.time.lastNowMs))
+      for (const { handler } of failHandlers(state, actor, { code, reason }, follow.atMs))
         follow.failures.push({ sender, root: handler.root, code, reason });
     }
     const handlers = [...actor.handlers.values()];
@@ -101,7 +104,7 @@ export function removeActors(
   for (const { sender, message } of letters) {
     // A recovery does not know which messages an ephemeral actor has. Earlier releases kept those that it knows.
     const isKept = !share.isEphemeral || (isOld && message.logPosition >= 0);
-    if (isKept) state.deadLetter(message, message.attempts, state.time.lastNowMs, code, reason);
+    if (isKept) state.deadLetter(message, message.attempts, follow.atMs, code, reason);
     else state.completeClient(rootOf(message), { kind: "failure", code, reason });
     follow.failures.push({ sender, root: rootOf(message), code, reason });
   }

@@ -7,7 +7,12 @@ import type { StateSettings } from "./state/state-settings.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
 
 /** Rare changes of a partition's state, such as deployments and quarantines. Each change is a log entry in JSON. */
-export type Control =
+export type Control = ControlOfKind & {
+  /** The owner's time, in entries that may leave dead letters. Entries of older versions lack it. */
+  readonly nowMs?: number;
+};
+
+type ControlOfKind =
   | {
       readonly kind: "deploy";
       readonly agent: string;

@@ -79,6 +79,8 @@ const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set([
   "delete",
   "namespaces",
 ]);
+/** Entries that may turn the work of actors into dead letters. */
+const ENDS_WORK: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "reset", "restore"]);
 
 export class PartitionProcessor {
   readonly id: number;
@@ -341,6 +343,7 @@ export class PartitionProcessor {
     if (feature !== undefined) this.enable(feature);
     // Earlier releases evict a letter as soon as it exceeds the limits, and would skip its retry.
     if (control.kind === "dead-letter-retry") this.ownerLimits.evictDeadLetters();
+    if (ENDS_WORK.has(control.kind)) control = { ...control, nowMs: this.clock.nowMs() };
     const json = encodeControl(control);
     const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
     const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;

@@ -24,7 +24,7 @@ import { placeIn } from "../state/client-message.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
-import { PendingMessage } from "../state/pending-message.ts";
+import { PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
@@ -236,12 +236,14 @@ class CheckpointReader {
 
   private message(): PendingMessage {
     const { reader } = this;
-    const [seq, flags] = [reader.f64(), reader.u32()];
+    const [seq, stored] = [reader.f64(), reader.u32()];
+    const flags = stored & ~STORED_FLAG_CLEARED;
     const [logPosition, rootSeq] = [reader.f64(), reader.f64()];
     const [attempts, crashMarkers] = [reader.u32(), reader.u32()];
     const bytes = Buffer.from(reader.block());
     const { length } = bytes;
     const message = new PendingMessage(seq, flags, bytes, 0, length, logPosition, rootSeq);
+    message.isCleared = flags !== stored;
     message.attempts = attempts;
     message.crashMarkers = crashMarkers;
     return message;

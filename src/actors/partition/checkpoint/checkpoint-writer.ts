@@ -11,7 +11,7 @@ import type { DeadLetterRecord } from "../state/dead-letter-store.ts";
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
 import { type GradualContent, GradualWriter } from "./gradual-writer.ts";
 import type { Pack } from "../state/image-packs.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+import { type PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
 import type { Outbox } from "../state/outbox.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -295,7 +295,7 @@ class CheckpointWriter {
   private message(message: PendingMessage): void {
     const { writer } = this;
     writer.f64(message.seq);
-    writer.u32(message.flags);
+    writer.u32(message.flags | (message.isCleared ? STORED_FLAG_CLEARED : 0));
     writer.f64(message.logPosition);
     writer.f64(message.rootSeq);
     writer.u32(message.attempts);

@@ -395,9 +395,9 @@ export class PartitionRecovery implements EntryVisitor {
     if (bytesLeft > 0) return;
     const actor = state.actorByAddress(address);
     invariant(actor !== undefined, "an upgraded actor exists");
-    const keptAtMs = actor.handlers.size > 0 ? undefined : nowMs;
+    const hadHandlers = actor.handlers.size > 0;
     failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
-    state.upgraded(actor, this.revision(revision), this.upgradeParts, keptAtMs);
+    state.upgraded(actor, this.revision(revision), this.upgradeParts, nowMs, hadHandlers);
   }
 
   /** Applies a revert or a fork. */

@@ -40,7 +40,7 @@ export function applyReplacement(
   for (const [key, value] of replacement.state) {
     state.putState(actor, key, ownCopyOf(value, 0, value.length));
   }
-  state.resetMemory(actor);
+  state.resetMemory(actor, nowMs);
   for (const { payload, ...timer } of replacement.timers) {
     state.setTimer({ ...timer, actor, payload: ownCopyOf(payload, 0, payload.length) });
   }
@@ -77,7 +77,7 @@ function endWork(
   { timers }: Replacement,
 ): BrokenPromise[] {
   const broken = failHandlers(state, actor, REVERT_FAILURE, nowMs);
-  endFiredTimers(state, actor, timers);
+  endFiredTimers(state, actor, nowMs, timers);
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);

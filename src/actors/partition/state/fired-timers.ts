@@ -14,7 +14,7 @@ const REASON = "its actor's memory was replaced before the timer was handled";
 interface FiredTimer {
   readonly id: bigint;
   readonly message: PendingMessage;
-  /** False for the timer of a handler and for the tick of a running interval. */
+  /** False for the timer of a handler, for the tick of a running interval, and for a timer that was cleared. */
   readonly isTimeout: boolean;
 }
 
@@ -56,6 +56,7 @@ export function rearmImported(state: PartitionState, actor: Actor, next: AgentRe
 export function endFiredTimers(
   state: PartitionState,
   actor: Actor,
+  atMs: number,
   setAgain: readonly { readonly id: bigint }[] = [],
 ): void {
   if (!supports(state.clusterVersion, "firedTimerLetters")) return;
@@ -63,16 +64,26 @@ export function endFiredTimers(
   for (const { id, message, isTimeout } of firedTimers(actor)) {
     take(state, actor, message);
     if (!isTimeout || actor.agent.isEphemeral || again.has(id)) continue;
-    state.deadLetter(message, message.attempts, state.time.lastNowMs, "AGENT_FAILED", REASON);
+    state.deadLetter(message, message.attempts, atMs, "AGENT_FAILED", REASON);
+  }
+}
+
+/** Called when a turn cancels a timer. A message of the timer stays in the mailbox, but leaves no dead letter any more. */
+export function clearTimer(state: PartitionState, actor: Actor, id: bigint): void {
+  state.takeTimer(actor, id);
+  if (actor.timersFired === 0 || !supports(state.clusterVersion, "firedTimerLetters")) return;
+  for (const message of actor.answers) {
+    if ((message.flags & FLAG_TIMER) !== 0 && correlationOf(message) === id)
+      message.isCleared = true;
   }
 }
 
 function firedTimers({ answers, timers }: Actor): FiredTimer[] {
   return [...answers].flatMap((message) => {
-    const { flags, rootSeq } = message;
+    const { flags, rootSeq, isCleared } = message;
     if ((flags & FLAG_TIMER) === 0) return [];
     const id = correlationOf(message);
-    return { id, message, isTimeout: rootSeq === 0 && !timers.get(id)?.everyMs };
+    return { id, message, isTimeout: rootSeq === 0 && !isCleared && !timers.get(id)?.everyMs };
   });
 }
 

@@ -595,10 +595,10 @@ export class PartitionState {
   /**
    * Deletes the actor's memory but keeps its key-value state. The caller has already ended the actor's open handlers.
    */
-  resetMemory(actor: Actor): void {
+  resetMemory(actor: Actor, atMs: number): void {
     actor.forgetMemory();
     if (actor.hasPromises || hasPromises(actor.target)) {
-      endFiredTimers(this, actor);
+      endFiredTimers(this, actor, atMs);
       this.deadLetters.loseCallbacks(actor.address);
     }
     // Promises are deleted with the memory. Cluster version 1 keeps the asks and sleeps that would have settled them.
@@ -616,18 +616,19 @@ export class PartitionState {
 
   /**
    * Changes the actor's revision after an upgrade. Later replays of the actor start with the log entries of this upgrade.
-   * `parts` has their positions, and those of the parts of the exported state. With `keptAtMs`, the old memory becomes the
-   * actor's restore point.
+   * `parts` has their positions, and those of the parts of the exported state. The old memory becomes the actor's restore
+   * point, unless the upgrade has ended handlers.
    */
   upgraded(
     actor: Actor,
     revision: AgentRevision,
     parts: readonly IndexedTurn[],
-    keptAtMs: number | undefined,
+    atMs: number,
+    hadHandlers: boolean,
   ): void {
     rearmImported(this, actor, revision);
-    keepRestorePoint(this, actor, revision, keptAtMs);
-    this.resetMemory(actor);
+    keepRestorePoint(this, actor, revision, hadHandlers ? undefined : atMs);
+    this.resetMemory(actor, atMs);
     actor.revision = revision;
     for (const { turn, message, messageBytes } of parts)
       actor.turns.add(turn, message, messageBytes);
@@ -647,7 +648,7 @@ export class PartitionState {
     this.timersLive -= actor.timers.size;
     actor.timers.clear();
     for (const handler of actor.handlers.values()) actor.close(handler);
-    this.resetMemory(actor);
+    this.resetMemory(actor, this.time.lastNowMs);
     this.actors.remove(actor);
     return left;
   }

@@ -6,6 +6,9 @@ export interface Moment {
   readonly wallMs: number;
 }
 
+/** Stands for `isCleared` in the flags of a checkpoint. The flags of an envelope have 16 bits. */
+export const STORED_FLAG_CLEARED = 0x1_0000;
+
 /**
  * A message in a mailbox. The message's bytes are in the buffer of its frame, and are copied before this buffer is
  * reused.
@@ -28,6 +31,8 @@ export class PendingMessage {
   next: PendingMessage | undefined = undefined;
   attempts = 0;
   consumed = false;
+  /** Whether the actor has cleared the timer of this message after it had fired. */
+  isCleared = false;
   /** Number of attempts that crashed the server. A running attempt counts too (see crash-suspects.ts). */
   crashMarkers = 0;
   /**

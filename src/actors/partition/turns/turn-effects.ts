@@ -34,6 +34,7 @@ import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { Actor, Handler } from "../state/actor.ts";
+import { clearTimer } from "../state/fired-timers.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import { timeoutCounter } from "./turn-usage.ts";
@@ -99,7 +100,7 @@ export function applyEffects(
         applyTimer(state, actor, handler.rootSeq, bytes, at);
         break;
       case EFFECT_TIMER_CANCEL:
-        state.takeTimer(actor, bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
+        clearTimer(state, actor, bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
         break;
       case EFFECT_HANDLER:
         handler = handlerAt(actor.handlers, own, bytes, at);

@@ -183,7 +183,7 @@ export class Upgrades {
     const broken = failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
     if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
     const hadAnswers = actor.answers.length > 0;
-    state.upgraded(actor, revision, parts, hadHandlers ? undefined : nowMs);
+    state.upgraded(actor, revision, parts, nowMs, hadHandlers);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(actor.address, handler.root, code, reason);
       interruptStream(this.host, actor.address, handler.root);
