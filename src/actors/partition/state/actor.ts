@@ -3,10 +3,10 @@ import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { FLAG_CANCEL, FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeParts } from "../../message/envelope.ts";
+import { envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
-import type { PendingMessage } from "./pending-message.ts";
+import { correlationOf, type PendingMessage } from "./pending-message.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
@@ -377,9 +377,9 @@ export class Actor {
     for (const { id, rootSeq } of this.timers.values())
       if (this.needsTimer(id, rootSeq)) return true;
     if (!this.hasPromises) return false;
-    for (const { flags, bytes, offset, rootSeq } of this.answers) {
-      if ((flags & FLAG_TIMER) === 0) return true;
-      if (this.needsTimer(bytes.readBigUInt64LE(offset + AT_CORRELATION), rootSeq)) return true;
+    for (const message of this.answers) {
+      if ((message.flags & FLAG_TIMER) === 0) return true;
+      if (this.needsTimer(correlationOf(message), message.rootSeq)) return true;
     }
     return false;
   }
@@ -467,7 +467,9 @@ function wholeOf({ seq, flags, logPosition, bytes, offset, length }: PendingMess
   return { seq, flags, logPosition, envelope: ownCopyOf(bytes, offset, length) };
 }
 
-/** Whether the timer is an interval whose tick is being handled. It has no due time until then. */
-export function isHandlingTick({ dueMs, everyMs }: { dueMs: number; everyMs: number }): boolean {
-  return dueMs === Infinity && everyMs > 0;
+/** Whether the timer is an interval whose tick is being handled. It gets its next due time afterwards. */
+export function isHandlingTick(
+  timer: Pick<PendingTimer, "dueMs" | "everyMs"> | undefined,
+): boolean {
+  return timer?.dueMs === Infinity && timer.everyMs > 0;
 }

@@ -78,7 +78,7 @@ export function clearTimer(state: PartitionState, actor: Actor, id: bigint): voi
   }
 }
 
-function firedTimers({ answers, timers }: Actor): FiredTimer[] {
+export function firedTimers({ answers, timers }: Actor): FiredTimer[] {
   return [...answers].flatMap((message) => {
     const { flags, rootSeq, isCleared } = message;
     if ((flags & FLAG_TIMER) === 0) return [];

@@ -100,7 +100,7 @@ function letterOf(state: PartitionState, actor: Actor, { root }: Handler): Buffe
   const { envelope, flags } = root;
   if (actor.agent.isEphemeral) return undefined;
   if ((flags & FLAG_TIMER) === 0) return envelope;
-  const ticks = isTicking(actor, envelope.readBigUInt64LE(AT_CORRELATION));
+  const ticks = isHandlingTick(actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION)));
   if (ticks || !supports(state.clusterVersion, "handlerLetters")) return undefined;
   // The handler's first turn has used up the callback.
   return actor.hasPromises ? withLostCallback(envelope) : envelope;
@@ -164,12 +164,9 @@ export function abandonMessage(
 
 /** Whether the message is a tick of an interval timer. Such a timer fires again by itself. */
 export function isTick(actor: Actor, message: PendingMessage): boolean {
-  return (message.flags & FLAG_TIMER) !== 0 && isTicking(actor, correlationOf(message));
-}
-
-/** An interval has no due time while its tick is being handled. */
-function isTicking(actor: Actor, timerId: bigint): boolean {
-  return actor.timers.get(timerId)?.dueMs === Infinity;
+  return (
+    (message.flags & FLAG_TIMER) !== 0 && isHandlingTick(actor.timers.get(correlationOf(message)))
+  );
 }
 
 export function cancelsAll(message: PendingMessage): boolean {

@@ -9,7 +9,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 import { type PackedMemory, packMemory } from "../../partition/replacement/replacement.ts";
 import type { ActorCopy, CopiedTimer } from "../../partition/replacement/replacements.ts";
 import { type Actor, isHandlingTick } from "../../partition/state/actor.ts";
-import { correlationOf } from "../../partition/state/pending-message.ts";
+import { firedTimers } from "../../partition/state/fired-timers.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
 
@@ -91,18 +91,11 @@ async function busyPoint(past: Past, { address, turn, actor }: ActorPast): Promi
 
 /** Timers that have fired and are not handled yet fire again. */
 function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[] {
-  const fired = [...actor.answers]
-    .filter((message) => !actor.timers.has(correlationOf(message)))
-    .map((message) => {
-      const { content, end } = envelopeParts(message.bytes, message.offset);
-      const payload = message.bytes.subarray(content, end);
-      return {
-        id: correlationOf(message),
-        rootSeq: message.rootSeq,
-        dueMs: 0,
-        everyMs: 0,
-        payload,
-      };
+  const fired = firedTimers(actor)
+    .filter(({ id }) => !actor.timers.has(id))
+    .map(({ id, message: { bytes, offset, rootSeq } }) => {
+      const { content, end } = envelopeParts(bytes, offset);
+      return { id, rootSeq, dueMs: 0, everyMs: 0, payload: bytes.subarray(content, end) };
     });
   return [...fired, ...actor.timers.values()].map(({ id, rootSeq, dueMs, everyMs, payload }) => {
     const isTicking = isHandlingTick({ dueMs, everyMs });

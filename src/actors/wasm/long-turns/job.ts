@@ -125,8 +125,9 @@ function actorOf({ actor: data, revision }: LongTurnJob): Actor {
   for (const number of data.asks) {
     actor.asks.set(number, { number, actor, rootSeq: 0, deadlineMs: Infinity });
   }
+  // A timer that is still set while its message is handled counts as an interval.
   for (const id of data.timers) {
-    actor.timers.set(id, { id, actor, rootSeq: 0, dueMs: Infinity, everyMs: 0, payload: NO_BYTES });
+    actor.timers.set(id, { id, actor, rootSeq: 0, dueMs: Infinity, everyMs: 1, payload: NO_BYTES });
   }
   for (let i = 0; i < data.inboxMessages; i++) {
     actor.inbox.push(new PendingMessage(0, 0, NO_BYTES, 0, 0, -1, 0));
