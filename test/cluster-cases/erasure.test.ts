@@ -46,7 +46,7 @@ test(
     other.close();
     expect(lines).toContain("KEPT-b");
     expect(lines).not.toContain("SECRET");
-    // On a slow machine, the round of the others may be over. That of this deletion can only end after the kill.
+    // On a slow machine, the round for the first deletions may be over. The round for this one can only end after the kill.
     await client.actors.deleteActor({ address: "default/notes/c" });
     await cluster.add("b", await cluster.stop("b", "SIGKILL"));
     // A failure shows what the nodes have logged last.
